@@ -89,7 +89,9 @@ fn may_skip(allowed: Option<&str>, demanded: &str, what: &str) -> Result<(), Str
 }
 
 fn names(list: &str) -> impl Iterator<Item = &str> {
-    list.split(',').map(str::trim).filter(|it| !it.is_empty())
+    list.split(',')
+        .map(str::trim)
+        .filter(|name| !name.is_empty())
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 
 use crate::toolbox::{cargo, say};
 
-/// Optimised, and with the checks for overflows.
+/// The cargo profile of a soak: optimised, but with the checks for overflows.
 const PROFILE: &str = "--profile=soak";
 /// How many histories are judged between two lines of progress.
 const BATCH: u64 = 500_000;
@@ -35,7 +35,8 @@ impl Soak {
     }
 
     fn checker(&self) -> Result<()> {
-        let (mut done, mut seed) = (0, self.from);
+        let mut done = 0;
+        let mut seed = self.from;
         while done < self.histories {
             let batch = BATCH.min(self.histories - done);
             judge(batch, seed).with_context(|| {
@@ -52,8 +53,7 @@ impl Soak {
     }
 }
 
-/// The random tests of the checker, on so many histories from one seed on. They say what they
-/// judged.
+/// Runs the checker's random tests on this many histories from `seed` on, with their output shown.
 fn judge(histories: u64, seed: u64) -> Result<()> {
     let variables = [
         ("TESTIMONY_CROSS_CHECK", histories.to_string()),

@@ -50,9 +50,9 @@ pub(crate) fn program() -> Result<PathBuf> {
     program_with(&[])
 }
 
-/// The same, with further arguments for `cargo build`.
+/// The program that `TESTIMONY` names, or else a release build with these further cargo arguments.
 pub(crate) fn program_with(arguments: &[&str]) -> Result<PathBuf> {
-    if let Some(program) = std::env::var_os("TESTIMONY").filter(|it| !it.is_empty()) {
+    if let Some(program) = std::env::var_os("TESTIMONY").filter(|path| !path.is_empty()) {
         return Ok(program.into());
     }
     let build = ["build", "--release", "--package", "testimony"];
@@ -60,14 +60,14 @@ pub(crate) fn program_with(arguments: &[&str]) -> Result<PathBuf> {
     Ok(target_folder().join("release").join("testimony"))
 }
 
-/// What a program answered.
+/// The exit code and the standard output of a program.
 pub(crate) struct Answer {
     /// `None` if a signal ended it.
     pub(crate) code: Option<i32>,
     pub(crate) stdout: String,
 }
 
-/// Run a program of ours in the workspace's folder, in silence.
+/// Run a program of ours in the workspace's folder, and capture its output.
 pub(crate) fn output(program: &Path, arguments: &[&str]) -> Result<Answer> {
     let output = command(program)
         .current_dir(root())
@@ -81,7 +81,7 @@ pub(crate) fn output(program: &Path, arguments: &[&str]) -> Result<Answer> {
     })
 }
 
-/// The same, and the processor time of the program and all that it waited for, in seconds.
+/// Run a program, and return its output and the processor seconds of it and its children.
 pub(crate) fn timed_output(
     program: &Path,
     arguments: &[&str],

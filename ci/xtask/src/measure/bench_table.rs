@@ -34,7 +34,7 @@ const SHOWN: [&str; 15] = [
     "recorded/porcupine-etcd",
 ];
 
-/// So many cells of the grid are shown, those with the lowest ratios.
+/// How many cells of the grid are shown: those with the lowest ratios.
 const WORST_CELLS: usize = 5;
 
 /// Runs the benchmark, and replaces the file of all rows and the manual's excerpt.
@@ -60,7 +60,11 @@ pub(crate) fn write(full: bool) -> Result<()> {
 /// The two lines of the first table's head, and the rows that the manual shows.
 fn excerpt(tables: &str) -> String {
     let rows = tables.lines().filter(|line| line.starts_with('|'));
-    let is_shown = |row: &&str| SHOWN.iter().any(|it| row.starts_with(&format!("| {it} |")));
+    let is_shown = |row: &&str| {
+        SHOWN
+            .iter()
+            .any(|name| row.starts_with(&format!("| {name} |")))
+    };
     let head = Vec::from_iter(rows.clone().take(2)).join("\n");
     let shown = Vec::from_iter(rows.clone().filter(is_shown)).join("\n");
     let cells = Vec::from_iter(rows.filter(|row| row.starts_with("| grid/")));
@@ -78,7 +82,7 @@ fn grid(head: &str, cells: &[&str]) -> String {
     let ours = cells.iter().filter_map(|row| number(row, "ns/op")).count();
     let mut compared = cells.to_vec();
     compared.retain(|row| number(row, "peer ns/op").is_some());
-    compared.sort_by(|one, other| ratio(one).total_cmp(&ratio(other)));
+    compared.sort_by(|left, right| ratio(left).total_cmp(&ratio(right)));
     let peers = compared.len();
     let median = compared.get(peers / 2).map_or(0.0, |row| ratio(row));
     compared.truncate(WORST_CELLS);

@@ -10,18 +10,18 @@ use crate::toolbox;
 
 const FILE: &str = "docs/results/bugs.md";
 
-/// What is to be tried.
+/// The settings of `cargo xtask campaigns`.
 pub(crate) struct Campaigns {
-    /// Our program.
+    /// The path of `testimony`.
     pub(crate) program: PathBuf,
-    /// Seeds of each protocol as it is.
+    /// How many seeds each protocol and mode gets, without a planted bug.
     pub(crate) seeds: u64,
     /// Time under faults of each run.
     pub(crate) time: String,
 }
 
 impl Campaigns {
-    /// Runs all, and replaces the table.
+    /// Runs all campaigns, and replaces the table.
     pub(crate) fn write(&self) -> Result<()> {
         let targets = targets(&self.program)?;
         region::replace(FILE, "campaigns", &self.protocols(&targets)?)
@@ -50,7 +50,7 @@ impl Campaigns {
         Ok(table)
     }
 
-    /// One campaign, as JSON. What it exits with is in it.
+    /// Runs `testimony simulate` and returns its JSON, whether or not the campaign passed.
     fn simulate(&self, words: &[&str]) -> Result<Value> {
         let fixed = ["simulate", "--json", "--time", &self.time];
         testimony(&self.program, &[&fixed[..], words].concat())
@@ -87,7 +87,7 @@ fn row(target: &str, campaign: &Value) -> String {
     line
 }
 
-/// The program's answer.
+/// Runs `testimony` and parses its output as JSON. An exit code that is no outcome is an error.
 fn testimony(program: &Path, words: &[&str]) -> Result<Value> {
     let answer = toolbox::output(program, words)?;
     let known = matches!(answer.code, Some(0 | 1 | 3 | 4));

@@ -21,22 +21,29 @@ const PROTOCOLS: [(&str, &str); 4] = [
     ("quorum", "kill-one"),
 ];
 const SITES: [&str; 3] = ["a", "b", "c"];
-/// So many seeds are tried until a leader keeps its office.
+/// The most seeds that are tried to get a run in which the chosen node stays the leader.
 const SEEDS: u64 = 100;
 
 /// Every client asks the node beside it, and writes as often as it reads.
 const WORKLOAD: &str = "[workload]\nname = \"register\"\nroam = 0\n";
-/// Nothing breaks.
+/// The scenario's line for a run without faults.
 const CALM: &str = "nemesis = \"none\"\n";
 /// Two sites in one region, and one far away.
 const FAR: &str = "site_delays = { a-b = \"2ms\", a-c = \"40ms\", b-c = \"40ms\" }\n";
 
-/// The runs.
+/// The settings of `cargo xtask costs`.
 pub(crate) struct Costs {
-    /// Our program.
+    /// The path of `testimony`.
     pub(crate) program: PathBuf,
     /// How long each run is, in virtual time.
     pub(crate) time: String,
+}
+
+/// The protocol and the size of a simulated cluster.
+#[derive(Clone, Copy)]
+struct Cluster {
+    protocol: &'static str,
+    nodes: u64,
 }
 
 /// One run, as its `summary.json` tells it.
@@ -46,7 +53,7 @@ struct Measured {
 }
 
 impl Costs {
-    /// Runs all, and replaces the tables.
+    /// Makes all runs, and replaces the tables.
     pub(crate) fn write(&self) -> Result<()> {
         let folder = toolbox::root().join("target").join("costs");
         fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
@@ -69,8 +76,9 @@ impl Costs {
         for (protocol, kill) in PROTOCOLS {
             let deaths = format!("nemesis = \"{kill}\"\n");
             for nodes in NODES {
-                let calm = self.run(folder, (protocol, nodes), CALM, "", 1)?;
-                let deadly = self.run(folder, (protocol, nodes), &deaths, "", 1)?;
+                let cluster = Cluster { protocol, nodes };
+                let calm = self.run(folder, cluster, CALM, "", 1)?;
+                let deadly = self.run(folder, cluster, &deaths, "", 1)?;
                 let line = format!(
                     "| `{protocol}` | {nodes} | {} | {} | {} | {} |\n",
                     calm.traffic(),
@@ -95,10 +103,11 @@ impl Costs {
         );
         for (protocol, kill) in PROTOCOLS {
             for nodes in NODES {
+                let cluster = Cluster { protocol, nodes };
                 let rows = match kill {
-                    "kill-leader" => self.by_leader(folder, (protocol, nodes)),
+                    "kill-leader" => self.by_leader(folder, cluster),
                     _ => {
-                        let run = self.run(folder, (protocol, nodes), CALM, FAR, 1)?;
+                        let run = self.run(folder, cluster, CALM, FAR, 1)?;
                         vec![("no leader", run)]
                     }
                 };
@@ -116,9 +125,9 @@ impl Costs {
         Ok(table)
     }
 
-    /// A run for each site, whose first node is made the leader as soon as there is one, and stays
-    /// it: far from a majority it may not.
-    fn by_leader(&self, folder: &Path, cluster: (&str, u64)) -> Vec<(&'static str, Measured)> {
+    /// For each site, a run in which the site's first node takes over as the leader and stays it. A
+    /// site is left out if no seed gives such a run, as may happen far from a majority.
+    fn by_leader(&self, folder: &Path, cluster: Cluster) -> Vec<(&'static str, Measured)> {
         let led_from = |(node, site): (usize, &'static str)| {
             let transfer = format!(
                 "warm_up = \"0s\"\ninjections = [{{ at = \"0s\", kind = \"transfer-leader\", \
@@ -134,16 +143,18 @@ impl Costs {
     fn run(
         &self,
         folder: &Path,
-        (protocol, nodes): (&str, u64),
+        cluster: Cluster,
         faults: &str,
         sites: &str,
         seed: u64,
     ) -> Result<Measured> {
+        let Cluster { protocol, nodes } = cluster;
         let scenario = folder.join("scenario.toml");
         let mut text = format!("target = \"{protocol}\"\nlab = \"sim\"\nnodes = {nodes}\n");
         let _ = writeln!(text, "time = \"{}\"", self.time);
         fs::write(&scenario, text + faults + sites + WORKLOAD)?;
-        let (scenario, out) = (scenario.display().to_string(), folder.display().to_string());
+        let scenario = scenario.display().to_string();
+        let out = folder.display().to_string();
         let seed = seed.to_string();
         let words = ["run", &scenario, "--seed", &seed, "--out", &out, "--json"];
         let answer = toolbox::output(&self.program, &words)?;
@@ -167,7 +178,7 @@ impl Measured {
     fn traffic(&self) -> String {
         let counts = self.summary["summary"]["operations"].as_object();
         let counts = counts.into_iter().flat_map(|counts| counts.values());
-        let completed: f64 = counts.filter_map(|it| it["completed"].as_f64()).sum();
+        let completed: f64 = counts.filter_map(|count| count["completed"].as_f64()).sum();
         let traffic = &self.summary["costs"]["messages"];
         let messages = sum(traffic, "messages") / completed;
         let bytes = sum(traffic, "bytes") / completed;
@@ -202,15 +213,15 @@ impl Measured {
             .as_object()
             .into_iter()
             .flatten()
-            .filter_map(|it| it.1.as_f64())
+            .filter_map(|(_, time)| time.as_f64())
             .sum();
         led[format!("n{node}")].as_f64().unwrap_or(0.0) > 0.95 * all
     }
 }
 
 fn sum(list: &Value, name: &str) -> f64 {
-    let items = list.as_array().into_iter().flatten();
-    items.filter_map(|item| item[name].as_f64()).sum()
+    let entries = list.as_array().into_iter().flatten();
+    entries.filter_map(|entry| entry[name].as_f64()).sum()
 }
 
 fn millis(nanos: u64) -> String {

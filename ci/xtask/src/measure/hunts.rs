@@ -40,23 +40,24 @@ const COUNTS: [(&str, &[&str]); 4] = [
 /// Only a power loss shows this bug on real servers. It stands for the hunts in real time.
 const NEEDS_POWER_LOSS: &str = "write-without-sync";
 const REAL_TIME_LAB: &str = "netns";
-/// The starts of one bug are so many seeds apart, which no hunt uses up.
+/// The distance between the first seeds of two hunts for one bug. No hunt uses that many seeds.
 const SEEDS_APART: u64 = 1_000_000;
-/// In so many runs, real servers are up for over half an hour.
+/// The number of runs for correct real servers, which keeps them up for over half an hour.
 const REAL_RUNS: u64 = 120;
-/// The limits of time are meant for so many free cores.
+/// The limits of time assume this many free cores.
 const CORES: f64 = 2.0;
 
 /// How the planted bugs are hunted for one column of the table.
 struct Column {
     head: &'static str,
     lab: &'static str,
+    /// The most hunts for one bug, each from another first seed.
     starts: u64,
-    /// No further start is made once so many have found the bug.
+    /// No further start is made once this many have found the bug.
     enough: u64,
     /// The seconds that a start may take.
     limit: f64,
-    /// The time is looked at after so many runs.
+    /// The runs of one batch. The limit of time is checked between batches.
     runs: u64,
 }
 
@@ -129,8 +130,10 @@ enum Part {
 enum Measurement {
     Bug(&'static Column, String),
     Correct(&'static str),
-    /// A target and its lab.
-    RealCorrect((&'static str, &'static str)),
+    RealCorrect {
+        target: &'static str,
+        lab: &'static str,
+    },
     Unseen(PathBuf),
 }
 
@@ -155,20 +158,25 @@ impl Hunts {
     fn measure_side_by_side(&self, program: &Path) -> Result<()> {
         let waiting = Mutex::new(self.measurements(program)?.into_iter());
         let next = || waiting.lock().ok()?.next();
-        let work = || iter::from_fn(next).try_for_each(|it| self.measure(program, &it));
+        let work =
+            || iter::from_fn(next).try_for_each(|measurement| self.measure(program, &measurement));
         let jobs = self.jobs.map_or_else(thread::available_parallelism, Ok)?;
         thread::scope(|scope| {
             let workers = Vec::from_iter((0..jobs.get()).map(|_| scope.spawn(work)));
-            let mut ends = workers.into_iter().map(|it| it.join());
+            let mut ends = workers.into_iter().map(|worker| worker.join());
             ends.try_for_each(|end| end.unwrap_or_else(|panic| resume_unwind(panic)))
         })
     }
 
     fn measurements(&self, program: &Path) -> Result<Vec<Measurement>> {
-        let is_named = |name: &&str| self.only.is_empty() || self.only.iter().any(|it| it == name);
+        let is_named =
+            |name: &&str| self.only.is_empty() || self.only.iter().any(|chosen| chosen == name);
         let named = |names: &'static [&'static str]| names.iter().copied().filter(is_named);
         let mut all = Vec::new();
-        for part in Part::value_variants().iter().filter(|it| self.has(**it)) {
+        for part in Part::value_variants()
+            .iter()
+            .filter(|part| self.has(**part))
+        {
             match part {
                 Part::Simulated => all.extend(self.bugs(program, &SIMULATED)?),
                 Part::Real => all.extend(self.bugs(program, &REAL)?),
@@ -178,7 +186,9 @@ impl Hunts {
                     let chosen = servers
                         .into_iter()
                         .filter(|(target, lab)| is_named(target) || is_named(lab));
-                    all.extend(chosen.map(Measurement::RealCorrect));
+                    all.extend(
+                        chosen.map(|(target, lab)| Measurement::RealCorrect { target, lab }),
+                    );
                 }
                 Part::Unseen => all.extend(self.unseen.iter().cloned().map(Measurement::Unseen)),
                 Part::Pace | Part::Known => {}
@@ -191,8 +201,11 @@ impl Hunts {
         let targets = targets(program)?;
         let is_hunted = |target: &&Value| column.lab == SIMULATED.lab || target["name"] == "raft";
         let targets = targets.iter().filter(is_hunted);
-        let bugs = targets.filter_map(|it| it["bugs"].as_array()).flatten();
-        let is_chosen = |bug: &&str| self.bug.is_empty() || self.bug.iter().any(|it| it == bug);
+        let bugs = targets
+            .filter_map(|target| target["bugs"].as_array())
+            .flatten();
+        let is_chosen =
+            |bug: &&str| self.bug.is_empty() || self.bug.iter().any(|chosen| chosen == bug);
         let bugs = bugs.filter_map(Value::as_str).filter(is_chosen);
         let bugs = Vec::from_iter(bugs.map(|bug| Measurement::Bug(column, bug.to_owned())));
         ensure!(!bugs.is_empty(), "there is no such planted bug");
@@ -203,10 +216,10 @@ impl Hunts {
         match measurement {
             Measurement::Bug(column, bug) => self.bug(program, column, bug),
             Measurement::Correct(target) => {
-                self.correct(program, (target, SIMULATED.lab), self.seeds, SIMULATED.runs)
+                self.correct(program, target, SIMULATED.lab, self.seeds, SIMULATED.runs)
             }
-            Measurement::RealCorrect(servers) => {
-                self.correct(program, *servers, REAL_RUNS, REAL.runs)
+            Measurement::RealCorrect { target, lab } => {
+                self.correct(program, target, lab, REAL_RUNS, REAL.runs)
             }
             Measurement::Unseen(list) => self.unseen(program, list),
         }
@@ -227,20 +240,23 @@ impl Hunts {
         Ok(())
     }
 
-    /// Hunts a correct target until it has had so many `runs`, a `batch` at a time.
+    /// Hunts a correct target until it has had this many `runs`, a `batch` at a time.
     fn correct(
         &self,
         program: &Path,
-        (target, lab): (&str, &str),
+        target: &str,
+        lab: &str,
         runs: u64,
         batch: u64,
     ) -> Result<()> {
-        let (row, mut sums) = (format!("`{target}`, {lab} lab"), [0; COUNTS.len()]);
+        let row = format!("`{target}`, {lab} lab");
+        let mut sums = [0; COUNTS.len()];
         for (sum, (column, _)) in sums.iter_mut().zip(COUNTS) {
             *sum = self.known(&row, column)?.parse().unwrap_or(0);
         }
         while sums[0] < runs {
-            let (seed, count) = (sums[0].to_string(), batch.min(runs - sums[0]).to_string());
+            let seed = sums[0].to_string();
+            let count = batch.min(runs - sums[0]).to_string();
             let words = [
                 "--target",
                 target,
@@ -252,13 +268,14 @@ impl Hunts {
             ];
             let (hunt, _) = hunt(program, lab, &words, &[])?;
             for finding in hunt["findings"].as_array().into_iter().flatten() {
-                let (what, folder) = (text(finding, "what"), text(finding, "folder"));
+                let what = text(finding, "what");
+                let folder = text(finding, "folder");
                 toolbox::say(&format!("{target}: {what}: {folder}"));
             }
             for (sum, (column, fields)) in sums.iter_mut().zip(COUNTS) {
                 *sum += fields
                     .iter()
-                    .filter_map(|it| hunt[it].as_u64())
+                    .filter_map(|field| hunt[field].as_u64())
                     .sum::<u64>();
                 set(&row, column, &sum.to_string())?;
             }
@@ -267,9 +284,10 @@ impl Hunts {
     }
 
     fn known(&self, row: &str, column: &str) -> Result<String> {
-        match self.anew {
-            true => Ok(String::new()),
-            false => region::cell(FILE, row, column),
+        if self.anew {
+            Ok(String::new())
+        } else {
+            region::cell(FILE, row, column)
         }
     }
 }
@@ -279,7 +297,9 @@ impl Column {
     /// limit. It follows from the processor time, so that other load does not change it. Runs in
     /// real time mostly wait, so for them the clock counts.
     fn time_to_find(&self, program: &Path, lab: &str, bug: &str, seed: u64) -> Result<Option<f64>> {
-        let (mut seconds, mut runs, count) = (0.0, 0, self.runs.to_string());
+        let mut seconds = 0.0;
+        let mut runs = 0;
+        let count = self.runs.to_string();
         while seconds < self.limit {
             let seed = (seed + runs).to_string();
             let words = ["--bug", bug, "--seed", &seed, "--runs", &count];
@@ -290,7 +310,7 @@ impl Column {
                 _ => cpu_seconds / CORES,
             };
             runs += hunt["runs"].as_u64().context("the hunt tells no runs")?;
-            let found = hunt["findings"].get(0).map(|it| text(it, "what"));
+            let found = hunt["findings"].get(0).map(|finding| text(finding, "what"));
             let what = found.as_deref().unwrap_or("nothing");
             toolbox::say(&format!("{bug}, {runs} runs, {seconds:.1} s: {what}"));
             if found.is_some() {
@@ -301,7 +321,7 @@ impl Column {
     }
 }
 
-/// The sum of a hunt, and its processor time in seconds.
+/// Runs a hunt, and returns its JSON and its processor time in seconds.
 fn hunt(
     program: &Path,
     lab: &str,
@@ -340,7 +360,7 @@ impl Starts {
     fn read(cell: &str) -> Self {
         let mut numbers = cell
             .split([' ', ','])
-            .filter_map(|it| it.parse::<u32>().ok());
+            .filter_map(|word| word.parse::<u32>().ok());
         let mut next = || numbers.next().unwrap_or(0);
         Starts {
             found: next().into(),

@@ -75,7 +75,9 @@ impl KnownBugs {
             system.jobs = self.jobs.or(system.jobs);
         }
         for name in &self.names {
-            let has = |it: &System| it.name == *name || it.bugs.iter().any(|it| it.name == *name);
+            let has = |system: &System| {
+                system.name == *name || system.bugs.iter().any(|bug| bug.name == *name)
+            };
             ensure!(
                 systems.iter().any(has),
                 "{} has no system or bug `{name}`",
@@ -85,19 +87,21 @@ impl KnownBugs {
         let cache = self.cache.clone();
         let cache = cache.unwrap_or_else(|| toolbox::root().join("target/known-bugs"));
         let cache = path::absolute(cache)?;
-        let mut goals = Vec::from_iter(systems.iter().flat_map(|it| self.goals(it)));
+        let mut goals = Vec::from_iter(systems.iter().flat_map(|system| self.goals(system)));
         // Whether the last start is needed depends on the earlier ones.
         goals.sort_by_key(|goal| goal.start);
         if self.check {
             return check(&Hunter::new(cache)?, &goals);
         }
-        for system in systems.iter().filter(|it| self.concerns(it)) {
+        for system in systems.iter().filter(|system| self.concerns(system)) {
             hunter::match_again(&cache, system)?;
         }
         let mut hunted = Ok(());
         if !self.page {
-            for goal in goals.iter().filter(|_| self.again) {
-                Results::change(goal.system, |it| it.forget(goal.version))?;
+            if self.again {
+                for goal in &goals {
+                    Results::change(goal.system, |results| results.forget(goal.version))?;
+                }
             }
             hunted = self.hunt(&Hunter::new(cache)?, &goals);
         }
@@ -106,36 +110,38 @@ impl KnownBugs {
     }
 
     fn chooses(&self, name: &str) -> bool {
-        self.names.is_empty() || self.names.iter().any(|it| it == name)
+        self.names.is_empty() || self.names.iter().any(|chosen| chosen == name)
     }
 
     fn concerns(&self, system: &System) -> bool {
-        self.chooses(&system.name) || system.bugs.iter().any(|it| self.chooses(&it.name))
+        self.chooses(&system.name) || system.bugs.iter().any(|bug| self.chooses(&bug.name))
     }
 
-    /// One hunt serves all bugs of its version. The first start of a version is also its control,
-    /// and its hunt for new bugs.
+    /// The hunts to make for a system. One hunt looks for all bugs of its version. A version's
+    /// first start also serves as the control of a fix, and as the hunt for new bugs.
     fn goals<'a>(&self, system: &'a System) -> Vec<Goal<'a>> {
         let has_role = |role| self.only.is_empty() || self.only.contains(&role);
         let is_chosen = |bug: &&Bug| self.chooses(&system.name) || self.chooses(&bug.name);
         let mut goals = Vec::new();
         for bug in system.bugs.iter().filter(is_chosen) {
-            for start in (1..=STARTS).filter(|_| has_role(Role::Buggy)) {
-                let goal = Goal::among(&mut goals, system, &bug.buggy, start);
-                goal.sought.push(bug);
+            if has_role(Role::Buggy) {
+                for start in 1..=STARTS {
+                    let goal = Goal::find_or_add(&mut goals, system, &bug.buggy, start);
+                    goal.sought.push(bug);
+                }
             }
             if has_role(Role::Fixed) {
-                Goal::among(&mut goals, system, &bug.fixed, 1).least = LIMIT;
+                Goal::find_or_add(&mut goals, system, &bug.fixed, 1).least = LIMIT;
             }
         }
         let has_newest = has_role(Role::Newest) && self.chooses(&system.name);
-        if let Some(newest) = system.newest.as_ref().filter(|_| has_newest) {
-            Goal::among(&mut goals, system, newest, 1).least = NEWEST_LIMIT;
+        if has_newest && let Some(newest) = &system.newest {
+            Goal::find_or_add(&mut goals, system, newest, 1).least = NEWEST_LIMIT;
         }
         goals
     }
 
-    /// A hunt that fails does not keep the others from running.
+    /// Pursues the goals in parallel. A hunt that fails does not keep the others from running.
     fn hunt(&self, hunter: &Hunter, goals: &[Goal<'_>]) -> Result<()> {
         let waiting = Mutex::new(goals.iter());
         let next = || {
@@ -152,7 +158,10 @@ impl KnownBugs {
         };
         let failures: usize = std::thread::scope(|scope| {
             let workers = Vec::from_iter((0..self.side_by_side).map(|_| scope.spawn(work)));
-            workers.into_iter().map(|it| it.join().unwrap_or(1)).sum()
+            workers
+                .into_iter()
+                .map(|worker| worker.join().unwrap_or(1))
+                .sum()
         });
         ensure!(
             failures == 0,
@@ -172,7 +181,7 @@ fn check(hunter: &Hunter, goals: &[Goal<'_>]) -> Result<bool> {
         let results = hunter.try_out(goal)?;
         for bug in &goal.sought {
             let hunt = results.hunt(goal.version, goal.start);
-            let seconds = hunt.until(&bug.name).map(|it| it.seconds());
+            let seconds = hunt.until(&bug.name).map(|part| part.seconds());
             all_are_found &= seconds.is_some();
             toolbox::print(&match seconds {
                 Some(seconds) => format!("{}: found after {seconds:.0} s", bug.name),

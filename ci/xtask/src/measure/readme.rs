@@ -30,7 +30,7 @@ pub(crate) fn write() -> Result<()> {
     ensure!(answer.code == Some(1), "`testimony {RUN}` found nothing");
     let mut paragraphs = answer.stdout.split("\n\n");
     let verdict = paragraphs.next().unwrap_or_default();
-    let story = paragraphs.find(|it| it.contains(" s    "));
+    let story = paragraphs.find(|paragraph| paragraph.contains(" s    "));
     let story = story.context("the output has no story")?;
     let excerpt = format!("```text\n$ testimony {RUN}\n{verdict}\n\n{story}\n```");
     region::replace("README.md", "readme", &excerpt)?;
@@ -47,7 +47,7 @@ pub(crate) fn write() -> Result<()> {
         (PICTURE, first_drawing(&report)),
         (OVERVIEW, overview(&report)),
     ] {
-        let picture = drawing.and_then(|it| picture(&report, &it));
+        let picture = drawing.and_then(|drawing| picture(&report, &drawing));
         let picture = picture.with_context(|| format!("the report lacks a drawing of {file}"))?;
         fs::write(toolbox::root().join(file), picture).context(file)?;
     }
@@ -64,8 +64,12 @@ struct Drawing {
 
 fn first_drawing(html: &str) -> Option<Drawing> {
     let (_, rest) = html.split_once("<div class=\"drawing narrow\">")?;
-    let (tag, content) = rest.split_once("</svg>")?.0.split_once('>')?;
-    let behind = |start: &str| tag.split_once(start)?.1.split('"').next();
+    let (svg, _) = rest.split_once("</svg>")?;
+    let (tag, content) = svg.split_once('>')?;
+    let behind = |start: &str| {
+        let (_, value) = tag.split_once(start)?;
+        value.split('"').next()
+    };
     let (width, height) = behind("viewBox=\"0 0 ")?.split_once(' ')?;
     Some(Drawing {
         label: behind("aria-label=\"")?.to_owned(),
@@ -82,8 +86,10 @@ fn overview(report: &str) -> Option<Drawing> {
         ..Drawing::default()
     };
     for heading in SECTIONS {
-        let drawing = first_drawing(report.split_once(&format!(">{heading}</h"))?.1)?;
-        let (top, content) = (all.height + 30.0, drawing.content);
+        let (_, section) = report.split_once(&format!(">{heading}</h"))?;
+        let drawing = first_drawing(section)?;
+        let top = all.height + 30.0;
+        let content = drawing.content;
         let _ = writeln!(
             all.content,
             "<g transform=\"translate(0 {top})\">\
@@ -101,7 +107,8 @@ fn picture(report: &str, drawing: &Drawing) -> Option<String> {
     let attributes =
         format!("<svg xmlns=\"http://www.w3.org/2000/svg\" role=\"img\" aria-label=\"{label}\" ");
     // The margin keeps the labels off the edge of the card.
-    let (width, height) = (drawing.width + 24.0, drawing.height + 12.0);
+    let width = drawing.width + 24.0;
+    let height = drawing.height + 12.0;
     let size = format!("width=\"{width}\" height=\"{height}\"");
     let (_, style) = report.split_once("<style>")?;
     let (style, _) = style.split_once("</style>")?;
@@ -113,7 +120,10 @@ fn picture(report: &str, drawing: &Drawing) -> Option<String> {
     );
     // Not every viewer knows CSS variables, so insert the colours of the light theme.
     let (light, _) = style.split_once('}')?;
-    for (name, value) in light.split(';').filter_map(|it| it.split_once(':')) {
+    for (name, value) in light
+        .split(';')
+        .filter_map(|declaration| declaration.split_once(':'))
+    {
         picture = picture.replace(&format!("var({})", name.trim()), value.trim());
     }
     Some(picture)

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 
 use crate::toolbox;
 
-/// Where such a part ends.
+/// The line that ends a generated part.
 const END: &str = "<!-- Until here. -->";
 
 /// Puts `text` into `file` in place of what `cargo xtask CHORE` wrote there before.
@@ -20,7 +20,7 @@ pub(crate) fn set_cell(file: &str, row: &str, column: &str, value: &str) -> Resu
     rewrite(file, |document| with_cell(document, row, column, value))
 }
 
-/// The text of such a cell.
+/// Reads the cell of a table in `file`, given the first cell of its row and the head of its column.
 pub(crate) fn cell(file: &str, row: &str, column: &str) -> Result<String> {
     let (_lock, document) = read_locked(file)?;
     let (head, line) = head_and_row(&document, row, column).with_context(|| file.to_owned())?;
@@ -35,7 +35,8 @@ fn rewrite(file: &str, change: impl Fn(&str) -> Result<String>) -> Result<()> {
     fs::write(toolbox::root().join(file), after).with_context(|| file.to_owned())
 }
 
-/// Several measurements write to one document at once, and would otherwise undo each other's cells.
+/// Reads a document under a lock, which lasts until the `File` is dropped. Several measurements
+/// write to one document at once, and would otherwise undo each other's cells.
 fn read_locked(file: &str) -> Result<(File, String)> {
     let read = || {
         let opened = File::open(toolbox::root().join(file))?;

@@ -15,9 +15,9 @@ use crate::toolbox;
 const FILE: &str = "docs/results/bugs.md";
 const COLUMN: &str = "shrinking";
 const RUN: &str = "run --lab virtual --nemesis all --nodes 3 --rate 50 --jobs 1 --no-regressions";
-/// A run is small enough with so many injections.
+/// A run is small enough with at most this many injections.
 const INJECTIONS_MAX: usize = 4;
-/// `shrink` is resumed for so many seconds, five minutes in all, until the run is small enough.
+/// The seconds of each call of `shrink`, five minutes in all, until the run is small enough.
 const TURNS: [u32; 5] = [15, 15, 30, 60, 180];
 
 /// What to measure.
@@ -34,11 +34,12 @@ pub(crate) struct Shrinking {
 impl Shrinking {
     /// Measures, and sets each cell as soon as it is known.
     pub(crate) fn write(&self) -> Result<()> {
-        let (program, mut measured) = (toolbox::program()?, 0);
+        let program = toolbox::program()?;
+        let mut measured = 0;
         for target in targets(&program)? {
             let bugs = target["bugs"].as_array().into_iter().flatten();
             for bug in bugs.filter_map(Value::as_str) {
-                if self.bug.is_empty() || self.bug.iter().any(|it| it == bug) {
+                if self.bug.is_empty() || self.bug.iter().any(|chosen| chosen == bug) {
                     let cell = self.measure(&program, &text(&target, "name"), bug)?;
                     toolbox::say(&format!("{bug}: {cell}"));
                     region::set_cell(FILE, &format!("`{bug}`"), COLUMN, &cell)?;
@@ -54,17 +55,19 @@ impl Shrinking {
         let folder = toolbox::root().join("target").join("shrinking").join(bug);
         // What an earlier measurement has shrunk must not be resumed.
         let _ = fs::remove_dir_all(&folder);
-        let [red, small] = ["red", "small"].map(|it| folder.join(it).display().to_string());
+        let [red, small] = ["red", "small"].map(|name| folder.join(name).display().to_string());
         let seeds = format!("0..{}", self.seeds);
         let mut words = Vec::from_iter(RUN.split(' '));
         words.extend(["--target", target, "--bug", bug]);
         words.extend(["--seeds", &seeds, "--out", &red]);
-        match toolbox::timed_output(program, &words, &[])?.0.code {
+        let (answer, _) = toolbox::timed_output(program, &words, &[])?;
+        match answer.code {
             Some(1) => {}
             Some(0) => return Ok("not found".to_owned()),
             _ => anyhow::bail!("`testimony {}` has no verdict", words.join(" ")),
         }
-        let (red, mut seconds) = (format!("{red}/latest"), 0);
+        let red = format!("{red}/latest");
+        let mut seconds = 0;
         let before = injections(&red)?;
         let mut after = before;
         for turn in TURNS {

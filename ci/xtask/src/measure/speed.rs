@@ -22,76 +22,92 @@ const PAGE: &str = "docs/results/benchmarks.md";
 const HEAD: &str = "| history | operations | verdict | time | CPU | memory |\n\
                     |---|--:|---|--:|--:|--:|";
 
-/// A history is checked so often, unless its runs have taken [`ENOUGH`]. The fastest one counts.
+/// A history is checked this often, unless its runs have taken [`ENOUGH`]. The fastest one counts.
 const RUNS: usize = 3;
 const ENOUGH: Duration = Duration::from_secs(5);
 
-/// The name of a history, what makes it, and its sizes.
-type Series = (&'static str, fn(usize) -> Generated, &'static [usize]);
+/// A kind of history, which gets one row for each of its sizes.
+struct Series {
+    name: &'static str,
+    generate: fn(usize) -> Generated,
+    sizes: &'static [usize],
+}
+
+const fn series(
+    name: &'static str,
+    generate: fn(usize) -> Generated,
+    sizes: &'static [usize],
+) -> Series {
+    Series {
+        name,
+        generate,
+        sizes,
+    }
+}
 
 const MILLION: &[usize] = &[1_000_000];
 const GROWTH: &[usize] = &[100_000, 1_000_000];
 
 const SERIES: &[Series] = &[
-    ("eventual", stores::growing_set, MILLION),
-    ("streams", stores::streams, MILLION),
-    ("watches", stores::watches, MILLION),
-    ("watches, listed", serial::listed_keys, GROWTH),
-    ("watches, ranges", serial::watched_ranges, GROWTH),
-    ("leases", serial::leases, MILLION),
-    ("queues", serial::swapping_queue, MILLION),
-    ("causal", stores::replicas, GROWTH),
-    (
+    series("eventual", stores::growing_set, MILLION),
+    series("streams", stores::streams, MILLION),
+    series("watches", stores::watches, MILLION),
+    series("watches, listed", serial::listed_keys, GROWTH),
+    series("watches, ranges", serial::watched_ranges, GROWTH),
+    series("leases", serial::leases, MILLION),
+    series("queues", serial::swapping_queue, MILLION),
+    series("causal", stores::replicas, GROWTH),
+    series(
         "causal, violated",
         |size| stores::with_stale_read(stores::replicas(size)),
         &[100_000],
     ),
-    (
+    series(
         "causal, 10,000 keys",
         stores::lagging_log_of_many_keys,
         GROWTH,
     ),
-    ("sequential", stores::lagging_log, GROWTH),
-    (
+    series("sequential", stores::lagging_log, GROWTH),
+    series(
         "sequential, violated",
         |size| stores::with_stale_read(stores::lagging_log(size)),
         &[100_000],
     ),
-    ("1,000 registers", stores::many_registers, &[100_000]),
-    (
+    series("1,000 registers", stores::many_registers, &[100_000]),
+    series(
         "1,000 registers, by process",
         |size| stores::many_registers(size).by_process(),
         &[100_000],
     ),
-    ("50 processes", stores::busy_registers, &[10_000]),
-    (
+    series("50 processes", stores::busy_registers, &[10_000]),
+    series(
         "50 processes, by process",
         |size| stores::busy_registers(size).by_process(),
         &[10_000],
     ),
-    (
+    series(
         "20 rows, predicates",
         |size| tables::with_queries(20, size),
         GROWTH,
     ),
-    (
+    series(
         "1,000 rows, predicates",
         |size| tables::with_queries(1_000, size),
         GROWTH,
     ),
-    ("rows, first values", tables::with_first_values, MILLION),
-    ("rows, excerpt", tables::excerpt, MILLION),
-    ("rows, deletes", tables::with_deletes, MILLION),
-    ("appends", stores::text, &[1_000]),
+    series("rows, first values", tables::with_first_values, MILLION),
+    series("rows, excerpt", tables::excerpt, MILLION),
+    series("rows, deletes", tables::with_deletes, MILLION),
+    series("appends", stores::text, &[1_000]),
 ];
 
 /// One run of the program.
 struct TimedCheck {
     code: Option<i32>,
     time: Duration,
-    /// In seconds.
+    /// The processor time in seconds.
     cpu: f64,
-    /// In bytes.
+    /// The peak of the resident memory in bytes.
     peak: u64,
 }
 
@@ -99,14 +115,16 @@ struct TimedCheck {
 pub(crate) fn write(program: &Path, only: Option<&str>) -> Result<()> {
     let folder = toolbox::root().join("target").join("speed");
     fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
-    let (file, mut rows) = (folder.join("history.jsonl"), Vec::new());
-    for &(name, generate, sizes) in SERIES {
-        for &size in sizes {
+    let file = folder.join("history.jsonl");
+    let mut rows = Vec::new();
+    for series in SERIES {
+        let name = series.name;
+        for &size in series.sizes {
             let start = format!("| {name} | {} |", with_commas(size));
             if only.is_some_and(|word| !start.contains(word)) {
                 continue;
             }
-            let history = generate(size);
+            let history = (series.generate)(size);
             history.save(&file).context("the history cannot be saved")?;
             let run = fastest(program, &file)?;
             let verdict = match (run.code, history.is_legal) {
@@ -149,21 +167,23 @@ fn fastest(program: &Path, file: &Path) -> Result<TimedCheck> {
         if spent < ENOUGH {
             let run = check(program, file)?;
             spent += run.time;
-            best = std::cmp::min_by_key(best, run, |it| it.time);
+            best = std::cmp::min_by_key(best, run, |run| run.time);
         }
     }
     Ok(best)
 }
 
-/// Linux forgets the peak of a process's memory when it ends, so a thread keeps asking for it.
+/// Times one `testimony check`. A thread polls its peak memory, which Linux forgets when it ends.
 #[expect(clippy::disallowed_methods, reason = "it measures time")]
 fn check(program: &Path, file: &Path) -> Result<TimedCheck> {
     let mut command = toolbox::command(program);
     command.arg("check").arg(file).stdout(Stdio::null());
-    let (before, start) = (cpu_of_children()?, Instant::now());
+    let before = cpu_of_children()?;
+    let start = Instant::now();
     let child = command.spawn();
     let mut child = child.with_context(|| format!("{} could not be started", program.display()))?;
-    let (id, (running, ended)) = (child.id(), mpsc::channel::<()>());
+    let id = child.id();
+    let (running, ended) = mpsc::channel::<()>();
     let watcher = std::thread::spawn(move || {
         let mut most = 0;
         while ended.recv_timeout(Duration::from_millis(1)) == Err(RecvTimeoutError::Timeout) {
@@ -171,7 +191,8 @@ fn check(program: &Path, file: &Path) -> Result<TimedCheck> {
         }
         most
     });
-    let (code, time) = (child.wait()?.code(), start.elapsed());
+    let code = child.wait()?.code();
+    let time = start.elapsed();
     drop(running);
     Ok(TimedCheck {
         code,
@@ -183,7 +204,8 @@ fn check(program: &Path, file: &Path) -> Result<TimedCheck> {
 
 fn peak(process: u32) -> Option<u64> {
     let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-    let kibibytes = status.split_once("VmHWM:")?.1.split_whitespace().next()?;
+    let (_, rest) = status.split_once("VmHWM:")?;
+    let kibibytes = rest.split_whitespace().next()?;
     Some(1024 * kibibytes.parse::<u64>().ok()?)
 }
 

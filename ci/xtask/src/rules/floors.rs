@@ -53,7 +53,7 @@ fn misdeclared(manifest: &str, floors: &[Vec<String>], modules: &Modules) -> Vec
     let top = modules
         .0
         .iter()
-        .filter(|it| it.path.len() == 2 && !it.inline);
+        .filter(|module| module.path.len() == 2 && !module.inline);
     let mut left: BTreeSet<&String> = top.map(|module| &module.path[1]).collect();
     let mut findings = Vec::new();
     for name in floors.iter().flatten() {
@@ -78,7 +78,10 @@ fn arrows(modules: &Modules) -> Vec<Arrow> {
         for (written, line) in &module.imports.paths {
             let path = modules.resolve(own, written, &|holder| own.starts_with(holder));
             let shared = own.iter().zip(&path).take_while(|(a, b)| a == b).count();
-            if let (1.., Some(from), Some(to)) = (shared, own.get(..=shared), path.get(..=shared))
+            // A path into another crate shares no segment with this module's.
+            if shared > 0
+                && let Some(from) = own.get(..=shared)
+                && let Some(to) = path.get(..=shared)
                 && modules.is_file(from)
                 && targets.insert(to.to_vec())
             {
@@ -100,15 +103,16 @@ fn circles(arrows: &[Arrow], modules: &Modules) -> Vec<String> {
     folders.retain(|path| modules.is_folder(path));
     let routes: Vec<_> = folders
         .into_iter()
-        .map(|it| (it, routes_from(it, arrows)))
+        .map(|folder| (folder, routes_from(folder, arrows)))
         .collect();
     let mut findings = Vec::new();
-    for (index, (one, from_one)) in routes.iter().enumerate() {
+    for (index, (folder, from_folder)) in routes.iter().enumerate() {
         for (other, from_other) in &routes[index + 1..] {
-            if let (Some(there), Some(back)) = (from_one.get(other), from_other.get(one)) {
-                let (one, other) = (one[1..].join("/"), other[1..].join("/"));
+            if let (Some(there), Some(back)) = (from_folder.get(other), from_other.get(folder)) {
+                let folder = folder[1..].join("/");
+                let other = other[1..].join("/");
                 findings.push(format!(
-                    "the folders `{one}` and `{other}` import each other:{there}{back}"
+                    "the folders `{folder}` and `{other}` import each other:{there}{back}"
                 ));
             }
         }

@@ -49,16 +49,18 @@ impl Imports {
         self.paths.push((path, span.start().line));
     }
 
-    /// A single name is either local or bound by a `use`, which is noted already.
+    /// Records a path of several segments. A single name is local, or bound by a recorded `use`.
     fn note(&mut self, path: Segments, line: usize) {
         if path.len() > 1 {
             self.paths.push((path, line));
         }
     }
 
-    /// Macros and attributes have tokens instead of syntax. Serde writes its paths as strings.
+    /// Finds the paths in the tokens of a macro or an attribute. Serde writes its paths as strings.
     fn scan(&mut self, tokens: TokenStream, strings_are_paths: bool) {
-        let (mut path, mut line, mut colons) = (Segments::new(), 0, 0);
+        let mut path = Segments::new();
+        let mut line = 0;
+        let mut colons = 0;
         for token in tokens {
             if matches!(&token, TokenTree::Punct(punct) if punct.as_char() == ':') {
                 colons += 1;
@@ -140,7 +142,9 @@ pub(super) fn only_in_tests(attributes: &[Attribute]) -> bool {
     fn needs_test(meta: &Meta) -> bool {
         meta.path().is_ident("test") || arguments(meta, "all").iter().any(needs_test)
     }
-    let mut conditions = attributes.iter().flat_map(|it| arguments(&it.meta, "cfg"));
+    let mut conditions = attributes
+        .iter()
+        .flat_map(|attribute| arguments(&attribute.meta, "cfg"));
     conditions.any(|condition| needs_test(&condition))
 }
 

@@ -28,13 +28,16 @@ const EXEMPT: [&str; 5] = [
 const CONTEXT: usize = 12;
 
 /// A token's text, and its line.
-type Word = (String, usize);
+struct Word {
+    text: String,
+    line: usize,
+}
 
 /// The name of each lab, from the rows `Kind = "name"` of the table.
 pub(super) fn names(table: &str) -> Result<Vec<String>> {
     let words = words(table)?;
-    let rows = words.windows(2).filter(|pair| pair[0].0 == "=");
-    let names = rows.filter_map(|pair| unquoted(&pair[1].0));
+    let rows = words.windows(2).filter(|pair| pair[0].text == "=");
+    let names = rows.filter_map(|pair| unquoted(&pair[1].text));
     Ok(names.map(str::to_owned).collect())
 }
 
@@ -48,11 +51,11 @@ pub(super) fn findings(file: &Path, text: &str, names: &[String]) -> Result<Vec<
     let is_home = |name: &str| is_in("harness/lab") && module.iter().any(|part| part == name);
     let words = words(text)?;
     let found = (0..words.len()).filter_map(|at| {
-        let name = named_at(&words, at).filter(|it| names.contains(it) && !is_home(it))?;
+        let name = named_at(&words, at).filter(|name| names.contains(name) && !is_home(name))?;
         Some(format!(
             "{}:{}: names the {name} lab; ask its row in {TABLE}",
             file.display(),
-            words[at].1
+            words[at].line
         ))
     });
     Ok(found.collect())
@@ -60,22 +63,24 @@ pub(super) fn findings(file: &Path, text: &str, names: &[String]) -> Result<Vec<
 
 /// The word that the code at this place treats as the name of a lab.
 fn named_at(words: &[Word], at: usize) -> Option<String> {
-    let join = |words: &[Word]| String::from_iter(words.iter().map(|word| word.0.as_str()));
-    let word = words[at].0.as_str();
+    let join = |words: &[Word]| String::from_iter(words.iter().map(|word| word.text.as_str()));
+    let word = words[at].text.as_str();
     let before = join(&words[at.saturating_sub(CONTEXT)..at]);
     if let Some(before) = before.strip_suffix("LabKind::") {
         let before = before.trim_end_matches("Some");
         let after = join(&words[at + 1..words.len().min(at + 3)]);
         let is_compared = before.contains("matches!")
-            || ["==", "!="].iter().any(|it| before.ends_with(it))
+            || ["==", "!="]
+                .iter()
+                .any(|operator| before.ends_with(operator))
             || ["==", "!=", "=>", "|"]
                 .iter()
-                .any(|it| after.starts_with(it));
+                .any(|operator| after.starts_with(operator));
         return is_compared.then(|| word.to_lowercase());
     }
     match word {
         "VIRTUAL" => Some(word.to_lowercase()),
-        "LAB" if before.ends_with("::") => Some(words.get(at.checked_sub(3)?)?.0.clone()),
+        "LAB" if before.ends_with("::") => Some(words.get(at.checked_sub(3)?)?.text.clone()),
         // Every event of a history has a `process` too.
         "\"process\"" if !before.to_lowercase().replace("label", "").contains("lab") => None,
         _ => unquoted(word).map(str::to_owned),
@@ -94,17 +99,21 @@ fn words(text: &str) -> Result<Vec<Word>> {
 }
 
 fn flatten(tokens: TokenStream, words: &mut Vec<Word>) {
-    let (mut in_attribute, mut in_test) = (false, false);
+    let mut in_attribute = false;
+    let mut in_test = false;
     for token in tokens {
         match token {
-            TokenTree::Punct(it) if it.as_char() == '#' => in_attribute = true,
-            TokenTree::Group(it) if std::mem::take(&mut in_attribute) => {
-                in_test |= it.stream().to_string().replace(' ', "") == "cfg(test)";
+            TokenTree::Punct(punct) if punct.as_char() == '#' => in_attribute = true,
+            TokenTree::Group(group) if std::mem::take(&mut in_attribute) => {
+                in_test |= group.stream().to_string().replace(' ', "") == "cfg(test)";
             }
-            TokenTree::Group(it) if in_test => in_test = it.delimiter() != Delimiter::Brace,
-            TokenTree::Group(it) => flatten(it.stream(), words),
+            TokenTree::Group(group) if in_test => in_test = group.delimiter() != Delimiter::Brace,
+            TokenTree::Group(group) => flatten(group.stream(), words),
             token if in_test => in_test = token.to_string() != ";",
-            token => words.push((token.to_string(), token.span().start().line)),
+            token => words.push(Word {
+                text: token.to_string(),
+                line: token.span().start().line,
+            }),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The layers of the house: which crate may depend on which. An edge that is not listed is an
-//! error, since a recording that knew the checker could bend towards a verdict. Inside each
+//! Checks which crate may depend on which. An edge that is not listed is an error: above all, code
+//! that records a history must not know the checker, whose verdict could then bias it. Inside each
 //! crate, [`floors`] checks the modules, and [`lab_names`] that no code branches on a lab.
 
 use std::fs;
@@ -53,7 +53,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (EXAMPLE, &["testimony-consensus"]),
 ];
 
-/// It shows what a user can do from outside, so no crate of the workspace may depend on it.
+/// This example shows what a user can do from outside, so no crate of ours may depend on it.
 const EXAMPLE: &str = "own-protocol";
 
 /// The one edge that even a test may not have.

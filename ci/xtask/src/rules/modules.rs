@@ -8,12 +8,12 @@ use anyhow::{Context, Result, ensure};
 use super::imports::{Imports, Segments, named_files, only_in_tests};
 use crate::toolbox;
 
-/// Ends the resolution of imports that refer to each other.
+/// The most re-exports that are followed for one name, so that a cycle of imports ends.
 const LONGEST_CHAIN: usize = 8;
 
 /// A module outside test code. A module with a file for each platform occurs once for each.
 pub(super) struct Module {
-    /// Begins with `crate`.
+    /// The module's path, which begins with `crate`.
     pub(super) path: Segments,
     pub(super) file: PathBuf,
     /// Whether it stands between braces in its parent's file.
@@ -26,7 +26,7 @@ pub(super) struct Modules(pub(super) Vec<Module>);
 /// Gives the text of a file, if the file exists.
 type Files<'a> = &'a dyn Fn(&Path) -> Option<String>;
 
-/// Says whether to look behind the imports of a module.
+/// Says whether a name that this module imports is followed to where it is defined.
 type Follow<'a> = &'a dyn Fn(&[String]) -> bool;
 
 impl Modules {
@@ -44,7 +44,8 @@ impl Modules {
             let found = files.iter().find(|(name, _)| Path::new(name) == file);
             found.map(|(_, text)| (*text).to_owned())
         };
-        Self::read_from(Path::new(files[0].0), &text).unwrap()
+        let (root, _) = files[0];
+        Self::read_from(Path::new(root), &text).unwrap()
     }
 
     fn read_from(root: &Path, files: Files<'_>) -> Result<Self> {
@@ -164,6 +165,7 @@ impl Modules {
         here
     }
 
+    /// Resolves one name in a module: as its own item, else by a `use`, else through its globs.
     fn look_up(
         &self,
         module: &[String],
@@ -172,12 +174,15 @@ impl Modules {
         hops: usize,
     ) -> Option<Segments> {
         let own = [module, &[name.to_owned()]].concat();
-        let mut definitions = self.at(module).flat_map(|it| &it.imports.definitions);
+        let mut definitions = self.at(module).flat_map(|found| &found.imports.definitions);
         if self.at(&own).next().is_some() || definitions.any(|defined| defined == name) {
             return Some(own);
         }
-        let hops = hops.checked_sub(1).filter(|_| name != "*")?;
-        let bindings = || self.at(module).flat_map(|it| &it.imports.bindings);
+        if name == "*" {
+            return None;
+        }
+        let hops = hops.checked_sub(1)?;
+        let bindings = || self.at(module).flat_map(|found| &found.imports.bindings);
         let found = match bindings().find(|(bound, _)| bound == name) {
             Some((_, path)) => self.walk(module, path, follow, hops),
             None => bindings()

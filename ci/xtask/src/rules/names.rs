@@ -23,7 +23,7 @@ pub(super) fn shared(
     for module in modules
         .0
         .iter()
-        .filter(|it| !it.inline && seen.insert(&it.path))
+        .filter(|module| !module.inline && seen.insert(&module.path))
     {
         let file = module.file.display();
         let syntax = syn::parse_file(&text(&module.file)?).with_context(|| file.to_string())?;
@@ -46,11 +46,13 @@ fn types(items: &[Item]) -> Vec<&Ident> {
     let mut names = Vec::new();
     for item in items {
         match item {
-            Item::Struct(it) if !only_in_tests(&it.attrs) => names.push(&it.ident),
-            Item::Enum(it) if !only_in_tests(&it.attrs) => names.push(&it.ident),
-            Item::Trait(it) if !only_in_tests(&it.attrs) => names.push(&it.ident),
-            Item::Mod(it) if !only_in_tests(&it.attrs) => {
-                names.extend(it.content.iter().flat_map(|(_, items)| types(items)));
+            Item::Struct(declared) if !only_in_tests(&declared.attrs) => {
+                names.push(&declared.ident);
+            }
+            Item::Enum(declared) if !only_in_tests(&declared.attrs) => names.push(&declared.ident),
+            Item::Trait(declared) if !only_in_tests(&declared.attrs) => names.push(&declared.ident),
+            Item::Mod(module) if !only_in_tests(&module.attrs) => {
+                names.extend(module.content.iter().flat_map(|(_, items)| types(items)));
             }
             _ => {}
         }
@@ -78,7 +80,8 @@ mod tests {
         ];
         let text = |file: &Path| {
             let found = files.iter().find(|(name, _)| Path::new(name) == file);
-            Ok(found.context("no such file")?.1.to_owned())
+            let &(_, content) = found.context("no such file")?;
+            Ok(content.to_owned())
         };
         assert_eq!(
             shared(&Modules::of(&files), text).unwrap(),

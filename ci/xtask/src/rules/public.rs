@@ -35,14 +35,14 @@ pub(crate) fn accept() -> Result<()> {
     fs::write(toolbox::root().join(LIST), present()?).context(LIST)
 }
 
-/// Two modules may have items of one name, so lines are counted.
+/// The added and the removed lines. Lines are counted, as two modules may have items of one name.
 fn changes(listed: &str, present: &str) -> Vec<String> {
     let mut counts = BTreeMap::<&str, i32>::new();
     for (text, step) in [(listed, -1), (present, 1)] {
         text.lines()
             .for_each(|line| *counts.entry(line).or_default() += step);
     }
-    let changed = counts.into_iter().filter(|it| it.1 != 0);
+    let changed = counts.into_iter().filter(|(_, count)| *count != 0);
     changed
         .map(|(line, count)| format!("{} {line}", if count > 0 { '+' } else { '-' }))
         .collect()
@@ -58,19 +58,16 @@ fn present() -> Result<String> {
     for package in metadata
         .workspace_packages()
         .iter()
-        .filter(|it| it.publish.is_none())
+        .filter(|package| package.publish.is_none())
     {
-        for library in package.targets.iter().filter(|it| it.is_lib()) {
+        for library in package.targets.iter().filter(|target| target.is_lib()) {
             let root = library.src_path.strip_prefix(&metadata.workspace_root)?;
-            for module in Modules::read(root.as_std_path())?
-                .0
-                .iter()
-                .filter(|it| !it.inline)
-            {
+            let Modules(modules) = Modules::read(root.as_std_path())?;
+            for module in modules.iter().filter(|module| !module.inline) {
                 let file =
                     syn::parse_file(&fs::read_to_string(toolbox::root().join(&module.file))?)?;
                 let items = file.items.iter().flat_map(public);
-                lines.extend(items.map(|it| format!("{} {it}\n", package.name)));
+                lines.extend(items.map(|line| format!("{} {line}\n", package.name)));
             }
         }
     }
@@ -85,77 +82,95 @@ fn is_public(visibility: &Visibility) -> bool {
 /// A line for the item if it is public, or for each public item in it.
 fn public(item: &Item) -> Vec<String> {
     let (visibility, line) = match item {
-        Item::Fn(it) => (&it.vis, format!("fn {}", it.sig.ident)),
-        Item::Const(it) => (&it.vis, format!("const {}", it.ident)),
-        Item::Static(it) => (&it.vis, format!("static {}", it.ident)),
-        Item::Type(it) => (&it.vis, format!("type {}", it.ident)),
-        Item::Use(it) => (&it.vis, format!("use {}", exported(&it.tree).join(" "))),
-        Item::Struct(it) => (
-            &it.vis,
-            format!("struct {}{}", it.ident, fields(&it.fields)),
+        Item::Fn(function) => (&function.vis, format!("fn {}", function.sig.ident)),
+        Item::Const(constant) => (&constant.vis, format!("const {}", constant.ident)),
+        Item::Static(variable) => (&variable.vis, format!("static {}", variable.ident)),
+        Item::Type(alias) => (&alias.vis, format!("type {}", alias.ident)),
+        Item::Use(export) => (
+            &export.vis,
+            format!("use {}", exported(&export.tree).join(" ")),
         ),
-        Item::Enum(it) => {
-            let variants = it.variants.iter().map(|it| format!(" {}", it.ident));
+        Item::Struct(structure) => (
+            &structure.vis,
+            format!("struct {}{}", structure.ident, fields(&structure.fields)),
+        ),
+        Item::Enum(enumeration) => {
+            let variants = enumeration
+                .variants
+                .iter()
+                .map(|variant| format!(" {}", variant.ident));
             (
-                &it.vis,
-                format!("enum {}{}", it.ident, String::from_iter(variants)),
+                &enumeration.vis,
+                format!("enum {}{}", enumeration.ident, String::from_iter(variants)),
             )
         }
-        Item::Trait(it) => {
-            let members = it.items.iter().filter_map(|member| match member {
-                TraitItem::Fn(it) => Some(format!(" {}", it.sig.ident)),
-                TraitItem::Const(it) => Some(format!(" {}", it.ident)),
-                TraitItem::Type(it) => Some(format!(" {}", it.ident)),
+        Item::Trait(definition) => {
+            let members = definition.items.iter().filter_map(|member| match member {
+                TraitItem::Fn(function) => Some(format!(" {}", function.sig.ident)),
+                TraitItem::Const(constant) => Some(format!(" {}", constant.ident)),
+                TraitItem::Type(associated) => Some(format!(" {}", associated.ident)),
                 _ => None,
             });
             (
-                &it.vis,
-                format!("trait {}{}", it.ident, String::from_iter(members)),
+                &definition.vis,
+                format!("trait {}{}", definition.ident, String::from_iter(members)),
             )
         }
-        Item::Mod(it) if !only_in_tests(&it.attrs) => {
-            let inner = it.content.iter().flat_map(|it| &it.1).flat_map(public);
-            return inner
-                .chain(is_public(&it.vis).then(|| format!("mod {}", it.ident)))
-                .collect();
+        Item::Mod(module) if !only_in_tests(&module.attrs) => {
+            let items = module.content.iter().flat_map(|(_, items)| items);
+            let mut lines = Vec::from_iter(items.flat_map(public));
+            if is_public(&module.vis) {
+                lines.push(format!("mod {}", module.ident));
+            }
+            return lines;
         }
-        Item::Impl(it) => {
-            let owner = match &*it.self_ty {
-                Type::Path(it) => it.path.segments.last().map(|it| it.ident.to_string()),
-                _ => None,
-            };
-            let owner = owner.unwrap_or_default();
-            let members = it.items.iter().filter_map(|member| match member {
-                ImplItem::Fn(it) if is_public(&it.vis) => Some(("fn", &it.sig.ident)),
-                ImplItem::Const(it) if is_public(&it.vis) => Some(("const", &it.ident)),
-                _ => None,
-            });
-            return members
-                .map(|(kind, name)| format!("{kind} {owner}::{name}"))
-                .collect();
-        }
+        Item::Impl(block) => return public_members(block),
         _ => return Vec::new(),
     };
     Vec::from_iter(is_public(visibility).then_some(line))
 }
 
+/// A line for each public function and constant of an `impl` block.
+fn public_members(block: &syn::ItemImpl) -> Vec<String> {
+    let segment = match &*block.self_ty {
+        Type::Path(named) => named.path.segments.last(),
+        _ => None,
+    };
+    let owner = segment
+        .map(|segment| segment.ident.to_string())
+        .unwrap_or_default();
+    let lines = block.items.iter().filter_map(|member| match member {
+        ImplItem::Fn(function) if is_public(&function.vis) => {
+            Some(format!("fn {owner}::{}", function.sig.ident))
+        }
+        ImplItem::Const(constant) if is_public(&constant.vis) => {
+            Some(format!("const {owner}::{}", constant.ident))
+        }
+        _ => None,
+    });
+    lines.collect()
+}
+
+/// The names or positions of the public fields, each after a space.
 fn fields(fields: &Fields) -> String {
-    let public = fields.iter().enumerate().filter(|it| is_public(&it.1.vis));
-    let names = public.map(|(at, it)| {
-        it.ident
-            .as_ref()
-            .map_or(format!(" {at}"), |it| format!(" {it}"))
+    let public = fields
+        .iter()
+        .enumerate()
+        .filter(|(_, field)| is_public(&field.vis));
+    let names = public.map(|(position, field)| match &field.ident {
+        Some(name) => format!(" {name}"),
+        None => format!(" {position}"),
     });
     names.collect()
 }
 
 fn exported(tree: &UseTree) -> Vec<String> {
     match tree {
-        UseTree::Path(it) => exported(&it.tree),
-        UseTree::Name(it) => vec![it.ident.to_string()],
-        UseTree::Rename(it) => vec![it.rename.to_string()],
+        UseTree::Path(path) => exported(&path.tree),
+        UseTree::Name(name) => vec![name.ident.to_string()],
+        UseTree::Rename(alias) => vec![alias.rename.to_string()],
         UseTree::Glob(_) => vec!["*".to_owned()],
-        UseTree::Group(it) => it.items.iter().flat_map(exported).collect(),
+        UseTree::Group(group) => group.items.iter().flat_map(exported).collect(),
     }
 }
 

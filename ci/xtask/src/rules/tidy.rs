@@ -187,10 +187,11 @@ impl FunctionLengths<'_> {
         let start = signature.span().start().line;
         let lines = end + 1 - start;
         if lines > FUNCTION_LINES {
-            let (file, function) = (self.name, &signature.ident);
-            let limit = FUNCTION_LINES;
-            let finding =
-                format!("{file}:{start}: `{function}` has {lines} lines (at most {limit})");
+            let file = self.name;
+            let function = &signature.ident;
+            let finding = format!(
+                "{file}:{start}: `{function}` has {lines} lines (at most {FUNCTION_LINES})"
+            );
             self.findings.push(finding);
         }
     }

@@ -13,9 +13,9 @@ use super::runner::{Ended, Runner};
 use crate::toolbox;
 
 const VIRTUAL: &[&str] = &["--lab", "virtual", "--seed", "1", "--keep-data"];
-/// Another program on the same core can slow one try down by half.
+/// How often the claim `fast` is tried, since another program on the core can halve a try's speed.
 const TRIES: usize = 3;
-/// The busy loops should disturb the replays without starving them.
+/// The nice value of the busy loops, which should disturb the replays without starving them.
 const BUSY_NICE: i32 = 10;
 /// How much of a command's output is shown when it ends with the wrong code.
 const LOG_LINES: usize = 40;
@@ -115,7 +115,8 @@ impl Trial<'_> {
             if let Some(wrong) = wrong_code(&self.runner.replay(&self.recording.0, &out)?, code) {
                 return Ok(wrong);
             }
-            let folders = [&self.recording.0, &Recording::latest_in(&out).0].map(|it| it.join(""));
+            let folders =
+                [&self.recording.0, &Recording::latest_in(&out).0].map(|folder| folder.join(""));
             let diff = toolbox::command("diff")
                 .args(["--recursive", "--brief"])
                 .args(folders)
@@ -133,13 +134,15 @@ impl Trial<'_> {
     }
 
     fn time(&self, run: impl Fn() -> Result<Ended>) -> Result<ClaimResult> {
-        let (mut tries, mut holds) = (Vec::new(), false);
+        let mut tries = Vec::new();
+        let mut holds = false;
         while !holds && tries.len() < TRIES {
             let ended = run()?;
             if let Some(wrong) = wrong_code(&ended, 0) {
                 return Ok(wrong);
             }
-            let (simulated, spent) = (self.recording.seconds()?, ended.cpu_seconds);
+            let simulated = self.recording.seconds()?;
+            let spent = ended.cpu_seconds;
             tries.push(format!("{simulated:.1} virtual s in {spent:.1} s"));
             holds = spent < simulated;
         }

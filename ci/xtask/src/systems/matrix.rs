@@ -50,7 +50,7 @@ struct Row {
 /// What the runs of one row came to.
 #[derive(Default)]
 struct Tally {
-    /// One entry for each run.
+    /// The outcome of each run.
     came: Vec<String>,
     seconds: Vec<String>,
     losses: u64,
@@ -72,7 +72,8 @@ impl Matrix {
 
     /// Returns the table of results, and the number of runs that went wrong.
     pub(super) fn run_with(&self, program: &Path) -> Result<(String, usize)> {
-        let (runner, out) = (Runner::new(program)?, toolbox::root().join(&self.out));
+        let runner = Runner::new(program)?;
+        let out = toolbox::root().join(&self.out);
         fs::create_dir_all(&out).with_context(|| out.display().to_string())?;
         let mut lines = vec![line([
             "expected",
@@ -81,7 +82,8 @@ impl Matrix {
             "losses",
             "testimony run",
         ])];
-        let (mut ran, mut wrong) = (0, 0);
+        let mut ran = 0;
+        let mut wrong = 0;
         for row in self.rows()? {
             let tally = match Claim::from_str(&row.expected, false) {
                 Ok(claim) => self.measure(claim, &row, &runner, &out)?,
@@ -89,7 +91,8 @@ impl Matrix {
             };
             ran += tally.seconds.len();
             wrong += tally.wrong;
-            let (came, seconds) = (tally.came.join(","), tally.seconds.join(" "));
+            let came = tally.came.join(",");
+            let seconds = tally.seconds.join(" ");
             let losses = tally.losses.to_string();
             lines.push(line([
                 &row.expected,
@@ -109,7 +112,11 @@ impl Matrix {
 
     fn rows(&self) -> Result<Vec<Row>> {
         let mut rows = Vec::new();
-        for table in self.table.as_deref().map_or(TABLES.to_vec(), |it| vec![it]) {
+        for table in self
+            .table
+            .as_deref()
+            .map_or(TABLES.to_vec(), |table| vec![table])
+        {
             let path = toolbox::root().join("ci/systems").join(table);
             let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
             for (number, line) in (1..).zip(text.lines()) {
@@ -119,7 +126,8 @@ impl Matrix {
                 let [expected, arguments, ..] = Vec::from_iter(line.split('|'))[..] else {
                     bail!("{table}:{number}: a row is `expected | arguments | reason`");
                 };
-                let [expected, arguments] = [expected, arguments].map(|it| it.trim().to_owned());
+                let [expected, arguments] =
+                    [expected, arguments].map(|cell| cell.trim().to_owned());
                 rows.push(Row {
                     expected,
                     arguments,
@@ -150,7 +158,8 @@ impl Matrix {
     }
 
     fn run_seeds(&self, row: &Row, runner: &Runner, out: &Path) -> Result<Tally> {
-        let (mut tally, recording) = (Tally::default(), Recording::latest_in(out));
+        let mut tally = Tally::default();
+        let recording = Recording::latest_in(out);
         for seed in 1.. {
             toolbox::say(&format!("testimony run {} --seed {seed}", row.arguments));
             let (ended, seconds) =
@@ -161,7 +170,8 @@ impl Matrix {
                 tally.came = vec!["skipped: the server is too old".to_owned()];
                 break;
             }
-            let (mut came, mut needs_more) = (outcome(&ended), false);
+            let mut came = outcome(&ended);
+            let mut needs_more = false;
             // A recipe that only runs `cargo test` leaves no run folder.
             let is_recorded = recording.0.exists() || row.words().first() != Some(&"recipe");
             if is_recorded && matches!(ended.code, Some(0 | 1)) {

@@ -20,7 +20,8 @@ impl Recording {
 
     /// Counts the power losses that came after an acknowledged update, so that they could lose one.
     pub(super) fn power_losses(&self) -> Result<u64> {
-        let (mut count, mut was_updated) = (0, false);
+        let mut count = 0;
+        let mut was_updated = false;
         for event in self.events()? {
             let event = event?;
             match event["f"].as_str().unwrap_or_default() {
@@ -51,7 +52,7 @@ impl Recording {
     pub(super) fn plans_power_loss(&self) -> Result<bool> {
         let plan = self.plan()?;
         let injections = plan["injections"].as_array().into_iter().flatten();
-        let mut kinds = injections.filter_map(|it| it["kind"].as_str());
+        let mut kinds = injections.filter_map(|injection| injection["kind"].as_str());
         Ok(kinds.any(|kind| kind.starts_with(POWER_LOSS)))
     }
 

@@ -50,7 +50,8 @@ impl Runner {
     }
 
     pub(super) fn replay(&self, recording: &Path, out: &Path) -> Result<Ended> {
-        let (replay, keep) = (OsStr::new("replay"), OsStr::new("--keep-data"));
+        let replay = OsStr::new("replay");
+        let keep = OsStr::new("--keep-data");
         let words = [self.program.as_ref(), replay, recording.as_ref(), keep];
         self.start(&words.map(OsStr::to_owned), out)
     }

@@ -41,7 +41,7 @@ struct Arguments {
 /// The column "came" of each row, and the number of wrong runs.
 fn matrix(table: &str, options: &[&str]) -> Result<(Vec<String>, usize)> {
     let folder = tempfile::tempdir()?;
-    let [program, rows, out] = ["testimony", "table", "out"].map(|it| folder.path().join(it));
+    let [program, rows, out] = ["testimony", "table", "out"].map(|name| folder.path().join(name));
     fs::write(&rows, table)?;
     // Another test may fork while this process has a file open for writing, and Linux then refuses
     // to start that file. So `cp` writes the program.
@@ -51,12 +51,15 @@ fn matrix(table: &str, options: &[&str]) -> Result<(Vec<String>, usize)> {
         .args([&source, &program])
         .status()?;
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755))?;
-    let [rows, out] = [rows, out].map(|it| it.display().to_string());
+    let [rows, out] = [rows, out].map(|path| path.display().to_string());
     let words = ["matrix", "--seeds", "2", "--table", &rows, "--out", &out];
     let arguments = Arguments::try_parse_from(words.iter().chain(options))?;
     let (table, wrong) = arguments.matrix.run_with(&program)?;
-    let came = table.lines().skip(1).filter_map(|it| it.split('|').nth(1));
-    Ok((came.map(|it| it.trim().to_owned()).collect(), wrong))
+    let came = table
+        .lines()
+        .skip(1)
+        .filter_map(|row| row.split('|').nth(1));
+    Ok((came.map(|cell| cell.trim().to_owned()).collect(), wrong))
 }
 
 #[test]

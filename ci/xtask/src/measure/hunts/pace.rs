@@ -13,14 +13,14 @@ const HUNT: &str = "hunt --target etcd --for 3m";
 const RUN: &str = "run --target etcd --lab virtual --time 20s --seed 1";
 
 impl Hunts {
-    /// It needs all cores, so nothing else may run meanwhile.
+    /// Times a hunt and a run of etcd. They need all cores, so nothing else may run meanwhile.
     pub(super) fn pace(&self, program: &Path) -> Result<()> {
         for command in [HUNT, RUN] {
             let row = format!("`{command}`");
             if !self.known(&row, COLUMN)?.is_empty() {
                 continue;
             }
-            // An empty folder remembers no failover.
+            // In a new folder, the hunt cannot reuse a failover time that was measured earlier.
             let folder = tempfile::tempdir()?;
             let out = format!("--out={}", folder.path().display());
             let words = Vec::from_iter(command.split(' ').chain(["--json", &out]));
@@ -42,10 +42,8 @@ impl Hunts {
 }
 
 fn in_words(hunt: &Value) -> Option<String> {
-    let (had, missed) = (
-        hunt["faults"].as_object()?.len(),
-        hunt["never_injected"].as_array()?.len(),
-    );
+    let had = hunt["faults"].as_object()?.len();
+    let missed = hunt["never_injected"].as_array()?.len();
     Some(format!(
         "{} runs in {:.0} s, with {had} of {} kinds of faults and a backlog of {} updates",
         hunt["runs"],

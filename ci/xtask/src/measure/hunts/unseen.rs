@@ -13,7 +13,7 @@ use crate::toolbox;
 const COLUMN: &str = "found in 30 s of a core";
 const LIMIT: f64 = 30.0;
 const FIRST_SEED: u64 = 1_000;
-/// The time is looked at after so many runs.
+/// The runs of one batch. The limit of time is checked between batches.
 const BATCH: u64 = 40;
 
 impl Hunts {
@@ -34,12 +34,14 @@ impl Hunts {
 }
 
 fn time_to_find(program: &Path, bug: &str, target: &str) -> Result<Option<f64>> {
-    let (mut seconds, mut seed) = (0.0, FIRST_SEED);
+    let mut seconds = 0.0;
+    let mut seed = FIRST_SEED;
     while seconds < LIMIT {
         let seeds = format!("--seeds={seed}..{}", seed + BATCH);
         let words = ["--no-audit", "--target", target, &seeds];
         let (sum, cpu_seconds) = hunt(program, "sim", &words, &[("UNSEEN_BUG", bug)])?;
-        (seconds, seed) = (seconds + cpu_seconds, seed + BATCH);
+        seconds += cpu_seconds;
+        seed += BATCH;
         if let Some(finding) = sum["findings"].get(0) {
             toolbox::say(&format!("{bug}, {seconds:.1} s: {}", finding["what"]));
             return Ok((seconds <= LIMIT).then_some(seconds));

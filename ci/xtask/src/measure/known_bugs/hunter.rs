@@ -15,9 +15,9 @@ use super::score::{LIMIT, Score};
 use super::table::{Bug, System};
 use crate::toolbox;
 
-/// A check is a test, and begins with the same seed every time.
+/// The first seed of `--check`, which is a test and so must be repeatable.
 const CHECKED_SEED: u64 = 1_000_000;
-/// A leg of at least so many seconds is long enough for a run of every system.
+/// A leg of at least this many seconds is long enough for a run of every system.
 const ENOUGH_SECONDS: f64 = 200.0;
 /// A hunt gives up if its first cluster does not start, which now and then happens to NATS.
 const ATTEMPTS: u32 = 3;
@@ -27,22 +27,22 @@ pub(super) struct Goal<'a> {
     pub(super) system: &'a System,
     pub(super) version: &'a str,
     pub(super) start: u64,
-    /// It goes on until these are found, other starts have decided them, or their time is over.
+    /// The hunt goes on until these bugs are found, other starts have decided them, or time is up.
     pub(super) sought: Vec<&'a Bug>,
-    /// It lasts at least so many seconds.
+    /// The least duration of the hunt, in seconds.
     pub(super) least: f64,
 }
 
 impl<'a> Goal<'a> {
     /// The goal of this start, which is added if it is new.
-    pub(super) fn among<'b>(
+    pub(super) fn find_or_add<'b>(
         goals: &'b mut Vec<Goal<'a>>,
         system: &'a System,
         version: &'a str,
         start: u64,
     ) -> &'b mut Goal<'a> {
-        let is_it = |goal: &Goal<'_>| goal.version == version && goal.start == start;
-        let index = goals.iter().position(is_it).unwrap_or_else(|| {
+        let is_same_start = |goal: &Goal<'_>| goal.version == version && goal.start == start;
+        let index = goals.iter().position(is_same_start).unwrap_or_else(|| {
             goals.push(Goal {
                 system,
                 version,
@@ -62,9 +62,10 @@ impl<'a> Goal<'a> {
         let is_missing = |bug: &&Bug| {
             hunt.until(&bug.name).is_none() && Score::of(bug, results).is_found_enough().is_none()
         };
-        let due = match self.sought.iter().any(is_missing) {
-            true => self.least.max(LIMIT),
-            false => self.least,
+        let due = if self.sought.iter().any(is_missing) {
+            self.least.max(LIMIT)
+        } else {
+            self.least
         };
         let left = due - hunt.seconds();
         let seed = hunt.next_seed();
@@ -72,7 +73,8 @@ impl<'a> Goal<'a> {
     }
 
     fn title(&self) -> String {
-        let (system, version) = (&self.system.name, self.version);
+        let system = &self.system.name;
+        let version = self.version;
         format!("{system} {version}, start {}", self.start)
     }
 }
@@ -94,7 +96,7 @@ struct HuntTally {
 }
 
 impl HuntTally {
-    /// Whether a hunt that was given so many seconds is recorded. A start's last leg may be too
+    /// Whether a hunt that was given this many seconds is recorded. A start's last leg may be too
     /// short for any run to end, and then adds only its time.
     fn counts_as_leg(&self, given: f64) -> bool {
         let was_too_short = given < ENOUGH_SECONDS && self.runs == 0 && self.troubles.is_empty();
@@ -156,7 +158,7 @@ impl Hunter {
         let home = home(&self.cache, goal.system, goal.version);
         self.install(goal, &home)?;
         toolbox::say(&format!("{}: hunting for {seconds} s", goal.title()));
-        // It stays until the next leg, for a look at the runs that were broken.
+        // This folder stays until the next leg, for a look at the runs that were broken.
         let out = home.join(format!("start-{}", goal.start));
         let mut attempts = 0;
         let tally = loop {
@@ -166,13 +168,14 @@ impl Hunter {
                 break tally;
             }
             attempts += 1;
-            let why = tally.troubles.first().map_or("", |it| &it.what);
+            let why = tally.troubles.first().map_or("", |trouble| &trouble.what);
             ensure!(attempts < ATTEMPTS, "no call was answered: {why}");
         };
         let mut findings = Vec::new();
         for cause in tally.findings {
             let finding = keep(goal.system, &home, cause)?;
-            let (kind, bugs) = (&finding.kind, &finding.bugs);
+            let kind = &finding.kind;
+            let bugs = &finding.bugs;
             toolbox::say(&format!("{}: {kind} {bugs:?}", goal.title()));
             findings.push(finding);
         }
@@ -198,7 +201,8 @@ impl Hunter {
         seed: Option<u64>,
         time: f64,
     ) -> Result<HuntTally> {
-        let (scenario, log) = (goal.system.scenario(), out.join("log"));
+        let scenario = goal.system.scenario();
+        let log = out.join("log");
         let output = toolbox::command(&self.program)
             .current_dir(scenario.parent().unwrap_or(home))
             .arg("hunt")
@@ -245,7 +249,7 @@ impl Hunter {
             .status()
             .with_context(|| format!("{} could not be started", script.display()))?;
         ensure!(status.success(), "{} failed: {status}", script.display());
-        // Without it the hunt would silently test whichever version this machine has.
+        // Without `bin`, the hunt would silently test whichever version this machine has.
         let has_programs = home.join("bin").is_dir();
         ensure!(has_programs, "{} left no folder `bin`", script.display());
         Ok(fs::write(mark, "")?)
@@ -291,7 +295,8 @@ fn keep(system: &System, home: &Path, cause: Cause) -> Result<Finding> {
     })
 }
 
-/// The results are committed, and a panic names the source of a crate where Cargo unpacked it.
+/// Removes this machine's paths from a message, because the results are committed. A panic names a
+/// crate's source by the folder into which Cargo unpacked it.
 fn without_local_paths(text: &str, home: &Path) -> String {
     let text = text.replace(&*home.to_string_lossy(), ".");
     let words = text.split(' ').map(|word| {
@@ -308,17 +313,18 @@ fn bugs_shown(system: &System, kind: &str, run: &Path) -> Vec<String> {
         shell.args(["-ec", &bug.evidence]).current_dir(run);
         shell.env("SYSTEM", system.folder());
         let status = shell.stdin(Stdio::null()).stdout(Stdio::null()).status();
-        status.is_ok_and(|it| it.success())
+        status.is_ok_and(|status| status.success())
     };
     let bugs = system.bugs.iter();
-    let bugs = bugs.filter(|bug| bug.kinds.iter().any(|it| it == kind));
+    let bugs = bugs.filter(|bug| bug.kinds.iter().any(|listed| listed == kind));
     Vec::from_iter(bugs.filter(has_evidence).map(|bug| bug.name.clone()))
 }
 
 fn empty(folder: &Path) -> Result<()> {
-    let removed = match folder.exists() {
-        true => fs::remove_dir_all(folder),
-        false => Ok(()),
+    let removed = if folder.exists() {
+        fs::remove_dir_all(folder)
+    } else {
+        Ok(())
     };
     let made = removed.and_then(|()| fs::create_dir_all(folder));
     made.with_context(|| folder.display().to_string())
@@ -361,7 +367,8 @@ mod tests {
         let mut tally = HuntTally::default();
         assert!(tally.counts_as_leg(7.0));
         assert!(!tally.counts_as_leg(ENOUGH_SECONDS));
-        (tally.runs, tally.broken) = (1, 1);
+        tally.runs = 1;
+        tally.broken = 1;
         assert!(!tally.counts_as_leg(7.0));
     }
 
@@ -374,9 +381,10 @@ mod tests {
 
     #[test]
     fn a_hunt_resumes_at_its_next_seed_and_ends_once_its_bugs_are_found() {
-        let (system, bug) = (System::default(), bug("this", "crash", ""));
+        let system = System::default();
+        let bug = bug("this", "crash", "");
         let mut goals = Vec::new();
-        let goal = Goal::among(&mut goals, &system, "1.0", 2);
+        let goal = Goal::find_or_add(&mut goals, &system, "1.0", 2);
         goal.sought.push(&bug);
         let mut results = Results::default();
         assert_eq!(goal.next_leg(&results), Some((None, LIMIT)));

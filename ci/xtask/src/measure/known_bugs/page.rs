@@ -19,8 +19,11 @@ pub(super) fn write(systems: &[System]) -> Result<String> {
 }
 
 fn tables(systems: &[System]) -> Result<String> {
-    let (mut known, mut obstacles, mut newest) = (Vec::new(), Vec::new(), Vec::new());
-    let (mut counted, mut unmeasured) = (0, 0);
+    let mut known = Vec::new();
+    let mut obstacles = Vec::new();
+    let mut newest = Vec::new();
+    let mut counted = 0;
+    let mut unmeasured = 0;
     for system in systems {
         let results = Results::read(system)?;
         for bug in &system.bugs {
@@ -35,7 +38,7 @@ fn tables(systems: &[System]) -> Result<String> {
         }
         newest.extend(newest_row(system, &results));
     }
-    let listed: usize = systems.iter().map(|it| it.bugs.len()).sum();
+    let listed: usize = systems.iter().map(|system| system.bugs.len()).sum();
     let known_head = "bug | buggy → fixed | symptom | lab | runs to find | fixed version | counts";
     let newest_head = "system | version | lab | judged runs | unjudged | findings | remark";
     let open = match unmeasured {
@@ -60,8 +63,9 @@ fn known_row(bug: &Bug, score: &Score, results: &Results) -> String {
         Sighting::Missed(runs) => format!("not in {runs}"),
         Sighting::Unmeasured => "unmeasured".to_owned(),
     };
-    let is_needed =
-        |it: &&Sighting| **it != Sighting::Unmeasured || score.is_found_enough().is_none();
+    let is_needed = |sighting: &&Sighting| {
+        **sighting != Sighting::Unmeasured || score.is_found_enough().is_none()
+    };
     let control = match score.control {
         Sighting::Found(runs) | Sighting::Late(runs) => format!("shows it in {runs} runs"),
         Sighting::Missed(runs) => match results.hunt(&bug.fixed, 1).findings().count() {
@@ -95,15 +99,18 @@ fn newest_row(system: &System, results: &Results) -> Option<String> {
         *kinds.entry(&finding.kind).or_default() += 1;
     }
     let red = Vec::from_iter(kinds.iter().map(|(kind, runs)| format!("{runs} {kind}")));
-    let red = match (hunt.sum(|leg| leg.runs), red.is_empty()) {
-        (0, _) => "unmeasured".to_owned(),
-        (_, true) => "none".to_owned(),
-        (_, false) => red.join(", "),
+    let red = if hunt.sum(|leg| leg.runs) == 0 {
+        "unmeasured".to_owned()
+    } else if red.is_empty() {
+        "none".to_owned()
+    } else {
+        red.join(", ")
     };
     let judged = hunt.judged_runs();
-    let judged = match hunt.seconds() < NEWEST_LIMIT {
-        true => format!("{judged} so far"),
-        false => judged.to_string(),
+    let judged = if hunt.seconds() < NEWEST_LIMIT {
+        format!("{judged} so far")
+    } else {
+        judged.to_string()
     };
     Some(row(&[
         system.title.clone(),
@@ -124,7 +131,7 @@ fn versions(bug: &Bug) -> String {
     format!("{} → {}", bug.buggy, bug.fixed)
 }
 
-/// A text of the table may have several lines, and a cell has one.
+/// A row of a Markdown table, with each cell joined into one line and its `|` escaped.
 fn row(cells: &[String]) -> String {
     let cell = |text: &String| Vec::from_iter(text.split_whitespace()).join(" ");
     let cells = Vec::from_iter(cells.iter().map(|text| cell(text).replace('|', "\\|")));

@@ -80,12 +80,15 @@ impl Results {
         if after == before {
             return Ok(());
         }
-        after.legs.sort_by_key(|it| (it.version.clone(), it.start));
+        after
+            .legs
+            .sort_by_key(|leg| (leg.version.clone(), leg.start));
         let mut text = String::new();
         for leg in &after.legs {
             text += &(serde_json::to_string(leg)? + "\n");
         }
-        let (new, path) = (folder.join("results.new"), folder.join(FILE));
+        let new = folder.join("results.new");
+        let path = folder.join(FILE);
         let written = fs::write(&new, text).and_then(|()| fs::rename(&new, &path));
         written.with_context(|| path.display().to_string())
     }
@@ -119,7 +122,7 @@ impl Hunt<'_> {
     pub(super) fn next_seed(&self) -> Option<u64> {
         let leg = self.legs.last()?;
         // A finding can cut off runs of earlier seeds, which `runs` does not count.
-        let after_findings = leg.findings.iter().map(|it| it.seed + 1);
+        let after_findings = leg.findings.iter().map(|finding| finding.seed + 1);
         after_findings.chain([leg.seed? + leg.runs]).max()
     }
 
@@ -133,7 +136,7 @@ impl Hunt<'_> {
 
     /// The part of the hunt that it took to show this bug.
     pub(super) fn until(&self, bug: &str) -> Option<Self> {
-        let shows = |finding: &Finding| finding.bugs.iter().any(|it| it == bug);
+        let shows = |finding: &Finding| finding.bugs.iter().any(|name| name == bug);
         let mut legs = self.legs.iter();
         let last = legs.position(|leg| leg.findings.iter().any(shows))?;
         let legs = self.legs[..=last].to_vec();

@@ -13,11 +13,11 @@ const STARTS_NEEDED: usize = 2;
 /// What a hunt has shown of one bug.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Sighting {
-    /// It was found within so many judged runs.
+    /// The bug was found within this many judged runs.
     Found(u64),
-    /// It was found within so many judged runs, of which the last ended after the time was over.
+    /// The bug was found within this many judged runs, but only after the limit of time.
     Late(u64),
-    /// It was not found in so many judged runs, which used up the time.
+    /// The bug was not found in this many judged runs, which used up the time.
     Missed(u64),
     /// The hunt is not over, or most of its runs were broken or undecided.
     Unmeasured,
@@ -60,8 +60,8 @@ impl Score {
     /// Whether enough starts found the bug in time; `None` while another start could decide that.
     pub(super) fn is_found_enough(&self) -> Option<bool> {
         let count = |is: fn(&&Sighting) -> bool| self.starts.iter().filter(is).count();
-        let in_time = count(|it| matches!(it, Sighting::Found(_)));
-        let open = count(|it| **it == Sighting::Unmeasured);
+        let in_time = count(|sighting| matches!(sighting, Sighting::Found(_)));
+        let open = count(|sighting| **sighting == Sighting::Unmeasured);
         let is_enough = in_time >= STARTS_NEEDED;
         (is_enough || in_time + open < STARTS_NEEDED).then_some(is_enough)
     }

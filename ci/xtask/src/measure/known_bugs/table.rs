@@ -57,7 +57,7 @@ impl System {
     pub(super) fn scenario(&self) -> PathBuf {
         let usual = || self.folder().join("scenario.toml");
         let named = self.scenario.as_ref();
-        named.map_or_else(usual, |it| toolbox::root().join(it))
+        named.map_or_else(usual, |path| toolbox::root().join(path))
     }
 }
 
@@ -68,10 +68,10 @@ pub(super) fn read() -> Result<Vec<System>> {
 
 fn parse(text: &str) -> Result<Vec<System>> {
     let systems = toml::from_str::<Table>(text)?.system;
-    let bugs = || systems.iter().flat_map(|it| &it.bugs);
-    let names = systems.iter().map(|it| &it.name);
+    let bugs = || systems.iter().flat_map(|system| &system.bugs);
+    let names = systems.iter().map(|system| &system.name);
     let mut seen = BTreeSet::new();
-    for name in names.chain(bugs().map(|it| &it.name)) {
+    for name in names.chain(bugs().map(|bug| &bug.name)) {
         ensure!(seen.insert(name), "the name `{name}` occurs twice");
     }
     for bug in bugs() {
@@ -93,7 +93,7 @@ mod tests {
         assert!(parse(&format!("{row}evidence = 'grep -q x log'")).is_ok());
     }
 
-    /// The benchmark is blind.
+    /// The benchmark is blind: a scenario must not steer the hunt towards a known bug.
     #[test]
     fn no_hunted_scenario_names_a_trigger_an_injection_a_script_or_a_seed() {
         for system in read().unwrap() {

@@ -21,50 +21,84 @@ pub(super) struct Turn<'a> {
 }
 
 /// The JSON fields of a call and those of its answer.
-pub(super) type Exchange = (String, String);
+#[derive(Clone)]
+pub(super) struct Exchange {
+    pub(super) call: String,
+    pub(super) answer: String,
+}
+
+/// The number of clients, and of the calls that they make together.
+#[derive(Clone, Copy)]
+pub(super) struct Load {
+    pub(super) clients: usize,
+    pub(super) calls: usize,
+    /// The share of the calls whose outcome is unknown.
+    pub(super) unknown: f64,
+}
+
+/// One line of a history.
+struct Event {
+    process: usize,
+    /// The event's other fields, as JSON without the braces.
+    fields: String,
+}
 
 /// What a client does next.
 enum Phase {
     Call,
-    /// Its call has this line.
-    TakeEffect(usize),
-    /// With these fields, and whether its outcome is known.
-    Return(String, bool),
+    /// Its open call, which is the event number `line`, takes effect.
+    TakeEffect {
+        line: usize,
+    },
+    /// It records the end of its call with these fields.
+    Return {
+        fields: String,
+        is_known: bool,
+    },
 }
 
 /// A history in JSON lines.
 pub(super) struct Generated {
     header: String,
-    /// Each event's process and other fields.
-    events: Vec<(usize, String)>,
+    events: Vec<Event>,
     has_times: bool,
     pub(super) is_legal: bool,
 }
 
 impl Generated {
-    /// Lets so many clients make so many calls, of which a share has an unknown outcome.
+    /// Records the clients' calls to `store`. Each step advances a random client by one phase, so
+    /// calls overlap, and each takes effect between its call and its return.
     pub(super) fn of(
         header: &str,
-        (clients, calls, unknown): (usize, usize, f64),
+        load: Load,
         store: &mut dyn FnMut(Turn<'_>) -> Exchange,
     ) -> Self {
         let rng = &mut ChaCha8Rng::seed_from_u64(1);
-        let mut phases: Vec<_> = (0..clients).map(|it| (it, Phase::Call)).collect();
-        let (mut events, mut called, mut now) = (Vec::new(), 0, 0);
-        while events.len() < 2 * calls {
-            let client = rng.random_range(0..clients);
+        let mut phases: Vec<_> = (0..load.clients)
+            .map(|process| (process, Phase::Call))
+            .collect();
+        let mut events = Vec::new();
+        let mut called = 0;
+        let mut now = 0;
+        while events.len() < 2 * load.calls {
+            let client = rng.random_range(0..load.clients);
             let (process, phase) = &mut phases[client];
             match std::mem::replace(phase, Phase::Call) {
-                Phase::Call if called == calls => {}
+                Phase::Call if called == load.calls => {}
                 Phase::Call => {
-                    (called, *phase) = (called + 1, Phase::TakeEffect(events.len()));
-                    events.push((*process, String::new()));
+                    called += 1;
+                    *phase = Phase::TakeEffect { line: events.len() };
+                    events.push(Event {
+                        process: *process,
+                        fields: String::new(),
+                    });
                 }
-                Phase::TakeEffect(line) => {
+                Phase::TakeEffect { line } => {
                     now += 1;
-                    let is_known = !rng.random_bool(unknown);
-                    let (happens, process) = (is_known || rng.random_bool(0.5), *process);
-                    let (call, answer) = store(Turn {
+                    let is_known = !rng.random_bool(load.unknown);
+                    let happens = is_known || rng.random_bool(0.5);
+                    let process = *process;
+                    let Exchange { call, answer } = store(Turn {
                         rng,
                         now,
                         client,
@@ -72,17 +106,25 @@ impl Generated {
                         is_known,
                         happens,
                     });
-                    events[line].1 = typed("invoke", &call);
+                    events[line].fields = typed("invoke", &call);
                     let end = if is_known {
                         typed("ok", &answer)
                     } else {
                         typed("info", &call)
                     };
-                    *phase = Phase::Return(end, is_known);
+                    *phase = Phase::Return {
+                        fields: end,
+                        is_known,
+                    };
                 }
-                Phase::Return(fields, is_known) => {
-                    events.push((*process, fields));
-                    *process += if is_known { 0 } else { clients };
+                Phase::Return { fields, is_known } => {
+                    events.push(Event {
+                        process: *process,
+                        fields,
+                    });
+                    if !is_known {
+                        *process += load.clients;
+                    }
                 }
             }
         }
@@ -96,17 +138,23 @@ impl Generated {
 
     /// Lets one more process make calls, after all others have ended.
     pub(super) fn then(mut self, exchanges: impl IntoIterator<Item = Exchange>) -> Self {
-        let process = self.events.iter().map(|it| it.0 + 1).max().unwrap_or(0);
-        for (call, answer) in exchanges {
+        let process = self
+            .events
+            .iter()
+            .map(|event| event.process + 1)
+            .max()
+            .unwrap_or(0);
+        for Exchange { call, answer } in exchanges {
             let both = [typed("invoke", &call), typed("ok", &answer)];
-            self.events.extend(both.map(|fields| (process, fields)));
+            self.events
+                .extend(both.map(|fields| Event { process, fields }));
         }
         self
     }
 
-    /// The same lines as the files of all processes would have them, one file after the other.
+    /// Sorts the events by process and drops their times, as if each process's file was appended.
     pub(super) fn by_process(mut self) -> Self {
-        self.events.sort_by_key(|it| it.0);
+        self.events.sort_by_key(|event| event.process);
         Generated {
             has_times: false,
             ..self
@@ -116,7 +164,7 @@ impl Generated {
     pub(super) fn save(&self, file: &Path) -> io::Result<()> {
         let mut out = BufWriter::new(File::create(file)?);
         writeln!(out, r#"{{"testimony":1,{}}}"#, self.header)?;
-        for (index, (process, fields)) in self.events.iter().enumerate() {
+        for (index, Event { process, fields }) in self.events.iter().enumerate() {
             write!(out, r#"{{"index":{index},"#)?;
             if self.has_times {
                 write!(out, r#""time":{},"#, index * 50_000)?;

@@ -1,6 +1,6 @@
 //! Histories of one client, in which the number of keys, ranges or holds grows with the length.
 
-use super::clients::{Exchange, Generated, Turn};
+use super::clients::{Exchange, Generated, Load, Turn};
 use super::stores::{acknowledged, answered};
 
 /// Repeats a round of calls, which gets its number from 1 on. Before them stands an `unknown` call
@@ -13,13 +13,21 @@ fn rounds(
 ) -> Generated {
     let lost = unknown.map_or(0, |_| calls / 200);
     let mut call = |_: Turn<'_>| acknowledged(unknown.unwrap_or_default().to_owned());
-    Generated::of(header, (1, lost, 1.0), &mut call).then((1..).flat_map(round).take(calls))
+    let load = Load {
+        clients: 1,
+        calls: lost,
+        unknown: 1.0,
+    };
+    Generated::of(header, load, &mut call).then((1..).flat_map(round).take(calls))
 }
 
 pub(super) fn listed_keys(calls: usize) -> Generated {
     rounds(r#""model":"watch""#, calls, None, |round| {
-        let (key, made, gone) = (format!(r#""jobs/{round}""#), 2 * round, 2 * round + 1);
-        let (list, event) = (r#""key":"jobs/""#, format!("[{made},{key},0]"));
+        let key = format!(r#""jobs/{round}""#);
+        let made = 2 * round;
+        let gone = 2 * round + 1;
+        let list = r#""key":"jobs/""#;
+        let event = format!("[{made},{key},0]");
         vec![
             answered(
                 format!(r#""f":"write","key":{key},"value":0"#),
@@ -79,7 +87,8 @@ pub(super) fn swapping_queue(calls: usize) -> Generated {
     rounds(header, calls, Some(DEQUEUE), |round| {
         let enqueue = |value: usize| acknowledged(format!(r#""f":"enqueue","value":{value}"#));
         let dequeue = |value: usize| answered(DEQUEUE.to_owned(), "value", &value.to_string());
-        let [first, second] = [2 * round, 2 * round + 1];
+        let first = 2 * round;
+        let second = first + 1;
         vec![
             enqueue(first),
             enqueue(second),

@@ -4,25 +4,43 @@ use std::collections::HashMap;
 
 use rand::RngExt;
 
-use super::clients::{Exchange, Generated, Turn};
+use super::clients::{Exchange, Generated, Load, Turn};
 
 const CLIENTS: usize = 10;
 const KEYS: usize = 10;
 /// The share of outcomes that are unknown.
 const UNKNOWN: f64 = 0.005;
 
+/// A written value and its logical time. Of two versions, the later one is greater.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Version {
+    time: usize,
+    value: usize,
+}
+
+fn usual_load(calls: usize) -> Load {
+    Load {
+        clients: CLIENTS,
+        calls,
+        unknown: UNKNOWN,
+    }
+}
+
 fn json(value: Option<usize>) -> String {
-    value.map_or("null".to_owned(), |it| it.to_string())
+    value.map_or("null".to_owned(), |value| value.to_string())
 }
 
 /// A call whose answer repeats it.
 pub(super) fn acknowledged(call: String) -> Exchange {
-    (call.clone(), call)
+    Exchange {
+        answer: call.clone(),
+        call,
+    }
 }
 
 pub(super) fn answered(call: String, field: &str, answer: &str) -> Exchange {
     let answer = format!(r#"{call},"{field}":{answer}"#);
-    (call, answer)
+    Exchange { call, answer }
 }
 
 fn write(key: usize, value: usize) -> Exchange {
@@ -41,7 +59,7 @@ fn read(key: usize, value: Option<usize>) -> Exchange {
 pub(super) fn growing_set(calls: usize) -> Generated {
     let mut elements = Vec::new();
     let header = r#""model":"set","promise":"eventual 0s""#;
-    let history = Generated::of(header, (CLIENTS, calls, UNKNOWN), &mut |turn| {
+    let history = Generated::of(header, usual_load(calls), &mut |turn| {
         elements.extend(turn.happens.then(|| turn.now.to_string()));
         acknowledged(format!(r#""f":"add","value":{}"#, turn.now))
     });
@@ -51,7 +69,8 @@ pub(super) fn growing_set(calls: usize) -> Generated {
 
 /// Streams that all clients send to, and that one client each polls to the end.
 pub(super) fn streams(calls: usize) -> Generated {
-    let (mut streams, mut polled) = (vec![Vec::new(); KEYS], [0; KEYS]);
+    let mut streams = vec![Vec::new(); KEYS];
+    let mut polled = [0; KEYS];
     let mut poll = |key: usize, stream: &[usize]| {
         let from = std::mem::replace(&mut polled[key], stream.len());
         let messages = (from..stream.len()).map(|at| format!("[{at},{}]", stream[at]));
@@ -63,7 +82,7 @@ pub(super) fn streams(calls: usize) -> Generated {
         )
     };
     let header = r#""model":"stream","promise":"stream 0s""#;
-    let history = Generated::of(header, (CLIENTS, calls, UNKNOWN), &mut |turn| {
+    let history = Generated::of(header, usual_load(calls), &mut |turn| {
         let key = turn.rng.random_range(0..KEYS);
         if turn.is_known && turn.rng.random_bool(0.5) {
             return poll(turn.client % KEYS, &streams[turn.client % KEYS]);
@@ -73,12 +92,13 @@ pub(super) fn streams(calls: usize) -> Generated {
         let call = format!(r#""f":"send","key":"k{key}","value":{}"#, turn.now);
         answered(call, "result", &offset)
     });
-    history.then((0..2 * KEYS).map(|it| poll(it / 2, &streams[it / 2])))
+    history.then((0..2 * KEYS).map(|round| poll(round / 2, &streams[round / 2])))
 }
 
 /// Prefixes under which all clients write, and that one client each watches to the end.
 pub(super) fn watches(calls: usize) -> Generated {
-    let (mut unwatched, mut watched) = (vec![Vec::new(); KEYS], [0; KEYS]);
+    let mut unwatched = vec![Vec::new(); KEYS];
+    let mut watched = [0; KEYS];
     let mut watch = |prefix: usize, events: &mut Vec<String>, newest: usize| {
         let from = std::mem::replace(&mut watched[prefix], newest) + 1;
         let call = format!(r#""f":"watch","key":"w{prefix}/","value":{from}"#);
@@ -89,63 +109,67 @@ pub(super) fn watches(calls: usize) -> Generated {
             &format!("[{}]", std::mem::take(events).join(",")),
         )
     };
-    let history = Generated::of(
-        r#""model":"watch""#,
-        (CLIENTS, calls, UNKNOWN),
-        &mut |turn| {
-            let (prefix, now) = (turn.rng.random_range(0..KEYS), turn.now);
-            if turn.is_known && turn.rng.random_bool(0.5) {
-                return watch(turn.client % KEYS, &mut unwatched[turn.client % KEYS], now);
-            }
-            let keys = [0, 1].map(|it| format!(r#""w{prefix}/{}""#, (now + it) % KEYS));
-            let (call, keys) = match &keys {
-                [a, b] if turn.rng.random_bool(0.1) => (
-                    format!(r#""f":"batch","value":{{{a}:{now},{b}:{now}}}"#),
-                    &keys[..],
-                ),
-                [key, _] => (
-                    format!(r#""f":"write","key":{key},"value":{now}"#),
-                    &keys[..1],
-                ),
-            };
-            let events = keys.iter().map(|key| format!("[{now},{key},{now}]"));
-            unwatched[prefix].extend(events.filter(|_| turn.happens));
-            answered(call, "result", &now.to_string())
-        },
-    );
-    history.then((0..KEYS).map(|it| watch(it, &mut unwatched[it], calls)))
+    let history = Generated::of(r#""model":"watch""#, usual_load(calls), &mut |turn| {
+        let prefix = turn.rng.random_range(0..KEYS);
+        let now = turn.now;
+        if turn.is_known && turn.rng.random_bool(0.5) {
+            return watch(turn.client % KEYS, &mut unwatched[turn.client % KEYS], now);
+        }
+        let keys = [0, 1].map(|offset| format!(r#""w{prefix}/{}""#, (now + offset) % KEYS));
+        let (call, keys) = match &keys {
+            [a, b] if turn.rng.random_bool(0.1) => (
+                format!(r#""f":"batch","value":{{{a}:{now},{b}:{now}}}"#),
+                &keys[..],
+            ),
+            [key, _] => (
+                format!(r#""f":"write","key":{key},"value":{now}"#),
+                &keys[..1],
+            ),
+        };
+        if turn.happens {
+            unwatched[prefix].extend(keys.iter().map(|key| format!("[{now},{key},{now}]")));
+        }
+        answered(call, "result", &now.to_string())
+    });
+    history.then((0..KEYS).map(|prefix| watch(prefix, &mut unwatched[prefix], calls)))
 }
 
 /// Three replicas of a map, which now and then take over each other's later writes.
 pub(super) fn replicas(calls: usize) -> Generated {
-    // By replica and key: the Lamport time of a write, and its value.
-    let mut replicas = [[None::<(usize, usize)>; KEYS]; 3];
+    // The latest write by replica and key, with its Lamport time.
+    let mut replicas = [[None::<Version>; KEYS]; 3];
     let header = r#""model":"kv","promise":"causal""#;
-    Generated::of(header, (CLIENTS, calls, UNKNOWN), &mut |turn| {
-        let (other, key) = (
-            replicas[turn.rng.random_range(0..3)],
-            turn.rng.random_range(0..KEYS),
-        );
+    Generated::of(header, usual_load(calls), &mut |turn| {
+        let other = replicas[turn.rng.random_range(0..3)];
+        let key = turn.rng.random_range(0..KEYS);
         let own = &mut replicas[turn.client % 3];
         if turn.rng.random_bool(0.15) {
             *own = std::array::from_fn(|key| own[key].max(other[key]));
         }
         if turn.rng.random_bool(0.5) {
-            return read(key, own[key].map(|it| it.1));
+            return read(key, own[key].map(|version| version.value));
         }
-        let clock = own.iter().flatten().map(|it| it.0 + 1).max().unwrap_or(0);
+        let clock = own
+            .iter()
+            .flatten()
+            .map(|version| version.time + 1)
+            .max()
+            .unwrap_or(0);
         if turn.happens {
-            own[key] = Some((clock, turn.now));
+            own[key] = Some(Version {
+                time: clock,
+                value: turn.now,
+            });
         }
         write(key, turn.now)
     })
 }
 
-/// One log of writes, of which a process may see an old beginning, but never a shorter one again.
+/// One log of writes. Each process sees a prefix of it, which may lag but never shrinks.
 #[derive(Default)]
 struct LaggingLog {
     /// By key: the turn and the value of each write.
-    writes: HashMap<usize, Vec<(usize, usize)>>,
+    writes: HashMap<usize, Vec<Version>>,
     /// By process: the last turn that it has seen.
     seen: HashMap<usize, usize>,
 }
@@ -163,12 +187,19 @@ impl LaggingLog {
 
     fn value(&self, key: usize, seen: usize) -> Option<usize> {
         let mut writes = self.writes.get(&key)?.iter();
-        writes.rfind(|it| it.0 <= seen).map(|it| it.1)
+        writes
+            .rfind(|version| version.time <= seen)
+            .map(|version| version.value)
     }
 
     fn write(&mut self, turn: &Turn<'_>, key: usize, value: usize) {
         let writes = self.writes.entry(key).or_default();
-        writes.extend(turn.happens.then_some((turn.now, value)));
+        if turn.happens {
+            writes.push(Version {
+                time: turn.now,
+                value,
+            });
+        }
     }
 }
 
@@ -177,15 +208,16 @@ pub(super) fn lagging_log(calls: usize) -> Generated {
     lagging(r#""model":"kv","promise":"sequential""#, KEYS, calls)
 }
 
-/// The same, where most reads return a value that was written thousands of calls before.
+/// A lagging map in which most reads return a value that was written thousands of calls before.
 pub(super) fn lagging_log_of_many_keys(calls: usize) -> Generated {
     lagging(r#""model":"kv","promise":"causal""#, 10_000, calls)
 }
 
 fn lagging(header: &str, keys: usize, calls: usize) -> Generated {
     let mut log = LaggingLog::default();
-    Generated::of(header, (CLIENTS, calls, UNKNOWN), &mut |mut turn| {
-        let (key, writes) = (turn.rng.random_range(0..keys), turn.rng.random_bool(0.5));
+    Generated::of(header, usual_load(calls), &mut |mut turn| {
+        let key = turn.rng.random_range(0..keys);
+        let writes = turn.rng.random_bool(0.5);
         let seen = log.catch_up(&mut turn, if writes { 0 } else { 8 * CLIENTS });
         if !writes {
             return read(key, log.value(key, seen));
@@ -197,39 +229,47 @@ fn lagging(header: &str, keys: usize, calls: usize) -> Generated {
 
 /// At the end of a map's history, a process reads a value that it has overwritten.
 pub(super) fn with_stale_read(history: Generated) -> Generated {
-    let [old, new] = [1 << 30, 1 << 31];
+    let old = 1 << 30;
+    let new = 1 << 31;
     let mut history = history.then([write(0, old), write(0, new), read(0, Some(old))]);
     history.is_legal = false;
     history
 }
 
 pub(super) fn many_registers(calls: usize) -> Generated {
-    registers((CLIENTS, calls, UNKNOWN), 1_000)
+    registers(usual_load(calls), 1_000)
 }
 
 pub(super) fn busy_registers(calls: usize) -> Generated {
-    registers((50, calls, 0.05), 20)
+    let load = Load {
+        clients: 50,
+        calls,
+        unknown: 0.05,
+    };
+    registers(load, 20)
 }
 
 /// Serializable transactions of one to four reads and blind writes. Those that only read lag by up
 /// to sixteen calls of each client.
-fn registers(crowd: (usize, usize, f64), keys: usize) -> Generated {
+fn registers(load: Load, keys: usize) -> Generated {
     let header = r#""model":"txn","level":"serializable","real-time":false"#;
     let mut log = LaggingLog::default();
-    Generated::of(header, crowd, &mut |mut turn| {
+    Generated::of(header, load, &mut |mut turn| {
         let count = turn.rng.random_range(1..=4);
         let draw = |_| (turn.rng.random_range(0..keys), turn.rng.random_bool(0.5));
         let steps: Vec<(usize, bool)> = (0..count).map(draw).collect();
-        let lag = if steps.iter().any(|it| it.1) {
+        let lag = if steps.iter().any(|&(_, writes)| writes) {
             0
         } else {
-            16 * crowd.0
+            16 * load.clients
         };
-        let (seen, mut both) = (log.catch_up(&mut turn, lag), [Vec::new(), Vec::new()]);
+        let seen = log.catch_up(&mut turn, lag);
+        let mut both = [Vec::new(), Vec::new()];
         for (value, (key, writes)) in (4 * turn.now..).zip(steps) {
-            let (verb, values) = match writes {
-                true => ("w", [Some(value); 2]),
-                false => ("r", [None, log.value(key, seen)]),
+            let (verb, values) = if writes {
+                ("w", [Some(value); 2])
+            } else {
+                ("r", [None, log.value(key, seen)])
             };
             if writes {
                 log.write(&turn, key, value);
@@ -239,29 +279,33 @@ fn registers(crowd: (usize, usize, f64), keys: usize) -> Generated {
             }
         }
         let fields = |steps: Vec<String>| format!(r#""f":"txn","value":[{}]"#, steps.join(","));
-        both.map(fields).into()
+        let [call, answer] = both.map(fields);
+        Exchange { call, answer }
     })
 }
 
 /// A linearizable text that thirty clients read and append to, and overwrite once in twenty calls.
 pub(super) fn text(calls: usize) -> Generated {
     let mut text = String::new();
-    Generated::of(
-        r#""model":"kv","initial":"""#,
-        (30, calls, 0.0),
-        &mut |turn| {
-            let piece = format!("x {} {} y", turn.client, turn.now);
-            let f = match turn.rng.random_range(0..20) {
-                0 => "write",
-                1..10 => "append",
-                _ => {
-                    let call = r#""f":"read","key":"k0""#.to_owned();
-                    return answered(call, "value", &format!("{text:?}"));
-                }
-            };
-            text.truncate(if f == "write" { 0 } else { text.len() });
-            text.push_str(&piece);
-            acknowledged(format!(r#""f":"{f}","key":"k0","value":"{piece}""#))
-        },
-    )
+    let load = Load {
+        clients: 30,
+        calls,
+        unknown: 0.0,
+    };
+    Generated::of(r#""model":"kv","initial":"""#, load, &mut |turn| {
+        let piece = format!("x {} {} y", turn.client, turn.now);
+        let f = match turn.rng.random_range(0..20) {
+            0 => "write",
+            1..10 => "append",
+            _ => {
+                let call = r#""f":"read","key":"k0""#.to_owned();
+                return answered(call, "value", &format!("{text:?}"));
+            }
+        };
+        if f == "write" {
+            text.clear();
+        }
+        text.push_str(&piece);
+        acknowledged(format!(r#""f":"{f}","key":"k0","value":"{piece}""#))
+    })
 }

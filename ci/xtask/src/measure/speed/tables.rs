@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use rand::RngExt;
 
-use super::clients::Generated;
+use super::clients::{Exchange, Generated, Load};
 
 /// What a table is like.
 #[derive(Clone, Copy, Default)]
@@ -65,18 +65,26 @@ fn pairs(rows: &mut dyn Iterator<Item = (&usize, &usize)>) -> String {
 
 impl TableShape {
     fn history(self, calls: usize) -> Generated {
-        let filled = (0..self.rows).filter(|_| self.is_filled);
-        let mut values: BTreeMap<usize, usize> = filled.map(|key| (key, 0)).collect();
-        let beginning = match self.is_excerpt {
-            true => r#""excerpt":true"#.to_owned(),
-            false => format!(r#""initial-by-key":{}"#, pairs(&mut values.iter())),
+        let mut values: BTreeMap<usize, usize> = BTreeMap::new();
+        if self.is_filled {
+            values.extend((0..self.rows).map(|key| (key, 0)));
+        }
+        let beginning = if self.is_excerpt {
+            r#""excerpt":true"#.to_owned()
+        } else {
+            format!(r#""initial-by-key":{}"#, pairs(&mut values.iter()))
         };
         let header = format!(r#""model":"txn","level":"strict-serializable",{beginning}"#);
-        Generated::of(&header, (1, calls, 0.0), &mut |turn| {
+        let load = Load {
+            clients: 1,
+            calls,
+            unknown: 0.0,
+        };
+        Generated::of(&header, load, &mut |turn| {
             let [read, written] = [0; 2].map(|_| turn.rng.random_range(0..self.rows));
             let (asked, answer) = if self.has_queries && turn.now % 10 == 0 {
                 let divisor = self.rows / 10;
-                let mut found = values.iter().filter(|row| row.1 % divisor == 1);
+                let mut found = values.iter().filter(|&(_, value)| value % divisor == 1);
                 (format!(r#""rp",["mod",{divisor},1]"#), pairs(&mut found))
             } else {
                 let found = values.get(&read).map(usize::to_string);
@@ -90,7 +98,10 @@ impl TableShape {
                 format!(r#"["w","k{written}",{}]"#, turn.now)
             };
             let fields = |found: &str| format!(r#""f":"txn","value":[[{asked},{found}],{write}]"#);
-            (fields("null"), fields(&answer))
+            Exchange {
+                call: fields("null"),
+                answer: fields(&answer),
+            }
         })
     }
 }
