@@ -26,12 +26,19 @@ pub(super) enum Failure {
 /// Where a promise is broken. Operations go by their number in the judged history.
 #[derive(Default)]
 pub(super) struct Suspects {
-    /// Operations that are likely to break it on their own.
+    /// Operations that probably break the promise without the rest of the history.
     pub(super) operations: Vec<u32>,
-    /// An operation, and another one that its answer must reflect and does not.
-    pub(super) missed: Option<(u32, u32)>,
+    /// An answer that does not reflect an operation that it must reflect.
+    pub(super) missed: Option<MissedOperation>,
     /// The contradiction in a sentence, if the decider has one.
     pub(super) headline: Option<String>,
+}
+
+/// The answer of `observer` must reflect the operation `missed`, and does not.
+#[derive(Clone, Copy)]
+pub(super) struct MissedOperation {
+    pub(super) observer: u32,
+    pub(super) missed: u32,
 }
 
 impl From<Reason> for Failure {
@@ -64,18 +71,17 @@ impl<'a> Attempt<'a> {
     }
 
     pub(super) fn new(model: Model, initial: Option<&'a Value>, budget: Budget) -> Self {
-        let (visits, bytes) = Default::default();
         Attempt {
             model,
             initial,
             slack: 0,
             budget,
-            visits,
-            bytes,
+            visits: Cell::new(0),
+            bytes: Cell::new(0),
         }
     }
 
-    /// A fresh attempt of at most so many steps.
+    /// A fresh attempt with a budget of at most `steps`.
     pub(super) fn within(&self, steps: u64) -> Self {
         let mut budget = self.budget.clone();
         budget.steps = budget.steps.min(steps);
@@ -106,20 +112,26 @@ impl<'a> Attempt<'a> {
         self.visits.set(self.visits.get() + steps * VISITS_PER_STEP);
     }
 
+    /// Charges the budget for `visits` visits to operations or edges.
     pub(super) fn visit(&self, visits: usize) {
         self.visits.set(self.visits.get() + visits as u64);
     }
 
+    /// Charges the budget for `bytes` of memory.
     pub(super) fn store(&self, bytes: usize) {
         self.bytes.set(self.bytes.get() + bytes as u64);
     }
 
+    /// Fails if the stop flag is raised, or the attempt has used up its steps or its memory.
     pub(super) fn may_go_on(&self) -> Result<(), Reason> {
-        match self.budget.stopped() {
-            true => Err(Reason::Stopped),
-            _ if self.steps() > self.budget.steps => Err(Reason::Steps),
-            _ if self.bytes.get() > self.budget.bytes => Err(Reason::Bytes),
-            _ => Ok(()),
+        if self.budget.stopped() {
+            Err(Reason::Stopped)
+        } else if self.steps() > self.budget.steps {
+            Err(Reason::Steps)
+        } else if self.bytes.get() > self.budget.bytes {
+            Err(Reason::Bytes)
+        } else {
+            Ok(())
         }
     }
 
@@ -142,12 +154,13 @@ impl<'a> Attempt<'a> {
 pub(super) fn excerpt(mut operations: Vec<Recorded>) -> RecordedHistory {
     for (op, before) in predecessors(&operations).into_iter().enumerate() {
         let called = Some(operations[op].called);
-        operations[op].after = before.filter(|&it| operations[it as usize].returned >= called);
+        operations[op].after =
+            before.filter(|&before| operations[before as usize].returned >= called);
     }
     History::from_operations(ranked(operations))
 }
 
-/// The last completed operation that the process of each one called before it.
+/// For each operation, the last completed operation that its process called before it.
 pub(super) fn predecessors(operations: &[Recorded]) -> Vec<Option<u32>> {
     let mut last: FxHashMap<u64, u32> = FxHashMap::default();
     let before = |(number, op): (u32, &Recorded)| match answer(op) {

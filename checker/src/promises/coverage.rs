@@ -7,16 +7,38 @@ use testimony_history::{Answer, Contents, Function, Promise, RecordedHistory};
 use super::attempt::{Attempt, predecessors};
 use crate::spec::operations::answer;
 
-/// Whether the earlier and the later operation of a session must be an update, or else have an
-/// answer, to test a promise; and that in words.
-fn roles(promise: Promise) -> Option<(Option<bool>, Option<bool>, &'static str)> {
-    Some(match promise {
-        Promise::Sequential | Promise::Causal => (None, None, "makes two calls"),
-        Promise::ReadYourWrites => (Some(true), Some(false), "reads a key after updating it"),
-        Promise::MonotonicReads => (Some(false), Some(false), "reads a key twice"),
-        Promise::MonotonicWrites => (Some(true), Some(true), "updates a key twice"),
-        Promise::WritesFollowReads => (Some(false), Some(true), "updates a key after reading it"),
+/// The kind of operation that a [`SessionPattern`] asks for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SessionRole {
+    Any,
+    Update,
+    /// An operation whose answer tells something about the object.
+    Read,
+}
+
+/// Two operations that one session must have in order to test a promise.
+struct SessionPattern {
+    earlier: SessionRole,
+    later: SessionRole,
+    /// The pattern in words, to follow "no process".
+    description: &'static str,
+}
+
+/// The pattern that tests a promise, or `None` if the promise is not about sessions.
+fn session_pattern(promise: Promise) -> Option<SessionPattern> {
+    use SessionRole::{Any, Read, Update};
+    let (earlier, later, description) = match promise {
+        Promise::Sequential | Promise::Causal => (Any, Any, "makes two calls"),
+        Promise::ReadYourWrites => (Update, Read, "reads a key after updating it"),
+        Promise::MonotonicReads => (Read, Read, "reads a key twice"),
+        Promise::MonotonicWrites => (Update, Update, "updates a key twice"),
+        Promise::WritesFollowReads => (Read, Update, "updates a key after reading it"),
         _ => return None,
+    };
+    Some(SessionPattern {
+        earlier,
+        later,
+        description,
     })
 }
 
@@ -26,22 +48,25 @@ pub(super) fn occasions(
     promise: Promise,
     parts: &[&RecordedHistory],
 ) -> u64 {
-    let Some((first, then, _)) = roles(promise) else {
+    let Some(pattern) = session_pattern(promise) else {
         return 0;
     };
     let mut occasions = 0;
     for all in parts.iter().map(|part| part.operations()) {
         let is_update = attempt.updates(all);
         let fits = |op: usize, role| match role {
-            Some(true) => is_update[op],
-            Some(false) => answer(&all[op]).is_some_and(|it| *it != Answer::default()),
-            None => true,
+            SessionRole::Update => is_update[op],
+            SessionRole::Read => {
+                answer(&all[op]).is_some_and(|answer| *answer != Answer::default())
+            }
+            SessionRole::Any => true,
         };
+        // For each operation: whether its session has had the pattern's earlier operation by then.
         let mut has_begun = Vec::new();
         for (op, before) in predecessors(all).into_iter().enumerate() {
-            let follows = before.is_some_and(|it| has_begun[it as usize]);
-            has_begun.push(follows || fits(op, first));
-            occasions += u64::from(follows && fits(op, then));
+            let follows = before.is_some_and(|before| has_begun[before as usize]);
+            has_begun.push(follows || fits(op, pattern.earlier));
+            occasions += u64::from(follows && fits(op, pattern.later));
         }
     }
     occasions
@@ -53,16 +78,18 @@ pub(super) fn gap<H: Deref<Target = RecordedHistory>>(
     promise: Promise,
     mut parts: impl Iterator<Item = H> + Clone,
 ) -> Option<String> {
-    let (_, then, what) = roles(promise)?;
+    let pattern = session_pattern(promise)?;
     if parts
         .clone()
         .all(|part| occasions(attempt, promise, &[&part]) == 0)
     {
+        let what = pattern.description;
         return Some(format!("no process {what}, so nothing tests \"{promise}\""));
     }
-    if then != Some(true) {
+    if pattern.later != SessionRole::Update {
         return None;
     }
+    // The order of updates shows only in an object that accumulates them.
     let appends = |part: H| {
         part.operations()
             .iter()

@@ -13,7 +13,7 @@ use crate::spec::operations::{Recorded, precedes};
 /// A longer history is not searched for a cycle.
 const OPERATIONS_MAX: usize = 40;
 
-/// By two operations: why the first must come before the second.
+/// A matrix: `reasons[a][b]` says why operation `a` must come before `b`, if it must.
 type Reasons = Vec<Vec<Option<Why>>>;
 
 /// The shortest cycle that the promise forbids, if the answers show one without a case distinction.
@@ -27,9 +27,13 @@ pub(super) fn shortest(
         return None;
     }
     let seen = seen(promise, all, facts);
+    // An operation must come before each update that is newer than the state that it observed.
     let mut missed = Vec::new();
     for (op, ending) in endings(all, facts) {
-        let others = ending.among.iter().filter(|it| !ending.tail.contains(it));
+        let others = ending
+            .among
+            .iter()
+            .filter(|update| !ending.tail.contains(update));
         let is_newer = |&update: &usize| match (&ending.bases[..], ending.from_start) {
             ([], true) => true,
             (&[base], false) => {
@@ -38,31 +42,31 @@ pub(super) fn shortest(
             _ => false,
         };
         let newer = others
-            .map(|&it| it as usize)
-            .filter(|&it| it != op)
+            .map(|&update| update as usize)
+            .filter(|&update| update != op)
             .filter(is_newer);
         missed.extend(newer.map(|update| (op, update)));
     }
-    let mut every = seen.clone();
+    let mut all_edges = seen.clone();
     for &(op, update) in &missed {
-        every[op][update].get_or_insert(Why::Missed);
+        all_edges[op][update].get_or_insert(Why::Missed);
     }
     // Causal consistency lets two operations miss each other.
-    let back = if is_total { &every } else { &seen };
+    let back = if is_total { &all_edges } else { &seen };
     let pairs = (0..all.len()).flat_map(|a| (0..all.len()).map(move |b| (a, b)));
-    let cycles = pairs.filter(|&(a, b)| every[a][b].is_some());
+    let cycles = pairs.filter(|&(a, b)| all_edges[a][b].is_some());
     let cycle = cycles
         .filter_map(|(a, b)| path(back, b, a))
         .min_by_key(Vec::len)?;
-    let joints = cycle.iter().zip(cycle.iter().cycle().skip(1));
+    let neighbours = cycle.iter().zip(cycle.iter().cycle().skip(1));
     let edge = |(&from, &to): (&usize, &usize)| {
         Some(CycleEdge {
             from: all[from].call.index,
             to: all[to].call.index,
-            why: every[from][to]?,
+            why: all_edges[from][to]?,
         })
     };
-    joints.map(edge).collect()
+    neighbours.map(edge).collect()
 }
 
 /// The endings that completed operations must have observed.
@@ -73,18 +77,20 @@ fn endings<'a>(
     let completed = facts
         .iter()
         .enumerate()
-        .filter(|it| all[it.0].returned.is_some());
+        .filter(|&(op, _)| all[op].returned.is_some());
     completed.flat_map(|(op, facts)| {
         let needs = facts.needs.iter();
         needs.filter_map(move |need| Some((op, need.as_ending()?)))
     })
 }
 
-/// The orders of clients and of real time, and the updates that an answer certainly shows.
+/// The edges of session order, of real time if the promise heeds it, and from each update to the
+/// answers that certainly show it.
 fn seen(promise: Promise, all: &[Recorded], facts: &[OperationFacts]) -> Reasons {
     let mut reasons = vec![vec![None; all.len()]; all.len()];
     for (op, before) in predecessors(all).into_iter().enumerate() {
-        for first in (0..op).filter(|&it| promise == Promise::Linearizable && precedes(all, it, op))
+        for first in
+            (0..op).filter(|&first| promise == Promise::Linearizable && precedes(all, first, op))
         {
             reasons[first][op] = Some(Why::RealTime);
         }
@@ -93,21 +99,24 @@ fn seen(promise: Promise, all: &[Recorded], facts: &[OperationFacts]) -> Reasons
         }
     }
     for (op, ending) in endings(all, facts) {
-        for source in ending.shown().filter(|&it| it as usize != op) {
+        for source in ending.shown().filter(|&source| source as usize != op) {
             reasons[source as usize][op].get_or_insert(Why::ReadsFrom);
         }
     }
     reasons
 }
 
-/// The shortest way from one operation to another, with both ends.
+/// The shortest path from one operation to another, with both ends. The breadth-first search runs
+/// backwards from `to`.
 fn path(reasons: &Reasons, from: usize, to: usize) -> Option<Vec<usize>> {
-    let (mut onward, mut open) = (vec![None; reasons.len()], VecDeque::from([to]));
+    let mut onward = vec![None; reasons.len()];
+    let mut open = VecDeque::from([to]);
     while let Some(op) = open.pop_front() {
         if op == from {
-            return Some(std::iter::successors(Some(from), |&it| onward[it]).collect());
+            return Some(std::iter::successors(Some(from), |&step| onward[step]).collect());
         }
-        for first in (0..reasons.len()).filter(|&it| it != to && reasons[it][op].is_some()) {
+        for first in (0..reasons.len()).filter(|&first| first != to && reasons[first][op].is_some())
+        {
             if onward[first].is_none() {
                 onward[first] = Some(op);
                 open.push_back(first);

@@ -13,9 +13,17 @@ use crate::spec::operations::Recorded;
 use crate::spec::partition::narrow;
 use crate::spec::verdict::{Reason, Verdict, Witness};
 
-/// When operations probably took effect, sorted by the index of their invocations: a position in
-/// the whole history, and a rank among those at that position. It only guides the search.
-pub(super) type Moments = Vec<(u64, (Position, u32))>;
+/// When an operation probably took effect. This only guides the search.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct LikelyMoment {
+    /// A position in the whole history.
+    pub(super) position: Position,
+    /// The rank among the operations at that position.
+    pub(super) rank: u32,
+}
+
+/// The index of each operation's invocation with its likely moment, sorted by index.
+pub(super) type Moments = Vec<(u64, LikelyMoment)>;
 
 /// A promise, and how to decide it.
 #[derive(Clone, Copy)]
@@ -70,7 +78,7 @@ impl Decider<'_> {
         order.order_by(|&op| {
             let index = all[op as usize].call.index;
             let place = self.moments.partition_point(|&(other, _)| other < index);
-            let (_, (position, rank)) = self.moments[place];
+            let (_, LikelyMoment { position, rank }) = self.moments[place];
             u64::from(position) << 32 | u64::from(rank)
         });
         order
@@ -91,17 +99,17 @@ impl Decider<'_> {
         views::decide(attempt, Promise::Sequential, all, &order, Some(pairs))
     }
 
-    /// A backdated read leaves the chain of its client's links, so its order is tested afterwards.
+    /// Decides bounded staleness: linearizes the history with its reads backdated by `lag`.
+    /// Backdating drops a read's links to its client's other calls, so their order is tested
+    /// afterwards.
     fn stale(
         self,
         attempt: &Attempt<'_>,
         history: &RecordedHistory,
         lag: Duration,
     ) -> Result<(), Failure> {
-        let (all, moved) = (
-            history.operations(),
-            timed::backdated(attempt, history, lag)?,
-        );
+        let all = history.operations();
+        let moved = timed::backdated(attempt, history, lag)?;
         let witness = self.linearize(attempt, history, &moved)?;
         if attempt.slack == 0 && all.iter().all(|op| op.after.is_none()) {
             return Ok(());
@@ -110,13 +118,20 @@ impl Decider<'_> {
         if joint::merges(all, &witness, &pairs) {
             return Ok(());
         }
-        let (moved, numbers) = (moved.operations(), joint::numbers(all));
+        let moved = moved.operations();
+        let numbers = joint::numbers(all);
         let number = |op: u32| numbers[&moved[op as usize].call.index];
         let in_time = joint::in_real_time(attempt, moved, 0..narrow(moved.len()))?;
-        pairs.extend(in_time.into_iter().map(|it| (number(it.0), number(it.1))));
+        pairs.extend(
+            in_time
+                .into_iter()
+                .map(|(first, then)| (number(first), number(then))),
+        );
         self.in_one_order(attempt, all, &witness, &pairs)
     }
 
+    /// Linearizes `moved`, which is `history` with adjusted times. Suspects are numbered as in
+    /// `history`.
     fn linearize(
         self,
         attempt: &Attempt<'_>,
@@ -136,14 +151,15 @@ impl Decider<'_> {
         let shown: FxHashSet<u64> = shown.map(|op| op.call.index).collect();
         let numbered = (0..).zip(history.operations());
         // The sentences about a lease would name processes and releases that were never recorded.
-        let is_true = found.explanation.is_plain() && !matches!(self.promise, Promise::Lease(_));
+        let headline_applies =
+            found.explanation.is_plain() && !matches!(self.promise, Promise::Lease(_));
         Err(Failure::Broken(Suspects {
             operations: numbered
-                .filter(|it| shown.contains(&it.1.call.index))
-                .map(|it| it.0)
+                .filter(|(_, op)| shown.contains(&op.call.index))
+                .map(|(number, _)| number)
                 .collect(),
             missed: None,
-            headline: is_true.then_some(found.explanation.headline),
+            headline: headline_applies.then_some(found.explanation.headline),
         }))
     }
 }

@@ -1,4 +1,9 @@
 //! Decides whether one queue delivered every element at least once, and nothing else.
+//!
+//! A dequeued value needs an enqueue that can have come before it. An element is lost only if a
+//! final dequeue found the queue empty after its enqueue, and more elements are missing than the
+//! dequeues of unknown outcome can have taken. Without such an empty dequeue, missing elements may
+//! still be queued, and the result is undecided.
 
 use std::fmt;
 
@@ -20,7 +25,7 @@ use crate::spec::verdict::Reason;
 pub struct Undelivered {
     /// The elements whose enqueue completed, and the initial ones.
     pub acknowledged: u64,
-    /// How many of them no dequeue returned.
+    /// How many acknowledged elements no dequeue returned.
     pub missing: u64,
     /// The dequeues of unknown outcome on the queues that miss elements.
     pub unknown_dequeues: u64,
@@ -41,7 +46,7 @@ pub fn undelivered(
     count(&CompactHistory::of(model, history), initial, promise, &keys)
 }
 
-/// The same for a history in columns, given the operations of each key.
+/// Like [`undelivered`], for a history in columns. `keys` lists the operations of each key.
 pub(super) fn count(
     history: &CompactHistory,
     initial: Option<&Value>,
@@ -51,8 +56,13 @@ pub(super) fn count(
     let mut sum = Undelivered::default();
     for key in keys {
         let queue = QueueOperations::of(history, initial, promise, key).ok()?;
-        let (missing, unknown) = (queue.missing() as u64, queue.unknown.len() as u64);
-        sum.acknowledged += queue.fates.iter().map(|it| u64::from(it.owed)).sum::<u64>();
+        let missing = queue.missing() as u64;
+        let unknown = queue.unknown.len() as u64;
+        sum.acknowledged += queue
+            .fates
+            .iter()
+            .map(|fate| u64::from(fate.owed))
+            .sum::<u64>();
         sum.missing += missing;
         sum.unknown_dequeues += if missing > 0 { unknown } else { 0 };
         sum.excused += missing.min(unknown);
@@ -62,20 +72,21 @@ pub(super) fn count(
 
 impl fmt::Display for Undelivered {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (missing, unknown) = (self.missing, self.unknown_dequeues);
+        let missing = self.missing;
+        let unknown = self.unknown_dequeues;
         let (were, them) = match missing {
             1 => ("was", "it"),
             _ => ("were", "them"),
         };
-        let (counted, taken) = match self.excused == missing {
-            true => (missing, them.to_owned()),
-            false => {
-                write!(f, "{missing} of ")?;
-                (self.acknowledged, format!("{} of them", self.excused))
-            }
+        let (counted, taken) = if self.excused == missing {
+            (missing, them.to_owned())
+        } else {
+            write!(f, "{missing} of ")?;
+            (self.acknowledged, format!("{} of them", self.excused))
         };
         let plural = |count| if count == 1 { "" } else { "s" };
-        let (elements, dequeues) = (plural(counted), plural(unknown));
+        let elements = plural(counted);
+        let dequeues = plural(unknown);
         write!(
             f,
             "{counted} acknowledged element{elements} {were} never delivered"
@@ -107,13 +118,20 @@ impl ValueFate {
     }
 }
 
+/// An enqueue or a dequeue of an element.
+#[derive(Clone, Copy)]
+struct ElementMove {
+    op: u32,
+    /// The index of the element's [`ValueFate`].
+    place: u32,
+}
+
 /// The operations on one queue, sorted by what they did.
 struct QueueOperations<'a> {
     history: &'a CompactHistory,
     fates: Vec<ValueFate>,
-    /// The enqueues that did not fail and the dequeues of an element, each with the place of its
-    /// value among the fates.
-    moves: Vec<(u32, u32)>,
+    /// The enqueues that did not fail and the dequeues of an element, in the order of their calls.
+    moves: Vec<ElementMove>,
     /// The dequeues of unknown outcome, if they may have taken an element.
     unknown: Vec<u32>,
     /// The dequeues that found nothing, and after which no dequeue found anything.
@@ -127,8 +145,10 @@ impl<'a> QueueOperations<'a> {
         promise: Promise,
         numbers: &[u32],
     ) -> Result<Self, String> {
-        let (mut fates, mut moves) = (Vec::<ValueFate>::new(), Vec::new());
-        let (mut unknown, mut empty) = (Vec::new(), Vec::new());
+        let mut fates = Vec::<ValueFate>::new();
+        let mut moves = Vec::new();
+        let mut unknown = Vec::new();
+        let mut empty = Vec::new();
         let mut places: FxHashMap<ValueId, usize> = FxHashMap::default();
         let mut elements = starting_elements(initial)?;
         elements.sort_unstable();
@@ -147,9 +167,10 @@ impl<'a> QueueOperations<'a> {
             });
         }
         for &op in numbers {
-            let it = &history.rows()[op as usize];
-            let is_enqueue = it.action == Action::Enqueue;
-            match (it.fate, if is_enqueue { it.argument } else { it.answer }) {
+            let row = &history.rows()[op as usize];
+            let is_enqueue = row.action == Action::Enqueue;
+            let element = if is_enqueue { row.argument } else { row.answer };
+            match (row.fate, element) {
                 (Fate::Failed, _) => {}
                 (_, ValueId::ABSENT) if is_enqueue => return Err("it has no `value`".to_owned()),
                 (_, ValueId::ABSENT) if promise == Promise::AtLeastOnceAcked => {}
@@ -157,18 +178,23 @@ impl<'a> QueueOperations<'a> {
                 (_, ValueId::NULL) if !is_enqueue => empty.push(op),
                 (fate, id) => {
                     let place = *places.entry(id).or_insert(fates.len());
-                    fates.extend((place == fates.len()).then(|| ValueFate {
-                        value: history.values().get(id),
-                        ..ValueFate::default()
-                    }));
-                    moves.push((op, narrow(place)));
+                    if place == fates.len() {
+                        fates.push(ValueFate {
+                            value: history.values().get(id),
+                            ..ValueFate::default()
+                        });
+                    }
+                    moves.push(ElementMove {
+                        op,
+                        place: narrow(place),
+                    });
                     if is_enqueue {
                         fates[place].owed += u32::from(fate.happened());
                         fates[place].first_enqueue.get_or_insert(op);
                     } else {
                         fates[place].delivered += 1;
                         // A queue that hides elements until it redelivers them only seemed empty.
-                        empty.retain(|&it| !history.precedes(it, op));
+                        empty.retain(|&dequeue| !history.precedes(dequeue, op));
                     }
                 }
             }
@@ -192,20 +218,20 @@ impl<'a> QueueOperations<'a> {
 
     fn decide(&self) -> Result<(), Failure> {
         let history = self.history;
-        for (at, &(op, place)) in self.moves.iter().enumerate() {
-            let (fate, returned) = (
-                &self.fates[place as usize],
-                history.rows()[op as usize].returned,
-            );
-            let is_invoked = |it: &&(u32, u32)| history.rows()[it.0 as usize].called <= returned;
-            let adds_it = |it: &(u32, u32)| {
-                it.1 == place && self.is_enqueue(it.0) && !history.precedes(op, it.0)
+        for (at, &ElementMove { op, place }) in self.moves.iter().enumerate() {
+            let fate = &self.fates[place as usize];
+            let returned = history.rows()[op as usize].returned;
+            let is_invoked =
+                |other: &&ElementMove| history.rows()[other.op as usize].called <= returned;
+            let adds_it = |other: &ElementMove| {
+                other.place == place && self.is_enqueue(other.op) && !history.precedes(op, other.op)
             };
             if fate.initially == 0
                 && fate.first_enqueue.is_none_or(|first| first > op)
                 && !self.moves[at..].iter().take_while(is_invoked).any(adds_it)
             {
-                let (process, value) = (history.client(op), short(&fate.value));
+                let process = history.client(op);
+                let value = short(&fate.value);
                 let how = format!(
                     "p{process} dequeued {value}, but no enqueue can have added it by then"
                 );
@@ -229,29 +255,33 @@ impl<'a> QueueOperations<'a> {
 
     /// Fails if more elements are missing at a final empty dequeue than unknown dequeues can take.
     fn loss(&self, end: u32) -> Result<(), Failure> {
-        let (history, few) = (self.history, self.unknown.len());
-        let mut owed = Vec::from_iter(self.fates.iter().map(|it| it.initially));
-        for &(op, place) in &self.moves {
+        let history = self.history;
+        let excusable = self.unknown.len();
+        let mut owed = Vec::from_iter(self.fates.iter().map(|fate| fate.initially));
+        for &ElementMove { op, place } in &self.moves {
             owed[place as usize] += u32::from(self.is_enqueue(op) && history.precedes(op, end));
         }
         let lost = |place: usize| owed[place].saturating_sub(self.fates[place].delivered) as usize;
         let places = (0..owed.len()).filter(|&place| lost(place) > 0);
-        let is_proven = places.clone().map(lost).sum::<usize>() > few;
-        let Some(first) = places
-            .min_by_key(|&it| &self.fates[it].value)
-            .filter(|_| is_proven)
-        else {
+        let is_proven = places.clone().map(lost).sum::<usize>() > excusable;
+        if !is_proven {
+            return Ok(());
+        }
+        let Some(first) = places.min_by_key(|&place| &self.fates[place].value) else {
             return Ok(());
         };
         // Against unknown dequeues the headline counts all missing elements, so all are shown.
         let is_shown = |place: usize| {
             let fate = &self.fates[place];
-            place == first || fate.initially > 0 || (few > 0 && fate.missing() > 0)
+            place == first || fate.initially > 0 || (excusable > 0 && fate.missing() > 0)
         };
-        let moves = self.moves.iter().filter(|it| is_shown(it.1 as usize));
-        let shown = Vec::from_iter(moves.map(|it| it.0).chain([end]));
+        let moves = self
+            .moves
+            .iter()
+            .filter(|moved| is_shown(moved.place as usize));
+        let shown = Vec::from_iter(moves.map(|moved| moved.op).chain([end]));
         let value = short(&self.fates[first].value);
-        let what = match (few, self.fates[first].delivered) {
+        let what = match (excusable, self.fates[first].delivered) {
             (0, 0) => format!("{value} was enqueued and never delivered"),
             (0, delivered) => format!(
                 "{value} was enqueued {} and delivered only {}",
@@ -260,7 +290,7 @@ impl<'a> QueueOperations<'a> {
             ),
             _ => format!(
                 "{} elements such as {value} were never delivered, and dequeues of unknown \
-                 outcome can have taken only {few}",
+                 outcome can have taken only {excusable}",
                 self.missing()
             ),
         };
@@ -270,10 +300,11 @@ impl<'a> QueueOperations<'a> {
     }
 }
 
-/// So many of the last empty dequeues are tried as the proof of a loss.
+/// How many of the last empty dequeues are tried as the proof of a loss.
 const ENDS_MAX: usize = 16;
 
-/// The suspects of a broken promise are a sound counterexample as they stand.
+/// Decides delivery for one queue. If the promise is broken, the suspects are a sound
+/// counterexample without further shrinking.
 pub(super) fn decide(
     attempt: &Attempt<'_>,
     promise: Promise,
@@ -284,7 +315,7 @@ pub(super) fn decide(
     decide_keys(&history, attempt.initial, promise, &[all])
 }
 
-/// The same for a history in columns, given the operations of each key.
+/// Decides delivery for each queue of a history in columns. `keys` lists the operations of each.
 pub(super) fn decide_keys(
     history: &CompactHistory,
     initial: Option<&Value>,

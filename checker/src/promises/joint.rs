@@ -10,7 +10,7 @@ use super::attempt::{Attempt, predecessors};
 use crate::spec::operations::Recorded;
 use crate::spec::verdict::{Reason, Witness};
 
-/// One operation must come before another.
+/// The numbers of two operations, of which the first must come before the second.
 pub(super) type Pair = (u32, u32);
 
 /// The number of each operation, by the index of its invocation.
@@ -22,7 +22,7 @@ pub(super) fn numbers(all: &[Recorded]) -> FxHashMap<u64, u32> {
 pub(super) fn links_keys(all: &[Recorded]) -> bool {
     let is_across = |op: &Recorded, before: u32| all[before as usize].input.key != op.input.key;
     all.iter()
-        .any(|op| op.after.is_some_and(|it| is_across(op, it)))
+        .any(|op| op.after.is_some_and(|before| is_across(op, before)))
 }
 
 /// The order of each client's calls.
@@ -40,13 +40,23 @@ pub(super) fn in_real_time(
     members: impl Iterator<Item = u32>,
 ) -> Result<Vec<Pair>, Reason> {
     let op = |number: u32| &all[number as usize];
-    let (mut recent, mut pairs) = (Vec::<u32>::new(), Vec::new());
+    let mut recent = Vec::<u32>::new();
+    let mut pairs = Vec::new();
     for member in members {
-        let has_ended = |it: &&u32| op(**it).returned < Some(op(member).called);
-        let latest = recent.iter().rfind(has_ended).map(|&it| op(it).called);
-        recent.retain(|&it| op(it).returned >= latest);
+        let has_ended = |earlier: &&u32| op(**earlier).returned < Some(op(member).called);
+        // An operation that returned before `latest` precedes the member by transitivity.
+        let latest = recent
+            .iter()
+            .rfind(has_ended)
+            .map(|&earlier| op(earlier).called);
+        recent.retain(|&earlier| op(earlier).returned >= latest);
         let known = pairs.len();
-        pairs.extend(recent.iter().filter(has_ended).map(|&it| (it, member)));
+        pairs.extend(
+            recent
+                .iter()
+                .filter(has_ended)
+                .map(|&earlier| (earlier, member)),
+        );
         attempt.store(32 * (pairs.len() - known));
         attempt.visit(recent.len());
         attempt.may_go_on()?;
@@ -58,19 +68,26 @@ pub(super) fn in_real_time(
 /// Whether one order of all operations keeps the orders of a witness, and these pairs. O(n).
 pub(super) fn merges(all: &[Recorded], witness: &Witness, pairs: &[Pair]) -> bool {
     let numbers = numbers(all);
-    let steps = witness.partitions.iter().flat_map(|it| it.order.windows(2));
+    let steps = witness
+        .partitions
+        .iter()
+        .flat_map(|partition| partition.order.windows(2));
     let steps = steps.map(|pair| (numbers[&pair[0]], numbers[&pair[1]]));
-    let (mut later, mut waits) = (vec![Vec::new(); all.len()], vec![0_u32; all.len()]);
+    // A topological sort reaches every operation exactly if the edges have no cycle.
+    let mut successors = vec![Vec::new(); all.len()];
+    let mut in_degree = vec![0_u32; all.len()];
     for (first, then) in steps.chain(pairs.iter().copied()) {
-        later[first as usize].push(then as usize);
-        waits[then as usize] += 1;
+        successors[first as usize].push(then as usize);
+        in_degree[then as usize] += 1;
     }
-    let mut free: Vec<usize> = (0..all.len()).filter(|&op| waits[op] == 0).collect();
+    let mut free: Vec<usize> = (0..all.len()).filter(|&op| in_degree[op] == 0).collect();
     while let Some(op) = free.pop() {
-        for &next in &later[op] {
-            waits[next] -= 1;
-            free.extend((waits[next] == 0).then_some(next));
+        for &next in &successors[op] {
+            in_degree[next] -= 1;
+            if in_degree[next] == 0 {
+                free.push(next);
+            }
         }
     }
-    waits.iter().all(|&it| it == 0)
+    in_degree.iter().all(|&count| count == 0)
 }

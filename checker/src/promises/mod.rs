@@ -37,13 +37,13 @@ use crate::spec::partition::malformed;
 pub use crate::spec::verdict::Standing;
 use crate::spec::verdict::{Algorithm, Exhausted, Judgement, Reason, Verdict, Witness};
 use attempt::{Attempt, Failure, by_key, counts, excerpt};
-use decide::{Decider, Moments};
+use decide::{Decider, LikelyMoment, Moments};
 pub use delivery::{Undelivered, undelivered};
 use one_pass::Circumstances;
 use views::rules::spans_keys;
 pub use words::meaning;
 
-/// A promise that is only shown beside the verdict is given up after so many hard keys.
+/// A promise that is only shown beside the verdict is given up after this many undecided keys.
 const HARD_KEYS_MAX: usize = 3;
 
 /// The steps for an order across linearizable keys, a fraction of a second.
@@ -55,11 +55,11 @@ const ACROSS_KEYS_STEPS: u64 = 1_000_000;
 /// Says what the header lacks, or why the events are no history of its model.
 pub fn check_recording(recording: &Recording, budget: &Budget) -> Result<Judgement, String> {
     let header = &recording.header;
-    let (model, initial) = (
-        header.model.ok_or("the header names no model")?,
-        header.initial.as_ref(),
-    );
-    let (history, _) = recording.history(model).map_err(|it| it.to_string())?;
+    let model = header.model.ok_or("the header names no model")?;
+    let initial = header.initial.as_ref();
+    let (history, _) = recording
+        .history(model)
+        .map_err(|error| error.to_string())?;
     let inquiry =
         || Inquiry::with_clock_error(model, initial, &history, budget, header.clock_error());
     Ok(match header.promise()?.or(Promise::only_for(model)) {
@@ -67,7 +67,8 @@ pub fn check_recording(recording: &Recording, budget: &Budget) -> Result<Judgeme
             let history = CompactHistory::of(model, &history);
             let mut circumstances = Circumstances::of(header);
             circumstances.budget = Some(budget);
-            one_pass::judge(&history, promise, circumstances).0
+            let (judgement, _) = one_pass::judge(&history, promise, circumstances);
+            judgement
         }
         Some(promise) => inquiry().judge(promise),
         None if joint::links_keys(history.operations()) => inquiry().judge(Promise::Linearizable),
@@ -111,7 +112,7 @@ impl<'a> HistorySource<'a> {
 
 /// The operations of one key.
 struct KeyPart {
-    /// Their numbers in the whole history.
+    /// The numbers of the key's operations in the whole history.
     numbers: Vec<u32>,
     /// Whether the key is known to be linearizable.
     is_linearizable: bool,
@@ -142,7 +143,8 @@ fn stronger(promise: Promise) -> Option<Promise> {
     }
 }
 
-/// Why a promise was not shown to hold, and on which key, unless in the whole history.
+/// The result of deciding a promise. A failure comes with its key, or with `None` if it concerns
+/// the whole history.
 type Attempted<'h> = Result<(), (Failure, Option<&'h KeyPart>)>;
 
 impl<'a> Inquiry<'a> {
@@ -156,7 +158,8 @@ impl<'a> Inquiry<'a> {
         Inquiry::with_clock_error(model, initial, history, budget, 0)
     }
 
-    /// The same for a history that was paired with a [clock error], which durations must allow for.
+    /// Like [`of`](Self::of), for a history that was paired with a [clock error], which durations
+    /// must allow for.
     ///
     /// [clock error]: testimony_history::Header::clock_error
     pub fn with_clock_error(
@@ -175,7 +178,8 @@ impl<'a> Inquiry<'a> {
         )
     }
 
-    /// The same for a history in columns, which saves a copy of every operation.
+    /// Like [`with_clock_error`](Self::with_clock_error), for a history in columns. That saves a
+    /// copy of every operation.
     pub fn of_columns(
         initial: Option<&'a Value>,
         history: &'a CompactHistory,
@@ -233,7 +237,10 @@ impl<'a> Inquiry<'a> {
             inquiry.add_key(key);
         }
         inquiry.moments.sort_unstable();
-        inquiry.witness.partitions.order_by_key(|it| it.key.clone());
+        inquiry
+            .witness
+            .partitions
+            .order_by_key(|partition| partition.key.clone());
         inquiry
     }
 
@@ -256,28 +263,39 @@ impl<'a> Inquiry<'a> {
         }
     }
 
+    /// Tries briefly to linearize a key, and notes when its operations probably took effect.
     fn add_key(&mut self, numbers: Vec<u32>) {
         let operations = self.select(&numbers);
         let mut calls: FxHashMap<u64, Position> = FxHashMap::default();
         let mut moments = FxHashMap::default();
         for op in &operations {
             calls.insert(op.call.index, op.called);
-            moments.insert(op.call.index, (op.returned.unwrap_or(Position::MAX), 0));
+            moments.insert(
+                op.call.index,
+                LikelyMoment {
+                    position: op.returned.unwrap_or(Position::MAX),
+                    rank: 0,
+                },
+            );
         }
         let key = excerpt(operations);
         // Only a lease gives a renewal its meaning.
         let is_plain = !key.operations().iter().any(timed::is_renewal);
-        let witness = is_plain.then(|| self.linearize(&key)).flatten();
+        let witness = if is_plain { self.linearize(&key) } else { None };
         let likely = witness.clone().or_else(|| self.order_of_updates(&key));
         let mut now = 0;
-        for (rank, index) in (0..).zip(
-            likely
-                .iter()
-                .flat_map(|it| &it.partitions)
-                .flat_map(|it| &it.order),
-        ) {
+        let partitions = likely.iter().flat_map(|witness| &witness.partitions);
+        let order = partitions.flat_map(|partition| &partition.order);
+        // Each operation takes effect as early as its call and its predecessors allow.
+        for (rank, index) in (0..).zip(order) {
             now = calls[index].max(now);
-            moments.insert(*index, (now, rank));
+            moments.insert(
+                *index,
+                LikelyMoment {
+                    position: now,
+                    rank,
+                },
+            );
         }
         self.moments.extend(moments);
         self.keys.push(KeyPart {
@@ -289,7 +307,8 @@ impl<'a> Inquiry<'a> {
             .extend(witness.unwrap_or_default().partitions);
     }
 
-    /// Most weak systems still linearize their updates. A search over sums hardly finds that order.
+    /// A linearization of the updates alone of a counter or a log, to guide the search. Most weak
+    /// systems still linearize their updates, and a search over sums hardly finds that order.
     fn order_of_updates(&mut self, key: &RecordedHistory) -> Option<Witness> {
         Promise::Sequential.fitting(self.total.model).ok()?;
         if !matches!(
@@ -303,24 +322,28 @@ impl<'a> Inquiry<'a> {
             .operations()
             .iter()
             .zip(self.total.updates(key.operations()));
-        let updates = excerpt(all.filter(|it| it.1).map(|it| it.0.clone()).collect());
+        let updates = all.filter(|&(_, is_update)| is_update);
+        let updates = excerpt(updates.map(|(op, _)| op.clone()).collect());
         let mut witness = lagging
             .iter()
             .chain([&updates])
-            .find_map(|it| self.linearize(it))?;
+            .find_map(|history| self.linearize(history))?;
         let updates = sorted_once(updates.operations().iter().map(|op| op.call.index));
         witness
             .partitions
             .first_mut()?
             .order
-            .retain(|it| updates.binary_search(it).is_ok());
+            .retain(|index| updates.binary_search(index).is_ok());
         Some(witness)
     }
 
     fn linearize(&mut self, key: &RecordedHistory) -> Option<Witness> {
         let decision = self.total.briefly(key).linearize(key);
         self.total.spend(decision.steps());
-        match (!decision.is_illegal()).then(|| decision.conclude().verdict)? {
+        if decision.is_illegal() {
+            return None;
+        }
+        match decision.conclude().verdict {
             Verdict::Linearizable(witness) => return Some(witness),
             Verdict::Undecided(Exhausted {
                 reason: Reason::NotCovered(problem),
@@ -347,12 +370,13 @@ impl<'a> Inquiry<'a> {
                 ..Circumstances::default()
             };
             let history = CompactHistory::of(self.total.model, &self.source.operations());
-            return one_pass::judge(&history, promise, circumstances).0;
+            let (judgement, _) = one_pass::judge(&history, promise, circumstances);
+            return judgement;
         }
         if promise == Promise::Linearizable {
             let across = self
                 .across_keys()
-                .filter(|it| matches!(it.verdict, Verdict::Illegal(_)));
+                .filter(|judgement| matches!(judgement.verdict, Verdict::Illegal(_)));
             return across
                 .unwrap_or_else(|| self.total.linearize(&self.source.operations()).conclude());
         }
@@ -421,9 +445,12 @@ impl<'a> Inquiry<'a> {
                     let bounds = (0..6).map(|power| Duration::from_millis(10_u64.pow(power)));
                     let mut bounds = bounds.map(Promise::Stale).map(standing).peekable();
                     others.extend(
-                        std::iter::from_fn(|| bounds.next_if(|it| it.1 == Standing::Broken)).last(),
+                        std::iter::from_fn(|| {
+                            bounds.next_if(|&(_, found)| found == Standing::Broken)
+                        })
+                        .last(),
                     );
-                    others.extend(bounds.next().filter(|it| it.1 == Standing::Holds));
+                    others.extend(bounds.next().filter(|&(_, found)| found == Standing::Holds));
                 }
                 Promise::Stale(_) | Promise::Lease(_) => {}
                 _ if promise == asked || promise == Promise::AtLeastOnceAcked => {}
@@ -431,7 +458,7 @@ impl<'a> Inquiry<'a> {
                 _ => others.push(standing(promise)),
             }
         }
-        others.retain(|it| it.0 != asked);
+        others.retain(|&(promise, _)| promise != asked);
         others
     }
 
@@ -440,7 +467,7 @@ impl<'a> Inquiry<'a> {
             .known
             .borrow()
             .iter()
-            .rfind(|it| it.0 == promise)
+            .rfind(|&&(known, _)| known == promise)
             .copied();
         match known {
             Some((_, standing)) => standing,
@@ -449,6 +476,7 @@ impl<'a> Inquiry<'a> {
         }
     }
 
+    /// Remembers how a promise stands, and returns that standing.
     fn note(&self, promise: Promise, found: &Attempted<'_>) -> Standing {
         let standing = match found {
             Ok(()) => Standing::Holds,
@@ -486,6 +514,8 @@ impl<'a> Inquiry<'a> {
             }
     }
 
+    /// Decides a promise. One that the user asked for gets the whole budget, any other only a brief
+    /// attempt.
     fn find(&self, promise: Promise, is_asked: bool) -> Attempted<'_> {
         if let Some(problem) = promise
             .fitting(self.total.model)
@@ -510,7 +540,8 @@ impl<'a> Inquiry<'a> {
         };
         let follows = || is_asked && self.follows(promise);
         // Every part gets a brief attempt first, lest a hard key hide a plainly broken one.
-        let (mut open, mut found) = (parts(promise.is_of_delivery()), Ok(()));
+        let mut open = parts(promise.is_of_delivery());
+        let mut found = Ok(());
         for is_brief in [true, false].into_iter().take(1 + usize::from(is_asked)) {
             found = Ok(());
             for key in std::mem::take(&mut open) {

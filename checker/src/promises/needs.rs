@@ -13,9 +13,10 @@ use crate::spec::operations::Recorded;
 pub(super) struct OperationFacts {
     pub(super) needs: Box<[Rc<Need>]>,
     pub(super) key: Rc<KeyFacts>,
-    /// The amount that it adds to a counter, or to the length of a log.
+    /// The amount that the operation adds to a counter, or to the length of a log.
     pub(super) amount: i128,
-    /// The sum that it found, if its key only grows. The box saves 24 bytes on every other key.
+    /// The sum or length that the operation observed, if its key only grows. The box saves 24 bytes
+    /// on every other key.
     pub(super) height: Option<Box<i128>>,
 }
 
@@ -24,19 +25,21 @@ pub(super) struct OperationFacts {
 pub(super) struct KeyFacts {
     pub(super) number: u32,
     pub(super) operations: Vec<u32>,
-    /// The updates among them.
+    /// The operations on the key that may have changed it.
     pub(super) updates: Rc<[u32]>,
 }
 
 impl OperationFacts {
-    /// Whether no choice of updates gives its answer.
+    /// Whether no choice of updates gives the operation's answer.
     pub(super) fn is_impossible(&self) -> bool {
-        self.needs.iter().any(
-            |need| matches!(&**need, Need::Ending(it) if it.bases.is_empty() && !it.from_start),
-        )
+        self.needs.iter().any(|need| {
+            need.as_ending()
+                .is_some_and(|ending| ending.bases.is_empty() && !ending.from_start)
+        })
     }
 
-    /// The updates that its answer may rest on. It stays right without any of the others.
+    /// The updates that the operation's answer may rest on. The answer stays right if any other
+    /// update is removed.
     pub(super) fn sources(&self) -> Vec<u32> {
         let sources = self.needs.iter().flat_map(|need| match &**need {
             Need::Ending(ending) => [&ending.bases[..], &ending.tail].concat(),
@@ -74,7 +77,9 @@ pub(super) fn facts(
             let known = &mut facts[op as usize];
             known.key = Rc::clone(&key);
             known.needs = reader.needs(&all[op as usize])?.into();
-            known.height = match known.needs.first().filter(|_| grows).map(|it| &**it) {
+            let first_need = known.needs.first().map(Rc::as_ref);
+            known.height = match first_need {
+                _ if !grows => None,
                 Some(Need::Sum(Sum {
                     total,
                     or_less: false,
@@ -85,7 +90,7 @@ pub(super) fn facts(
                 }
                 _ => None,
             };
-            if let Some(Need::Ending(ending)) = known.needs.first().map(|it| &**it) {
+            if let Some(Need::Ending(ending)) = first_need {
                 attempt.store(4 * (ending.bases.len() + ending.tail.len()));
             }
             attempt.store(4 * size_of::<OperationFacts>() + 8 * known.needs.len());

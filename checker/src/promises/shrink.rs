@@ -20,7 +20,8 @@ const STEPS_MAX: u64 = 5_000_000;
 /// A history that breaks a promise.
 pub(super) struct BrokenPromise {
     pub(super) history: RecordedHistory,
-    /// The invocations of the operations that are there for their own sake.
+    /// The invocation indices of the operations that break the promise. The others are only the
+    /// sources of their answers.
     pub(super) core: Vec<u64>,
     pub(super) suspects: Suspects,
 }
@@ -44,14 +45,13 @@ pub(super) fn shrink(
             }),
         };
         let Ok(facts) = facts else { break };
-        if let Some(shrunk) = (Cutter {
+        let cutter = Cutter {
             attempt,
             decider,
             all,
             facts,
-        })
-        .least(core)
-        {
+        };
+        if let Some(shrunk) = cutter.least(core) {
             return shrunk;
         }
     }
@@ -77,7 +77,8 @@ struct Cutter<'a> {
 }
 
 impl Cutter<'_> {
-    /// Drops ever shorter runs of the core, if it breaks the promise.
+    /// Shrinks `core` by dropping ever shorter runs of it, as long as the promise stays broken.
+    /// `None` if `core` does not break it to begin with.
     fn least(&self, mut core: Vec<u32>) -> Option<BrokenPromise> {
         let total = self.attempt.within(STEPS_MAX);
         let judge = |core: &[u32], explains| {
@@ -108,7 +109,8 @@ impl Cutter<'_> {
                 let start = end.saturating_sub(run);
                 let fewer = [&core[..start], &core[end..]].concat();
                 if let Some(smaller) = judge(&fewer, false) {
-                    (core, least) = (fewer, smaller);
+                    core = fewer;
+                    least = smaller;
                 }
                 end = start;
             }
@@ -120,11 +122,12 @@ impl Cutter<'_> {
     fn whole_holds(&self, core: &[u32]) -> Vec<bool> {
         let refusals = core
             .iter()
-            .map(|&it| &self.all[it as usize])
-            .filter(|it| is_refusal(it));
-        let from = refusals.clone().map(|it| it.called).min();
-        let until = refusals.filter_map(|it| it.returned).max();
-        let (holds, mut is_kept) = (holds(self.all), vec![false; self.all.len()]);
+            .map(|&op| &self.all[op as usize])
+            .filter(|op| is_refusal(op));
+        let from = refusals.clone().map(|op| op.called).min();
+        let until = refusals.filter_map(|op| op.returned).max();
+        let holds = holds(self.all);
+        let mut is_kept = vec![false; self.all.len()];
         for (number, op) in self.all.iter().enumerate() {
             if holds[number] as usize == number {
                 is_kept[number] = !is_refusal(op) && Some(op.called) <= until;
@@ -138,7 +141,7 @@ impl Cutter<'_> {
         // A holder that acquires again and then releases would seem never to have released.
         let end = core
             .iter()
-            .filter_map(|&it| self.all[it as usize].returned)
+            .filter_map(|&op| self.all[op as usize].returned)
             .max();
         let mut holders = FxHashSet::default();
         for (op, &hold) in self.all.iter().zip(&holds) {
@@ -146,18 +149,24 @@ impl Cutter<'_> {
                 holders.remove(&op.process);
             } else if !is_refusal(op) && Some(op.called) < end {
                 is_kept[hold as usize] |= holders.contains(&op.process);
-                holders.extend(is_kept[hold as usize].then_some(op.process));
+                if is_kept[hold as usize] {
+                    holders.insert(op.process);
+                }
             }
         }
         holds.iter().map(|&hold| is_kept[hold as usize]).collect()
     }
 
-    /// The core, with all that it brings along.
+    /// The history of the operations `core`, with the updates or holds that their answers rest on.
     fn around(&self, core: &[u32]) -> RecordedHistory {
         let promise = self.decider.promise;
         if let Promise::Lease(_) = promise {
             let kept = self.all.iter().zip(self.whole_holds(core));
-            return excerpt(kept.filter(|it| it.1).map(|it| it.0.clone()).collect());
+            return excerpt(
+                kept.filter(|&(_, is_kept)| is_kept)
+                    .map(|(op, _)| op.clone())
+                    .collect(),
+            );
         }
         with_sources(self.all, &self.facts, core, heeds_real_time(promise))
     }
@@ -171,18 +180,22 @@ pub(super) fn with_sources(
     core: &[u32],
     is_timed: bool,
 ) -> RecordedHistory {
-    let (mut is_whole, mut is_source) = (vec![false; all.len()], vec![false; all.len()]);
-    for number in core.iter().map(|&it| it as usize) {
+    let mut is_whole = vec![false; all.len()];
+    let mut is_source = vec![false; all.len()];
+    for number in core.iter().map(|&op| op as usize) {
         is_whole[number] = true;
-        let end = all[number].returned.filter(|_| is_timed);
+        let end = if is_timed { all[number].returned } else { None };
         let sources = facts.get(number).map(OperationFacts::sources);
-        for source in sources.into_iter().flatten().map(|it| it as usize) {
+        for source in sources.into_iter().flatten().map(|source| source as usize) {
             is_source[source] |= end.is_none_or(|end| all[source].called <= end);
         }
     }
-    let kept = |(number, op): (usize, &Recorded)| match is_whole[number] {
-        true => Some(op.clone()),
-        false => is_source[number].then(|| blind(op)),
+    let kept = |(number, op): (usize, &Recorded)| {
+        if is_whole[number] {
+            Some(op.clone())
+        } else {
+            is_source[number].then(|| blind(op))
+        }
     };
     excerpt(all.iter().enumerate().filter_map(kept).collect())
 }

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::{Answer, Function, History, Outcome, Position, RecordedHistory, Value};
+use testimony_history::{
+    Answer, CompactHistory, Function, History, Outcome, Position, RecordedHistory, Value,
+};
 
 use super::attempt::{Attempt, excerpt};
 use super::joint::Pair;
@@ -14,7 +16,33 @@ use crate::spec::operations::{Recorded, answer, open, result};
 use crate::spec::partition::narrow;
 
 /// An operation, and the moment to which its call is moved.
-type Moved = (Recorded, Option<Moment>);
+struct MovedCall {
+    op: Recorded,
+    /// `None` if the call stays where it was.
+    to: Option<Moment>,
+}
+
+/// A call or a return. The order of the fields is the order of the events.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct RetimedEvent {
+    moment: Moment,
+    /// The recorded position; `None` for a moved call.
+    recorded: Option<Position>,
+    is_return: bool,
+    number: usize,
+}
+
+/// When an operation was called, if that was recorded.
+pub(super) fn call_time(history: &CompactHistory, op: usize) -> Option<u64> {
+    let (called, _) = history.times(op);
+    called
+}
+
+/// When an operation ended, if that was recorded.
+pub(super) fn return_time(history: &CompactHistory, op: usize) -> Option<u64> {
+    let (_, ended) = history.times(op);
+    ended
+}
 
 fn times(attempt: &Attempt<'_>, history: &RecordedHistory) -> Result<Vec<Span>, String> {
     match spans_with_slack(history, attempt.slack) {
@@ -37,18 +65,18 @@ pub(super) fn backdated(
     history: &RecordedHistory,
     lag: Duration,
 ) -> Result<RecordedHistory, String> {
-    let (all, spans) = (history.operations(), times(attempt, history)?);
+    let all = history.operations();
+    let spans = times(attempt, history)?;
     let is_update = attempt.updates(all);
-    let mut moved: Vec<Moved> = Vec::with_capacity(all.len());
+    let mut moved: Vec<MovedCall> = Vec::with_capacity(all.len());
     for (number, op) in all.iter().enumerate() {
         let mut op = op.clone();
-        if let Some(read) = op.after.filter(|&it| !is_update[it as usize]) {
-            op.after = moved[read as usize].0.after;
+        if let Some(read) = op.after.filter(|&before| !is_update[before as usize]) {
+            op.after = moved[read as usize].op.after;
         }
-        moved.push((
-            op,
-            (!is_update[number]).then(|| spans[number].0 - nanoseconds(lag)),
-        ));
+        let (called, _) = spans[number];
+        let to = (!is_update[number]).then(|| called - nanoseconds(lag));
+        moved.push(MovedCall { op, to });
     }
     Ok(retimed(moved, &spans))
 }
@@ -62,16 +90,23 @@ pub(super) fn in_stale_sessions(
 ) -> Vec<Pair> {
     // By client: its completed updates, and its reads since the last of them.
     let mut clients: FxHashMap<u64, (Vec<u32>, Vec<u32>)> = FxHashMap::default();
-    let (mut pairs, lag) = (Vec::new(), nanoseconds(lag).unsigned_abs());
+    let mut pairs = Vec::new();
+    let lag = nanoseconds(lag).unsigned_abs();
     for ((number, op), is_update) in (0..).zip(all).zip(attempt.updates(all)) {
         let (updates, reads) = clients.entry(op.process).or_default();
         if is_update {
-            pairs.extend(reads.iter().chain(updates.last()).map(|&it| (it, number)));
+            pairs.extend(
+                reads
+                    .iter()
+                    .chain(updates.last())
+                    .map(|&earlier| (earlier, number)),
+            );
         } else {
             let ended = |update: u32| all[update as usize].end?.time?.checked_add(lag);
-            let old =
-                updates.partition_point(|&it| ended(it).is_some_and(|it| Some(it) < op.call.time));
-            pairs.extend(updates[..old].last().map(|&it| (it, number)));
+            let old = updates.partition_point(|&update| {
+                ended(update).is_some_and(|end| Some(end) < op.call.time)
+            });
+            pairs.extend(updates[..old].last().map(|&update| (update, number)));
             reads.push(number);
         }
         if is_update && op.returned.is_some() {
@@ -121,26 +156,36 @@ pub(super) fn expiring(
     lease: Duration,
 ) -> Result<RecordedHistory, String> {
     let (history, renewed) = without_renewals(history, &times(attempt, history)?);
-    let (all, spans) = (history.operations(), times(attempt, &history)?);
+    let all = history.operations();
+    let spans = times(attempt, &history)?;
     let expiry = |hold: usize| {
-        let start = renewed.get(&all[hold].call.index).unwrap_or(&spans[hold].0);
+        let (acquired, _) = spans[hold];
+        let start = renewed.get(&all[hold].call.index).unwrap_or(&acquired);
         start.saturating_add(nanoseconds(lease))
     };
     let mut is_held = vec![false; all.len()];
-    let mut moved: Vec<Moved> = Vec::with_capacity(all.len());
+    let mut moved: Vec<MovedCall> = Vec::with_capacity(all.len());
     for (number, hold) in holds(all).into_iter().enumerate() {
-        let (mut op, end) = (all[number].clone(), expiry(hold as usize));
+        let mut op = all[number].clone();
+        let end = expiry(hold as usize);
         op.process = hold.into();
         is_held[hold as usize] = op.input.f == Function::Acquire && !is_refusal(&op);
-        moved.push((op, (end <= spans[number].0).then_some(end)));
+        let (called, _) = spans[number];
+        let to = (end <= called).then_some(end);
+        moved.push(MovedCall { op, to });
     }
+    // A hold that was never released gets a release of unknown outcome at its expiry.
     let taken: FxHashSet<u64> = all.iter().map(|op| op.call.index).collect();
     let unused = (0..).filter(|index| !taken.contains(index));
-    for (hold, index) in (0..all.len()).filter(|&it| is_held[it]).zip(unused) {
-        let mut release = moved[hold].0.clone();
+    for (hold, index) in (0..all.len()).filter(|&hold| is_held[hold]).zip(unused) {
+        let mut release = moved[hold].op.clone();
         open(&mut release);
-        (release.input.f, release.call.index) = (Function::Release, index);
-        moved.push((release, Some(expiry(hold))));
+        release.input.f = Function::Release;
+        release.call.index = index;
+        moved.push(MovedCall {
+            op: release,
+            to: Some(expiry(hold)),
+        });
     }
     Ok(retimed(moved, &spans))
 }
@@ -152,7 +197,8 @@ fn without_renewals(
     history: &RecordedHistory,
     spans: &[Span],
 ) -> (RecordedHistory, FxHashMap<u64, Moment>) {
-    let (all, mut renewed) = (history.operations(), FxHashMap::default());
+    let all = history.operations();
+    let mut renewed = FxHashMap::default();
     if !all.iter().any(is_renewal) {
         return (history.clone(), renewed);
     }
@@ -160,12 +206,14 @@ fn without_renewals(
     for ((number, op), hold) in all.iter().enumerate().zip(holds(all)) {
         if has_renewed(op) && hold as usize != number {
             let acquire = &all[hold as usize];
-            renewed.insert(acquire.call.index, spans[number].0);
-            let place = others.partition_point(|it| it.called < acquire.called);
+            let (called, _) = spans[number];
+            renewed.insert(acquire.call.index, called);
+            let place = others.partition_point(|other| other.called < acquire.called);
             let acquire = &mut others[place];
             if acquire.outcome == Outcome::Unknown {
                 acquire.outcome = Outcome::Completed(Answer::default());
-                (acquire.returned, acquire.end) = (op.returned, op.end);
+                acquire.returned = op.returned;
+                acquire.end = op.end;
             }
         } else if has_renewed(op) {
             others.push(op.clone());
@@ -181,14 +229,18 @@ fn without_renewals(
 /// acquires. This leaves out such processes, and the refusals that they may explain. A renewal that
 /// succeeds settles the doubt, if only the acquire before it can have given the lock.
 pub(super) fn untangled(history: &RecordedHistory) -> Option<RecordedHistory> {
-    let (mut unsure, mut tangled) = (FxHashSet::default(), FxHashSet::default());
-    let (mut holders, mut applicants) = (FxHashSet::default(), FxHashSet::default());
+    let mut unsure = FxHashSet::default();
+    let mut tangled = FxHashSet::default();
+    let mut holders = FxHashSet::default();
+    let mut applicants = FxHashSet::default();
     for op in history.operations() {
         if applicants.remove(&op.process) && has_renewed(op) {
             unsure.remove(&op.process);
         }
         tangled.extend(unsure.get(&op.process).copied());
-        unsure.extend((op.outcome == Outcome::Unknown).then_some(op.process));
+        if op.outcome == Outcome::Unknown {
+            unsure.insert(op.process);
+        }
         match op.input.f {
             Function::Release => drop(holders.remove(&op.process)),
             Function::Acquire if !is_refusal(op) && holders.insert(op.process) => {
@@ -203,26 +255,48 @@ pub(super) fn untangled(history: &RecordedHistory) -> Option<RecordedHistory> {
 }
 
 /// Ranks the events anew. A moved call precedes all events of its new moment.
-fn retimed(mut moved: Vec<Moved>, spans: &[Span]) -> RecordedHistory {
-    let mut events: Vec<(Moment, Option<Position>, bool, usize)> = Vec::new();
-    for (number, (op, call)) in moved.iter().enumerate() {
-        events.push(match call {
-            Some(moment) => (*moment, None, false, number),
-            None => (spans[number].0, Some(op.called), false, number),
+fn retimed(mut moved: Vec<MovedCall>, spans: &[Span]) -> RecordedHistory {
+    let mut events = Vec::new();
+    for (number, MovedCall { op, to }) in moved.iter().enumerate() {
+        let (moment, recorded) = match *to {
+            Some(moment) => (moment, None),
+            None => {
+                let (called, _) = spans[number];
+                (called, Some(op.called))
+            }
+        };
+        events.push(RetimedEvent {
+            moment,
+            recorded,
+            is_return: false,
+            number,
         });
-        let end = answer(op).and_then(|_| spans[number].1);
-        events.extend(end.map(|moment| (moment, op.returned, true, number)));
+        if answer(op).is_some()
+            && let (_, Some(moment)) = spans[number]
+        {
+            events.push(RetimedEvent {
+                moment,
+                recorded: op.returned,
+                is_return: true,
+                number,
+            });
+        }
     }
     events.order_by_key(|&event| event);
-    let (mut places, mut operations) = (vec![0; moved.len()], Vec::<Recorded>::new());
-    for (position, (_, recorded, is_return, number)) in (0..).zip(events) {
-        if is_return {
+    let mut places = vec![0; moved.len()];
+    let mut operations = Vec::<Recorded>::new();
+    for (position, event) in (0..).zip(events) {
+        let number = event.number;
+        if event.is_return {
             operations[places[number] as usize].returned = Some(position);
             continue;
         }
-        let op = &mut moved[number].0;
+        let op = &mut moved[number].op;
         op.called = position;
-        op.after = recorded.and(op.after).map(|it| places[it as usize]);
+        op.after = event
+            .recorded
+            .and(op.after)
+            .map(|before| places[before as usize]);
         places[number] = narrow(operations.len());
         operations.push(op.clone());
     }

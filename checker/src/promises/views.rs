@@ -28,8 +28,9 @@ use graph::{ViewEdge, ViewGraph};
 use rules::{PromiseRules, spans_keys};
 use sight::{Repair, Sight};
 
-/// Whether the effects of some updates, in order, give an operation's answer. Unless they are its
-/// whole view (the flag), they are its end, and must give the answer whatever came before them.
+/// Given `(updates, is_whole, op)`, tells whether the effects of `updates`, in order, give the
+/// answer of `op`. Unless `is_whole`, they are only the end of its view, and must give the answer
+/// whatever came before them.
 type ViewReplay<'a> = Box<dyn Fn(&[u32], bool, u32) -> bool + 'a>;
 
 /// Decides a promise, starting from a likely order of all operations. A session guarantee takes
@@ -77,7 +78,8 @@ fn replay<'a, B: Decode>(
 ) -> Result<ViewReplay<'a>, String> {
     let object = B::starting_as(initial)?;
     let decode_effect = |op: &Recorded| B::decode_call(op.process, &blind(op).input);
-    // A replay has one write and one answer, but may have many other effects. Only those are kept.
+    // Only effects that accumulate are cached. A replay may need many of them, but only one write
+    // and one answer.
     let mut kept = Vec::with_capacity(all.len());
     for op in all {
         decode_visible::<B>(op)?;
@@ -138,7 +140,8 @@ impl ViewSearch<'_> {
             match self.repair(op, may_guess)? {
                 ClauseStep::Nothing => continue,
                 ClauseStep::Added => open.push(op),
-                // The owner loses a shown update at once, but its place only when `op` has moved.
+                // Repair the owner of the guess both before and after `op`: it loses a shown update
+                // at once, but its place in the order only when `op` has moved.
                 ClauseStep::Retracted(owner) => open.extend([owner, op, owner]),
             }
             has_changed = true;
@@ -176,7 +179,9 @@ impl ViewSearch<'_> {
             if let Some(repairs) = sight.descent() {
                 return (vec![sight.clause(repairs, &unless)], Vec::new());
             }
-            let (mut flaws, mut shortcut, mut base) = (Vec::new(), Vec::new(), None);
+            let mut flaws = Vec::new();
+            let mut shortcut = Vec::new();
+            let mut base = None;
             let function = |op: u32| &self.rules.all[op as usize].input.f;
             for need in &self.rules.facts[op as usize].needs {
                 match &**need {
@@ -185,30 +190,39 @@ impl ViewSearch<'_> {
                         base = sight.base(ending);
                     }
                     Need::Sum(sum) => {
-                        flaws.extend(sight.sum(sum).inspect(|_| shortcut = sight.shortcut(sum)));
+                        if let Some(repairs) = sight.sum(sum) {
+                            shortcut = sight.shortcut(sum);
+                            flaws.push(repairs);
+                        }
                     }
                     Need::Replay => {
                         let view = sight.updates(true);
                         let is_right = (self.replay)(&view, true, op);
-                        flaws.extend((!is_right).then(|| sight.anything()));
+                        if !is_right {
+                            flaws.push(sight.all_repairs());
+                        }
                         let grows = |op| matches!(function(op), Function::Append | Function::Add);
-                        base = view.into_iter().rfind(|&it| !grows(it));
+                        base = view.into_iter().rfind(|&update| !grows(update));
                     }
                 }
             }
             let is_unknown = |op: u32| answer(&self.rules.all[op as usize]).is_none();
-            match base.filter(|&it| *function(it) == Function::Cas && is_unknown(it)) {
+            match base.filter(|&update| *function(update) == Function::Cas && is_unknown(update)) {
                 Some(cas) if flaws.is_empty() => {
-                    (unless, op) = (sight.clause(vec![Repair::Hide(cas)], &unless), cas);
+                    unless = sight.clause(vec![Repair::Hide(cas)], &unless);
+                    op = cas;
                 }
                 _ => {
-                    let clauses = flaws.into_iter().map(|it| sight.clause(it, &unless));
+                    let clauses = flaws
+                        .into_iter()
+                        .map(|repairs| sight.clause(repairs, &unless));
                     return (clauses.collect(), shortcut);
                 }
             }
         }
     }
 
+    /// Replays every view on the model, to confirm the result of the search.
     fn verify(&mut self) -> Result<(), Reason> {
         if !self.graph.is_sorted() {
             return Err(Reason::EvidenceFailed(
@@ -220,7 +234,7 @@ impl ViewSearch<'_> {
             let recorded = &self.rules.all[op as usize];
             let gives =
                 |sight: Sight<'_>| (self.replay)(&sight.updates(true), sight.is_whole(), op);
-            if answer(recorded).is_some_and(|it| *it != Answer::default())
+            if answer(recorded).is_some_and(|answer| *answer != Answer::default())
                 && !gives(Sight::of(&self.rules, &mut self.graph, op))
                 && !gives(Sight::above(&self.rules, &mut self.graph, op, 0))
             {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use testimony_history::{Function, Promise, RecordedHistory, Value};
 
-use super::attempt::{Attempt, by_key};
+use super::attempt::{Attempt, MissedOperation, by_key};
 use super::cycle;
 use super::needs::{OperationFacts, facts};
 use super::shrink::BrokenPromise;
@@ -20,7 +20,7 @@ use crate::spec::operations::{Recorded, result};
 use crate::spec::values::items;
 use crate::spec::verdict::{ConfirmedBy, Counterexample};
 
-/// A counterexample of so many operations is told whole.
+/// In a counterexample of at most this many operations, the sentences name every one.
 const FEW: usize = 8;
 /// The most operations that sentences name.
 const TOLD_MAX: usize = 12;
@@ -94,26 +94,29 @@ pub(super) fn counterexample(
         core,
         suspects,
     } = shrunk;
-    let (all, model) = (history.operations(), attempt.model);
+    let all = history.operations();
+    let model = attempt.model;
     let facts = facts(&attempt.within(u64::MAX), all, &|_| true).unwrap_or_default();
-    let cycle = cycle::shortest(promise, all, &facts).filter(|_| suspects.headline.is_none());
+    let cycle = match suspects.headline {
+        Some(_) => None,
+        None => cycle::shortest(promise, all, &facts),
+    };
     let words = Words::of_original(
         for_object!(model, B => B::wording(model)),
         &history,
         original,
     );
-    let missed = suspects
-        .missed
-        .map(|(op, other)| (op as usize, other as usize));
+    let missed = suspects.missed;
     let core = sorted_once(core);
     let is_told = |&op: &usize| all.len() <= FEW || core.binary_search(&all[op].call.index).is_ok();
     let told = (0..all.len()).rev().filter(is_told).take(TOLD_MAX);
-    let told = sorted_once(told.chain(missed.into_iter().flat_map(<[usize; 2]>::from)));
+    let of_miss = missed.iter().flat_map(|miss| [miss.observer, miss.missed]);
+    let told = sorted_once(told.chain(of_miss.map(|op| op as usize)));
     let on_cycle = |op: &usize| {
         cycle
             .iter()
             .flatten()
-            .any(|it| it.from == all[*op].call.index)
+            .any(|edge| edge.from == all[*op].call.index)
     };
     let told = sorted_once(told.into_iter().chain((0..all.len()).filter(on_cycle)));
     let unwritten = unwritten(attempt, &words, &facts, &told);
@@ -122,18 +125,24 @@ pub(super) fn counterexample(
         .headline
         .or(unwritten)
         .or_else(|| of_lease(promise, &words, &told))
-        .or_else(|| cycle.as_deref().and_then(|it| of_cycle(it, all, &words)))
+        .or_else(|| {
+            cycle
+                .as_deref()
+                .and_then(|cycle| of_cycle(cycle, all, &words))
+        })
         .unwrap_or_else(|| headline(promise, &words, &told, missed));
     let mut sentences = by_process(all, &words, &told);
-    sentences.push(match is_to_blame {
-        true => meaning(promise),
-        false => "No promise allows an answer that no update can have caused.".to_owned(),
+    sentences.push(if is_to_blame {
+        meaning(promise)
+    } else {
+        "No promise allows an answer that no update can have caused.".to_owned()
     });
     let marked = told.iter().map(|&op| all[op].call.index).collect();
-    let key = all
-        .first()
-        .filter(|_| by_key(all).len() == 1)
-        .and_then(|op| key_of(&op.input));
+    let key = if by_key(all).len() == 1 {
+        key_of(&all[0].input)
+    } else {
+        None
+    };
     let from = original.operations().iter();
     Counterexample {
         original_operations: from
@@ -164,12 +173,16 @@ fn by_process(all: &[Recorded], words: &Words<'_>, told: &[usize]) -> Vec<String
     sentences
 }
 
-/// Names a cycle as those of transactions are named.
+/// The headline for a cycle, in the terms that are used for cycles of transactions.
 fn of_cycle(cycle: &[CycleEdge], all: &[Recorded], words: &Words<'_>) -> Option<String> {
     let place = |index: u64| all.iter().position(|op| op.call.index == index);
-    let missed: Vec<&CycleEdge> = cycle.iter().filter(|it| it.why == Why::Missed).collect();
+    let missed: Vec<&CycleEdge> = cycle
+        .iter()
+        .filter(|edge| edge.why == Why::Missed)
+        .collect();
     let miss = |edge: &&CycleEdge| {
-        let (op, update) = (place(edge.from)?, place(edge.to)?);
+        let op = place(edge.from)?;
+        let update = place(edge.to)?;
         Some(format!(
             "{} and missed {}",
             words.deed(op),
@@ -186,7 +199,7 @@ fn of_cycle(cycle: &[CycleEdge], all: &[Recorded], words: &Words<'_>) -> Option<
         0 => format!(
             "circular information flow: each of {count} operations comes before the next, and the last before the first"
         ),
-        // The plain sentence says as much.
+        // For two operations, the general headline says the same.
         1 if count == 2 => return None,
         1 => format!(
             "causality violation: {misses}, which leads to it through a cycle of {count} operations"
@@ -195,7 +208,8 @@ fn of_cycle(cycle: &[CycleEdge], all: &[Recorded], words: &Words<'_>) -> Option<
     })
 }
 
-/// Tells a compare-and-set of unknown outcome that an answer rests on and that cannot match.
+/// The headline for an answer that rests on a compare-and-set of unknown outcome which cannot have
+/// matched.
 fn unwritten(
     attempt: &Attempt<'_>,
     words: &Words<'_>,
@@ -214,9 +228,9 @@ fn unwritten(
     let whole = words.original();
     let number = whole
         .iter()
-        .position(|it| it.call.index == recorded.call.index)?;
-    let in_whole = facts(&attempt.within(u64::MAX), whole, &|it| {
-        it as usize == number
+        .position(|other| other.call.index == recorded.call.index)?;
+    let in_whole = facts(&attempt.within(u64::MAX), whole, &|other| {
+        other as usize == number
     })
     .ok()?;
     let when = if in_whole[number].is_impossible() {
@@ -235,7 +249,7 @@ fn unwritten(
     })
 }
 
-/// Tells two grants of a lock: a token that did not increase, or a lease that had not expired.
+/// The headline for two grants of a lock: a token did not increase, or a lease had not expired.
 fn of_lease(promise: Promise, words: &Words<'_>, told: &[usize]) -> Option<String> {
     let is_acquire = |&op: &usize| words.relaxed(op).input.f == Function::Acquire;
     let acquires: Vec<usize> = told.iter().copied().filter(is_acquire).collect();
@@ -249,7 +263,8 @@ fn of_lease(promise: Promise, words: &Words<'_>, told: &[usize]) -> Option<Strin
     if let (Some(Value::Int(old)), Some(Value::Int(new))) = (result(earlier), result(later))
         && (new == old || new < old && words.ends_before(earlier, later))
     {
-        let (deed, returned) = (words.deed(first), words.returned(first));
+        let deed = words.deed(first);
+        let returned = words.returned(first);
         return Some(format!(
             "{}, but {deed} {returned}: the token did not increase",
             words.deed_at(then)
@@ -257,17 +272,18 @@ fn of_lease(promise: Promise, words: &Words<'_>, told: &[usize]) -> Option<Strin
     }
     // Only a renewal shows that an acquire of unknown outcome was granted.
     let shown_by = |acquire: usize| {
-        let it = words.relaxed(acquire);
-        let renews = |op: &Recorded| op.process == it.process && has_renewed(op);
+        let recorded = words.relaxed(acquire);
+        let renews = |op: &Recorded| op.process == recorded.process && has_renewed(op);
         let mut later = told.iter().copied().filter(|&op| op > acquire);
         let renewal = later.find(|&op| renews(words.relaxed(op)));
-        it.returned.map(|_| acquire).or(renewal)
+        recorded.returned.map(|_| acquire).or(renewal)
     };
-    let (one, other) = (shown_by(first)?, shown_by(then)?);
+    let one = shown_by(first)?;
+    let other = shown_by(then)?;
     of_takeover(lease, words, told, [one.min(other), one.max(other)])
 }
 
-/// Tells how the second of two operations that had a lock contradicts the lease of the first.
+/// The headline for two operations that had a lock, where `then` contradicts the lease of `first`.
 fn of_takeover(
     lease: Duration,
     words: &Words<'_>,
@@ -291,7 +307,9 @@ fn of_takeover(
         .copied()
         .find(|&op| words.relaxed(op).process == earlier.process);
     let is_held = release.is_none_or(|op| words.relaxed(op).called > later.returned.unwrap_or(0));
-    let (taker, lock, holder) = (words.process(then), words.it(then), words.process(first));
+    let taker = words.process(then);
+    let lock = words.it(then);
+    let holder = words.process(first);
     let had_it = words.moment(&later.end?);
     if is_held && later.end?.time < expiry.time {
         return Some(format!(
@@ -300,9 +318,10 @@ fn of_takeover(
             words.moment(&expiry)
         ));
     }
-    let renewal = late
-        .first()
-        .filter(|_| earlier.returned < Some(later.called))?;
+    if earlier.returned >= Some(later.called) {
+        return None;
+    }
+    let renewal = late.first()?;
     Some(format!(
         "{holder} renewed its lease of {lock} at {}, but {taker} had taken it over by {had_it}",
         words.moment(&renewal.call)
@@ -313,17 +332,17 @@ fn headline(
     promise: Promise,
     words: &Words<'_>,
     told: &[usize],
-    missed: Option<(usize, usize)>,
+    missed: Option<MissedOperation>,
 ) -> String {
     let is_acquire = |&op: &usize| words.relaxed(op).input.f == Function::Acquire;
     let acquires: Vec<usize> = told.iter().copied().filter(is_acquire).collect();
     match (missed, &acquires[..]) {
         // An earlier operation may be wrong only in the light of a later one.
-        (Some((op, other)), _) if told.last() == Some(&op) => {
+        (Some(miss), _) if told.last() == Some(&(miss.observer as usize)) => {
             format!(
                 "{}, but had to come after {}",
-                words.deed(op),
-                words.doing(other)
+                words.deed(miss.observer as usize),
+                words.doing(miss.missed as usize)
             )
         }
         (_, &[only]) if is_refusal(words.relaxed(only)) => {

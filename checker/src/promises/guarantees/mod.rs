@@ -19,20 +19,22 @@ use crate::spec::budget::Budget;
 use crate::spec::decode::key_of;
 use crate::spec::operations::{Recorded, answer};
 
-/// Of a longer history only a stretch is judged, which can break a promise but not keep one.
+/// In a history of more operations, only a stretch is judged. That can show that a promise is
+/// broken, but not that it is kept.
 const OPERATIONS_MAX: usize = 20_000;
-/// The steps for one promise over all keys: so many, and so many more for each operation.
-const STEPS: (u64, u64) = (1_000, 100);
-/// The most steps, about a tenth of a second.
+/// The steps for one promise over all keys, before those for each operation are added.
+const STEPS_BASE: u64 = 1_000;
+const STEPS_PER_OPERATION: u64 = 100;
+/// The limit of the steps for one promise, about a tenth of a second.
 const STEPS_MAX: u64 = 400_000;
 /// The steps for all five promises. Each gets at most half of what the earlier ones have left.
 const STEPS_FOR_ALL: u64 = 2 * STEPS_MAX;
 /// The memory for one attempt.
 const BYTES: u64 = 64 << 20;
-/// So many broken keys are shrunk in search of an example of two operations.
+/// How many broken keys are shrunk in search of an example of two operations.
 const EXAMPLES_MAX: u64 = 3;
-/// A longer example starts with the operations whose answers matter.
-const FEW: usize = 8;
+/// An example of more operations than this lists first those whose answers matter.
+const SHORT_EXAMPLE_MAX: usize = 8;
 
 /// Judges the five promises. `suspects` are operations on one key that contradict linearizability.
 pub(crate) fn guarantees(
@@ -42,7 +44,7 @@ pub(crate) fn guarantees(
     suspects: &[Recorded],
     stop: Option<Arc<AtomicBool>>,
 ) -> Guarantees {
-    let steps = STEPS_MAX.min(STEPS.0 + STEPS.1 * history.operations().len() as u64);
+    let steps = STEPS_MAX.min(STEPS_BASE + STEPS_PER_OPERATION * history.operations().len() as u64);
     let budget = Budget {
         steps,
         bytes: BYTES,
@@ -52,7 +54,7 @@ pub(crate) fn guarantees(
     let is_whole = history.operations().len() <= OPERATIONS_MAX;
     let stretch = (!is_whole).then(|| stretch::around(model, initial, history, suspects, &budget));
     let inquiry = Inquiry::of(model, initial, stretch.as_ref().unwrap_or(history), &budget);
-    let mut glance = Glance {
+    let mut check = BriefCheck {
         inquiry: &inquiry,
         keys: inquiry
             .keys
@@ -66,29 +68,31 @@ pub(crate) fn guarantees(
         is_sequential: inquiry.keys.iter().map(|key| key.is_linearizable).collect(),
         follows_from_sequential: false,
     };
-    let sequential_consistency = glance.answer(Promise::Sequential);
-    glance.follows_from_sequential = matches!(sequential_consistency, Answer::Holds { .. });
+    let sequential_consistency = check.answer(Promise::Sequential);
+    check.follows_from_sequential = matches!(sequential_consistency, Answer::Holds { .. });
     Guarantees {
         sequential_consistency,
-        read_your_writes: glance.answer(Promise::ReadYourWrites),
-        monotonic_reads: glance.answer(Promise::MonotonicReads),
-        monotonic_writes: glance.answer(Promise::MonotonicWrites),
-        writes_follow_reads: glance.answer(Promise::WritesFollowReads),
+        read_your_writes: check.answer(Promise::ReadYourWrites),
+        monotonic_reads: check.answer(Promise::MonotonicReads),
+        monotonic_writes: check.answer(Promise::MonotonicWrites),
+        writes_follow_reads: check.answer(Promise::WritesFollowReads),
     }
 }
 
-struct Glance<'a> {
+/// Judges one promise after another within a shared budget.
+struct BriefCheck<'a> {
     inquiry: &'a Inquiry<'a>,
     keys: Vec<RecordedHistory>,
     /// All that was recorded; the inquiry may have only a stretch of it.
     history: &'a RecordedHistory,
     is_whole: bool,
-    /// The steps for the next promise, and for all that are left.
+    /// The steps for the next promise.
     steps: u64,
+    /// The steps for all remaining promises.
     steps_left: u64,
     /// By key: whether it is known to be sequentially consistent by itself.
     is_sequential: Vec<bool>,
-    /// Whether the whole history is.
+    /// Whether the whole history is sequentially consistent.
     follows_from_sequential: bool,
 }
 
@@ -96,14 +100,15 @@ struct Glance<'a> {
 #[derive(Default)]
 struct Attempts {
     steps: u64,
-    is_open: bool,
+    is_undecided: bool,
     broken_keys: u64,
     example: Option<Example>,
 }
 
-impl Glance<'_> {
+impl BriefCheck<'_> {
     fn answer(&mut self, promise: Promise) -> Answer {
-        let (inquiry, mut attempts) = (self.inquiry, Attempts::default());
+        let inquiry = self.inquiry;
+        let mut attempts = Attempts::default();
         for (at, key) in inquiry.keys.iter().enumerate() {
             let is_implied =
                 key.is_linearizable || self.is_sequential[at] && !heeds_real_time(promise);
@@ -114,11 +119,12 @@ impl Glance<'_> {
                 self.is_sequential[at] = true;
             }
         }
-        let parts = match spans_keys(promise) {
-            true => vec![&inquiry.whole],
-            false => self.keys.iter().collect(),
+        let parts = if spans_keys(promise) {
+            vec![&inquiry.whole]
+        } else {
+            self.keys.iter().collect()
         };
-        let is_each_kept = attempts.example.is_none() && !attempts.is_open;
+        let is_each_kept = attempts.example.is_none() && !attempts.is_undecided;
         let may_clash = spans_keys(promise) && inquiry.keys.len() > 1;
         if is_each_kept && may_clash && !inquiry.is_implied(promise) {
             attempts.steps = 0;
@@ -127,7 +133,8 @@ impl Glance<'_> {
         self.steps_left = self.steps_left.saturating_sub(attempts.steps);
         self.steps = self.steps.min(self.steps_left / 2);
         if let Some(example) = attempts.example {
-            let (keys, example) = (attempts.broken_keys, Box::new(example));
+            let keys = attempts.broken_keys;
+            let example = Box::new(example);
             return Answer::Broken { keys, example };
         }
         let tested = coverage::occasions(&inquiry.total, promise, &parts);
@@ -137,7 +144,7 @@ impl Glance<'_> {
             _ if !self.is_whole => Doubt::TooLong,
             0 => Doubt::NothingToTest,
             _ if !is_shown => Doubt::NothingToTest,
-            _ if attempts.is_open || inquiry.problem.is_some() => Doubt::TooLong,
+            _ if attempts.is_undecided || inquiry.problem.is_some() => Doubt::TooLong,
             _ => return Answer::Holds { tested },
         };
         Answer::Unknown { why, tested }
@@ -146,9 +153,10 @@ impl Glance<'_> {
     /// Whether a part of the history is shown to keep the promise. A hard part gets only half of
     /// the steps that are left, lest it hide a plainly broken one.
     fn keeps(&self, promise: Promise, part: &RecordedHistory, attempts: &mut Attempts) -> bool {
-        let (inquiry, left) = (self.inquiry, self.steps.saturating_sub(attempts.steps));
+        let inquiry = self.inquiry;
+        let left = self.steps.saturating_sub(attempts.steps);
         if left == 0 {
-            attempts.is_open = true;
+            attempts.is_undecided = true;
             return false;
         }
         let is_all = part.operations().len() == inquiry.whole.operations().len();
@@ -157,14 +165,18 @@ impl Glance<'_> {
         attempts.steps += attempt.steps();
         match decided {
             Ok(()) => return true,
-            Err(Failure::Undecided(_)) => attempts.is_open = true,
+            Err(Failure::Undecided(_)) => attempts.is_undecided = true,
             Err(Failure::Broken(suspects)) => {
                 attempts.broken_keys += 1;
-                let is_direct = attempts.example.as_ref().is_some_and(|it| it.direct);
+                let is_direct = attempts
+                    .example
+                    .as_ref()
+                    .is_some_and(|example| example.direct);
                 if !is_direct && attempts.broken_keys <= EXAMPLES_MAX {
                     let examples = [self.example(promise, part, suspects)].into_iter();
                     let examples = attempts.example.take().into_iter().chain(examples);
-                    attempts.example = examples.min_by_key(|it| (!it.direct, it.operations.len()));
+                    attempts.example =
+                        examples.min_by_key(|example| (!example.direct, example.operations.len()));
                 }
             }
         }
@@ -201,10 +213,10 @@ impl Glance<'_> {
             if (heeds_real_time(promise) || spans_keys(promise) && sources.is_empty())
                 && first.process == then.process
                 && first.input.key == then.input.key
-                && answer(then).is_some_and(|it| *it != Default::default()));
+                && answer(then).is_some_and(|answer| *answer != Default::default()));
         if direct {
             operations = needed;
-        } else if operations.len() > FEW {
+        } else if operations.len() > SHORT_EXAMPLE_MAX {
             operations = [needed, sources].concat();
         }
         Example {

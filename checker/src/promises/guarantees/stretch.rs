@@ -8,11 +8,12 @@ use crate::promises::shrink::with_sources;
 use crate::spec::budget::Budget;
 use crate::spec::operations::Recorded;
 
-/// So many operations on the key are taken on either side of a suspect.
+/// How many operations on the key are taken on either side of a suspect.
 const REACH: usize = 1_000;
 
-/// The operations on the suspects' key near them, with the updates that their answers may rest on.
-/// Whatever explains the history explains these. There are none if they would be too many.
+/// The operations on the suspects' key that are near the suspects, with the updates that their
+/// answers may rest on. If the history keeps a promise, so does this part. It is empty if it would
+/// be too long.
 pub(super) fn around(
     model: Model,
     initial: Option<&Value>,
@@ -32,16 +33,21 @@ pub(super) fn around(
     let all: Vec<Recorded> = of_key.map(by_client).collect();
     let place = |suspect: &Recorded| all.partition_point(|op| op.called < suspect.called);
     let places: Vec<usize> = suspects.iter().map(place).collect();
-    let is_near = |op: u32| places.iter().any(|it| it.abs_diff(op as usize) <= REACH);
+    let is_near = |op: u32| {
+        places
+            .iter()
+            .any(|suspect| suspect.abs_diff(op as usize) <= REACH)
+    };
     let attempt = Attempt::new(model, initial, budget.clone());
     let core: Vec<u32> = (0..).take(all.len()).filter(|&op| is_near(op)).collect();
     // A sum rests on all updates of its key.
     let is_short = all.len() <= 10 * REACH;
-    let rests_on_few = |it: &OperationFacts| it.needs.iter().all(|it| it.as_ending().is_some());
+    let rests_on_few =
+        |facts: &OperationFacts| facts.needs.iter().all(|need| need.as_ending().is_some());
     let facts = facts(&attempt, &all, &is_near).ok();
     let facts = facts.filter(|facts| is_short || facts.iter().all(rests_on_few));
     let stretch = facts.map(|facts| with_sources(&all, &facts, &core, false));
     stretch
-        .filter(|it| it.operations().len() <= super::OPERATIONS_MAX)
+        .filter(|stretch| stretch.operations().len() <= super::OPERATIONS_MAX)
         .unwrap_or_else(|| excerpt(Vec::new()))
 }

@@ -6,11 +6,14 @@ use testimony_history::{CompactHistory, Value};
 use super::key::{KeyOperations, LossTally};
 
 pub(super) fn only_increments(history: &CompactHistory) -> bool {
-    let mut adds = history.rows().iter().filter(|it| it.action == Action::Add);
+    let mut adds = history
+        .rows()
+        .iter()
+        .filter(|row| row.action == Action::Add);
     adds.all(|add| history.values().integer(add.argument) == Some(1))
 }
 
-/// Counts amounts, since a sum does not say which adds are in it.
+/// Counts the losses of a counter as amounts, since a sum does not say which adds are in it.
 pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     let integer = |id| key.history.values().integer(id).map(i128::from);
     let adds = key.rows().filter(|(_, row)| row.action == Action::Add);
@@ -35,15 +38,23 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     let (Some(lowest), Some(highest)) = (sums.iter().min(), sums.iter().max()) else {
         return tally;
     };
-    let (mut least, mut most, mut checked) = (initial, initial, 0);
-    let (mut doubtful, mut unknown) = (0, 0);
+    // The final reads must lie in `least..=most`. Decrements of unknown outcome can excuse a
+    // further shortfall of `doubtful`.
+    let mut least = initial;
+    let mut most = initial;
+    let mut checked = 0;
+    let mut doubtful = 0;
+    let mut unknown = 0;
     for (row, amount) in adds {
         if row.returned < reads.since {
-            (least, most, checked) = (least + amount, most + amount, checked + amount.max(0));
+            least += amount;
+            most += amount;
+            checked += amount.max(0);
         } else if amount >= 0 {
             most += amount;
         } else if row.fate == Fate::Unknown {
-            (doubtful, unknown) = (doubtful - amount, unknown + 1);
+            doubtful -= amount;
+            unknown += 1;
         } else {
             least += amount;
         }
@@ -56,6 +67,7 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     tally
 }
 
+/// Clamps an amount to the range of `u64`.
 fn positive(amount: i128) -> u64 {
     u64::try_from(amount.max(0)).unwrap_or(u64::MAX)
 }

@@ -14,7 +14,8 @@ pub(super) fn count_set(key: &KeyOperations<'_>) -> LossTally {
     };
     let shown = reads.rows.iter().flat_map(|read| elements(key, read));
     let shown: FxHashSet<ValueId> = shown.map(|(_, element)| element).collect();
-    let (mut removed, mut unknown) = (FxHashMap::default(), FxHashMap::default());
+    let mut removed = FxHashMap::default();
+    let mut unknown = FxHashMap::default();
     for (_, row) in key.rows().filter(|(_, row)| key.removes(row)) {
         if row.fate == Fate::Unknown {
             *unknown.entry(row.argument).or_insert(0) += 1;
@@ -69,12 +70,22 @@ pub(super) fn count_log(key: &KeyOperations<'_>) -> LossTally {
 /// The reads after the last update, if they went through every offset up to one that was empty.
 fn read_one_by_one<'a>(key: &KeyOperations<'a>) -> Option<FinalReads<'a>> {
     let reads = key.completed(Action::Read);
-    let reads: Vec<_> = reads.filter(|it| it.1.called > key.quiet_from).collect();
-    let empty = reads.iter().filter(|it| returned(it.1) == ValueId::NULL);
-    let end = empty.filter_map(|it| offset(key, it.1)).min()?;
-    let offsets: FxHashSet<usize> = reads.iter().filter_map(|it| offset(key, it.1)).collect();
+    let reads: Vec<_> = reads
+        .filter(|(_, read)| read.called > key.quiet_from)
+        .collect();
+    let empty = reads
+        .iter()
+        .filter(|(_, read)| returned(read) == ValueId::NULL);
+    let end = empty.filter_map(|(_, read)| offset(key, read)).min()?;
+    let offsets: FxHashSet<usize> = reads
+        .iter()
+        .filter_map(|(_, read)| offset(key, read))
+        .collect();
     let is_whole = (0..end).all(|offset| offsets.contains(&offset));
-    FinalReads::of(&reads).filter(|_| is_whole)
+    if !is_whole {
+        return None;
+    }
+    FinalReads::of(&reads)
 }
 
 fn offset(key: &KeyOperations<'_>, read: &Row) -> Option<usize> {

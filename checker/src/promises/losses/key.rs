@@ -10,7 +10,7 @@ use testimony_history::{CompactHistory, Position, Promise, Value};
 pub struct Setting<'a> {
     /// The value that each object started with.
     pub initial: Option<&'a Value>,
-    /// The promise that it is judged by, unless that is linearizability.
+    /// The promise that the history is judged by, unless that is linearizability.
     pub promise: Option<Promise>,
     /// Whether the reads at its end were made on purpose, after all faults were healed. Otherwise
     /// one old value of a register is a stale read, and it takes two to call a write lost.
@@ -29,9 +29,10 @@ pub(super) struct KeyOperations<'a> {
 /// The completed reads that show how a key ended; at least one.
 pub(super) struct FinalReads<'a> {
     pub(super) rows: Vec<&'a Row>,
-    /// When the first of them was called. They all must show what had returned by then.
+    /// When the first final read was called. All of them must show the updates that had returned by
+    /// then.
     pub(super) since: Position,
-    /// The number of the last of them.
+    /// The operation number of the last final read.
     pub(super) last: u32,
 }
 
@@ -52,7 +53,9 @@ impl<'a> KeyOperations<'a> {
     /// Each operation with its number, in the order of their calls.
     pub(super) fn rows(&self) -> impl DoubleEndedIterator<Item = (u32, &'a Row)> {
         let rows = self.history.rows();
-        self.numbers.iter().map(|&it| (it, &rows[it as usize]))
+        self.numbers
+            .iter()
+            .map(|&number| (number, &rows[number as usize]))
     }
 
     /// The completed operations of one kind.
@@ -64,8 +67,9 @@ impl<'a> KeyOperations<'a> {
             .filter(move |(_, row)| row.action == action && row.fate.happened())
     }
 
-    /// The reads after the last update of the history: each client's last one, so that every
-    /// replica that was asked has its say. If there are fewer than `least`, the key's last two.
+    /// The reads after the last update of the history. Unless they were made on purpose, only each
+    /// client's last one counts. If there are fewer than `least`, the key's last two reads take
+    /// their place.
     pub(super) fn final_reads(&self, least: usize) -> Option<FinalReads<'a>> {
         let whole = || {
             let reads = self.completed(Action::Read).rev();
@@ -75,7 +79,10 @@ impl<'a> KeyOperations<'a> {
         let mut reads: Vec<(u32, &Row)> = quiet.collect();
         if reads.len() < least {
             reads = whole().take(2).collect();
-            return FinalReads::of(&reads).filter(|_| reads.len() == 2);
+            if reads.len() < 2 {
+                return None;
+            }
+            return FinalReads::of(&reads);
         }
         if !self.setting.has_final_reads {
             let mut clients = FxHashSet::default();
@@ -104,7 +111,7 @@ impl<'a> FinalReads<'a> {
 }
 
 impl LossTally {
-    /// Of a key with so many acknowledged updates, before any of them is checked.
+    /// The tally of a key with `acknowledged` updates, before any of them is checked.
     pub(super) fn of(acknowledged: usize) -> Self {
         LossTally {
             acknowledged: acknowledged as u64,
@@ -112,6 +119,7 @@ impl LossTally {
         }
     }
 
+    /// Counts `update` as lost. The first such update becomes the example.
     pub(super) fn lose(&mut self, update: u32, reads: &FinalReads<'_>) {
         self.lost += 1;
         self.example.get_or_insert([update, reads.last]);

@@ -49,15 +49,15 @@ pub enum Updates {
 pub struct Losses {
     /// The kind of update counted.
     pub updates: Updates,
-    /// How many were acknowledged.
+    /// How many updates were acknowledged.
     pub acknowledged: u64,
-    /// How many of them no final read can speak of.
+    /// How many acknowledged updates could not be checked against a final read.
     pub unchecked: u64,
     /// How many are gone, whatever the operations of unknown outcome did.
     pub lost: u64,
     /// How many more are gone, which operations of unknown outcome can explain.
     pub excused: u64,
-    /// How many such operations there are.
+    /// How many operations of unknown outcome the excused updates rest on.
     pub unknown: u64,
     /// By how much counters ended above all that may have been added.
     pub surplus: u64,
@@ -81,10 +81,13 @@ pub fn losses(history: &CompactHistory, setting: Setting<'_>) -> Option<Losses> 
         Contents::Value => (Updates::Writes, registers::count),
         Contents::Set => (Updates::Adds, elements::count_set),
         Contents::Sequence => (Updates::Appends, elements::count_log),
-        Contents::Number => match counters::only_increments(history) {
-            true => (Updates::Increments, counters::count),
-            false => (Updates::Amounts, counters::count),
-        },
+        Contents::Number => {
+            if counters::only_increments(history) {
+                (Updates::Increments, counters::count)
+            } else {
+                (Updates::Amounts, counters::count)
+            }
+        }
         _ => return None,
     };
     let keys = by_key(history, setting);

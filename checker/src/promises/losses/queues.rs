@@ -20,10 +20,12 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     tally.checked = tally.acknowledged;
     let promise = key.setting.promise.unwrap_or(Promise::AtLeastOnce);
     let operations = key.history.select(&key.numbers);
-    let (model, initial) = (key.history.model(), key.setting.initial);
+    let model = key.history.model();
+    let initial = key.setting.initial;
     if let Some(counts) = undelivered(model, initial, &operations, promise) {
         // The elements that the queue started with are owed too.
-        (tally.acknowledged, tally.checked) = (counts.acknowledged, counts.acknowledged);
+        tally.acknowledged = counts.acknowledged;
+        tally.checked = counts.acknowledged;
         tally.lost = counts.missing - counts.excused;
         tally.excused = counts.excused;
         tally.unknown = counts.unknown_dequeues;

@@ -13,17 +13,20 @@ const APPENDS_MAX: u64 = 10_000;
 
 pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     let is_text = |(_, row): (u32, &Row)| matches!(row.action, Action::Append | Action::Read);
-    match key.rows().all(is_text) {
-        true => count_appends(key),
-        false => count_writes(key),
+    if key.rows().all(is_text) {
+        count_appends(key)
+    } else {
+        count_writes(key)
     }
 }
 
 /// A text that is only appended to has lost a piece that no final read contains.
 fn count_appends(key: &KeyOperations<'_>) -> LossTally {
     let mut tally = LossTally::of(key.completed(Action::Append).count());
-    let reads = final_reads(key).filter(|_| tally.acknowledged <= APPENDS_MAX);
-    let Some(reads) = reads else {
+    if tally.acknowledged > APPENDS_MAX {
+        return tally;
+    }
+    let Some(reads) = final_reads(key) else {
         return tally;
     };
     let text = |id| match key.history.values().get(id) {
@@ -53,11 +56,14 @@ fn count_writes(key: &KeyOperations<'_>) -> LossTally {
     let writes = || key.rows().filter(|(_, row)| written(key, row).is_some());
     let acknowledged = || writes().filter(|(_, row)| row.fate.happened());
     let mut tally = LossTally::of(acknowledged().count());
-    // These make values that no argument names.
-    let computes = |(_, row): (u32, &Row)| matches!(row.action, Action::Append | Action::Add);
-    let Some(reads) = final_reads(key).filter(|_| !key.rows().any(computes)) else {
+    let Some(reads) = final_reads(key) else {
         return tally;
     };
+    // Appends and adds make values that no argument names, so no write can be matched to a read.
+    let computes = |(_, row): (u32, &Row)| matches!(row.action, Action::Append | Action::Add);
+    if key.rows().any(computes) {
+        return tally;
+    }
     let shown: FxHashSet<ValueId> = reads.rows.iter().map(|read| returned(read)).collect();
     let makes_shown = |row: &Row| written(key, row).is_some_and(|value| shown.contains(&value));
     let makers: Vec<(u32, &Row)> = writes().filter(|(_, row)| makes_shown(row)).collect();

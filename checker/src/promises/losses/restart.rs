@@ -14,6 +14,7 @@ use testimony_history::{CompactHistory, Contents, Position, Value};
 use super::key::{KeyOperations, LossTally, Setting, returned};
 use super::registers::written;
 use super::{Losses, Updates, by_key};
+use crate::promises::timed::{call_time, return_time};
 use crate::spec::values::canonical;
 
 /// The writes to one key that survived the kill, according to later answers.
@@ -26,8 +27,8 @@ struct Survivors {
     old_reads: Vec<u32>,
 }
 
-/// The losses, if there are any. `calm` has the times of the history from the kill until a fault
-/// begins that can make a read stale. O(n).
+/// The writes that a restart has lost, if there are any. `calm` is the time from the kill until a
+/// fault begins that can make a read stale. O(n).
 pub fn lost_in_restart(
     history: &CompactHistory,
     setting: Setting<'_>,
@@ -39,35 +40,40 @@ pub fn lost_in_restart(
     }
     let keys = by_key(history, setting);
     let survivors = Vec::from_iter(keys.iter().map(|key| Survivors::of(key, calm)));
-    let latest = survivors.iter().flatten().filter_map(|it| it.called).max();
-    let (mut sum, mut readers) = (LossTally::default(), FxHashSet::default());
+    let latest = survivors
+        .iter()
+        .flatten()
+        .filter_map(|of_key| of_key.called)
+        .max();
+    let mut sum = LossTally::default();
+    let mut readers = FxHashSet::default();
     for (key, survivors) in keys.iter().zip(&survivors) {
         let writes = key
             .rows()
-            .filter(|it| it.1.fate.happened() && written(key, it.1).is_some());
+            .filter(|(_, row)| row.fate.happened() && written(key, row).is_some());
         let mut tally = LossTally::default();
         for (number, write) in writes {
             tally.acknowledged += 1;
-            let Some((it, &read)) = survivors
-                .as_ref()
-                .and_then(|it| Some((it, it.old_reads.first()?)))
-            else {
+            let Some(survivors) = survivors else {
                 continue;
             };
-            let is_before = history
-                .times(number as usize)
-                .1
-                .is_some_and(|end| end < calm.start);
-            if is_before && it.returned < Some(write.called) && latest < Some(write.returned) {
+            let Some(&read) = survivors.old_reads.first() else {
+                continue;
+            };
+            let is_before =
+                return_time(history, number as usize).is_some_and(|end| end < calm.start);
+            if is_before && survivors.returned < Some(write.called) && latest < Some(write.returned)
+            {
                 tally.lost += 1;
                 tally.example.get_or_insert([number, read]);
             }
         }
-        let reads = survivors
-            .iter()
-            .filter(|_| tally.lost > 0)
-            .flat_map(|it| &it.old_reads);
-        readers.extend(reads.map(|it| history.process(*it as usize)));
+        if tally.lost > 0
+            && let Some(survivors) = survivors
+        {
+            let reads = survivors.old_reads.iter();
+            readers.extend(reads.map(|&read| history.process(read as usize)));
+        }
         tally.checked = tally.lost;
         sum = sum.and(tally);
     }
@@ -75,7 +81,8 @@ pub fn lost_in_restart(
 }
 
 impl Survivors {
-    /// `None` if the key has values that no argument names.
+    /// Finds the survivors of a key; `None` if appends or adds give it values that no argument
+    /// names.
     fn of(key: &KeyOperations<'_>, calm: &Range<u64>) -> Option<Self> {
         if key
             .rows()
@@ -83,8 +90,9 @@ impl Survivors {
         {
             return None;
         }
-        let times = |number: u32| key.history.times(number as usize);
-        let is_after = |it: &(u32, &Row)| times(it.0).0 >= Some(calm.start);
+        let is_after = |&(number, _): &(u32, &Row)| {
+            call_time(key.history, number as usize) >= Some(calm.start)
+        };
         let seen = key
             .rows()
             .filter(is_after)
@@ -92,10 +100,13 @@ impl Survivors {
         let seen = FxHashSet::from_iter(seen);
         let initial = canonical(key.setting.initial.unwrap_or(&Value::Null));
         let mut old = FxHashSet::from_iter(key.history.values().find(&initial));
-        let (mut survivors, mut made_again) = (Survivors::default(), FxHashMap::default());
-        for it @ (_, row) in key.rows() {
+        let mut survivors = Survivors::default();
+        let mut made_again = FxHashMap::default();
+        for (number, row) in key.rows() {
             match written(key, row) {
-                Some(value) if is_after(&it) => drop(made_again.entry(value).or_insert(row.called)),
+                Some(value) if is_after(&(number, row)) => {
+                    made_again.entry(value).or_insert(row.called);
+                }
                 Some(value) if seen.contains(&value) => {
                     old.insert(value);
                     let end = if row.fate.happened() {
@@ -113,11 +124,13 @@ impl Survivors {
             let value = returned(read);
             let is_new = made_again
                 .get(&value)
-                .is_some_and(|it| *it <= read.returned);
-            old.contains(&value) && !is_new && times(*number).1 < Some(calm.end)
+                .is_some_and(|called| *called <= read.returned);
+            old.contains(&value)
+                && !is_new
+                && return_time(key.history, *number as usize) < Some(calm.end)
         };
         let reads = key.completed(Action::Read).filter(is_after).filter(is_old);
-        survivors.old_reads = reads.map(|it| it.0).collect();
+        survivors.old_reads = reads.map(|(number, _)| number).collect();
         Some(survivors)
     }
 }
@@ -127,7 +140,9 @@ fn shown(row: &Row) -> Option<ValueId> {
     match (row.action, row.fate) {
         (Action::Read, Fate::Completed) => Some(returned(row)),
         (Action::Cas, Fate::Swapped) => Some(row.argument),
-        (Action::Cas, Fate::NotSwapped) => Some(row.answer).filter(|it| *it != ValueId::ABSENT),
+        (Action::Cas, Fate::NotSwapped) => {
+            Some(row.answer).filter(|found| *found != ValueId::ABSENT)
+        }
         _ => None,
     }
 }

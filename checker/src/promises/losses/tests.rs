@@ -11,14 +11,16 @@ use crate::{Budget, Verdict, check_recorded};
 /// A history from lines such as `0 add 1`, `1 read -> [1]` and `2 remove 1 ?`. Each operation ends
 /// before the next one is called, unless its line starts with `&`.
 fn history(model: Model, script: &str) -> RecordedHistory {
-    let (mut file, mut ends) = ("{\"testimony\":1}\n".to_owned(), String::new());
+    let mut file = "{\"testimony\":1}\n".to_owned();
+    let mut ends = String::new();
     for line in script.split(';').map(str::trim) {
         if !line.starts_with('&') {
             file += &std::mem::take(&mut ends);
         }
         let (call, answer) = line.split_once(" -> ").unwrap_or((line, ""));
         let mut words = call.trim_matches(['&', '?', '!']).split_whitespace();
-        let (process, f) = (words.next().unwrap(), words.next().unwrap());
+        let process = words.next().unwrap();
+        let f = words.next().unwrap();
         let value = words.next().map(|value| format!(",\"value\":{value}"));
         let call = format!("\"process\":{process},\"f\":\"{f}\",\"key\":\"k\"");
         let field = if value.is_some() { "result" } else { "value" };
@@ -37,7 +39,8 @@ fn history(model: Model, script: &str) -> RecordedHistory {
     };
     let file: String = (file + &ends).lines().enumerate().map(timed).collect();
     let recording = read(file.as_bytes(), &ReadOptions::default()).unwrap();
-    recording.history(model).unwrap().0
+    let (history, _) = recording.history(model).unwrap();
+    history
 }
 
 fn counted(model: Model, script: &str) -> Losses {
@@ -45,10 +48,15 @@ fn counted(model: Model, script: &str) -> Losses {
     losses(&history, Setting::default()).unwrap()
 }
 
-/// Acknowledged, unchecked, lost, excused.
+/// How many updates of a script are acknowledged, unchecked, lost and excused.
 fn counts(model: Model, script: &str) -> [u64; 4] {
-    let it = counted(model, script);
-    [it.acknowledged, it.unchecked, it.lost, it.excused]
+    let losses = counted(model, script);
+    [
+        losses.acknowledged,
+        losses.unchecked,
+        losses.lost,
+        losses.excused,
+    ]
 }
 
 #[test]
@@ -121,11 +129,12 @@ fn a_queue_has_lost_elements_only_if_it_ended_empty() {
     assert_eq!(queue("1 dequeue -> 3; 1 dequeue -> null"), [3, 0, 1, 1]);
 }
 
-/// A few updates, then reads of whatever.
+/// A random script of a few updates, followed by two reads with arbitrary answers.
 fn drawn(model: Model, random: &mut ChaCha8Rng) -> String {
     let mut lines = Vec::new();
     for process in 0..random.random_range(2..8) {
-        let (value, is_usual) = (random.random_range(1..4), random.random_bool(0.7));
+        let value = random.random_range(1..4);
+        let is_usual = random.random_bool(0.7);
         let update = match (model, is_usual) {
             (Model::Set, true) | (Model::Counter, true) => format!("add {value}"),
             (Model::Set, false) => format!("remove {value}"),
@@ -166,30 +175,33 @@ fn a_loss_is_a_violation_and_an_excuse_needs_its_unknown_outcomes() {
         Model::Queue,
         Model::Kv,
     ] {
-        let (mut lost, mut excused) = (0, 0);
+        let mut lost = 0;
+        let mut excused = 0;
         for seed in history_seeds(40, 5) {
             let script = drawn(model, &mut ChaCha8Rng::seed_from_u64(seed));
-            let it = counted(model, &script);
-            if it.lost + it.surplus > 0 {
+            let losses = counted(model, &script);
+            if losses.lost + losses.surplus > 0 {
                 assert!(is_illegal(model, &script), "{model}: {script}");
             }
-            if it.excused > 0 {
+            if losses.excused > 0 {
                 let certain = script.replace('?', "!");
                 assert!(is_illegal(model, &certain), "{model}: {script}");
             }
-            (lost, excused) = (lost + it.lost, excused + it.excused);
+            lost += losses.lost;
+            excused += losses.excused;
         }
         assert!(lost > 0 && (excused > 0 || model == Model::Log), "{model}");
     }
 }
 
-/// How many writes a restart has lost that comes after the operations `before` it.
+/// How many writes are lost in a restart between the scripts `before` and `after`.
 fn lost_by_restart(before: &str, after: &str) -> u64 {
     let history = history(Model::Register, &format!("{before}; {after}"));
     let history = CompactHistory::of(Model::Register, &history);
-    let restart = history.times(before.split(';').count()).0.unwrap();
+    let (restart, _) = history.times(before.split(';').count());
+    let restart = restart.unwrap();
     let losses = lost_in_restart(&history, Setting::default(), &(restart..u64::MAX));
-    losses.map_or(0, |it| it.lost)
+    losses.map_or(0, |losses| losses.lost)
 }
 
 #[test]

@@ -14,7 +14,7 @@ const ANSWERED: &str = "answered";
 const REPEATED: &str = "repeated";
 const WRONG: &str = "wrong";
 
-fn any_answer(inspection: &Inspection<'_>) -> Result<(), Reason> {
+fn require_an_answer(inspection: &Inspection<'_>) -> Result<(), Reason> {
     match inspection.census.number(ANSWERED) {
         0 => Err(Reason::Untested("no call has an answer".to_owned())),
         _ => Ok(()),
@@ -25,8 +25,11 @@ pub(super) fn inspect_ids(inspection: &mut Inspection<'_>) -> Result<(), Reason>
     let history = inspection.history;
     inspection.census.begin("ids", &[ANSWERED, REPEATED]);
     let mut given: FxHashMap<(ValueId, ValueId), u32> = FxHashMap::default();
-    for (op, row) in (0..).zip(history.rows()).filter(|it| it.1.fate.happened()) {
-        inspection.go_on()?;
+    for (op, row) in (0..)
+        .zip(history.rows())
+        .filter(|(_, row)| row.fate.happened())
+    {
+        inspection.check_stop()?;
         inspection.census.count(ANSWERED, &|| None);
         let first = match given.entry((row.key, row.answer)) {
             Entry::Occupied(first) => *first.get(),
@@ -38,43 +41,43 @@ pub(super) fn inspect_ids(inspection: &mut Inspection<'_>) -> Result<(), Reason>
         let id = answer(history, op);
         inspection.census.count(REPEATED, &|| Some(id.clone()));
         inspection.accuse(0, &|| {
-            let it = Excerpt::of(history, "source of ids", &[first, op]);
+            let excerpt = Excerpt::of(history, "source of ids", &[first, op]);
             let headline = format!(
                 "{} was given the id {} at {}, but {} was given the same id {}",
-                it.process(op),
+                excerpt.process(op),
                 short(&id),
-                it.began(op),
-                it.process(first),
-                it.returned(first)
+                excerpt.began(op),
+                excerpt.process(first),
+                excerpt.returned(first)
             );
-            it.told(headline)
+            excerpt.into_counterexample(headline)
         });
     }
-    any_answer(inspection)
+    require_an_answer(inspection)
 }
 
 pub(super) fn inspect_echoes(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     let history = inspection.history;
     inspection.census.begin("calls", &[ANSWERED, WRONG]);
     let rows = (0..).zip(history.rows());
-    for (op, row) in rows.filter(|it| it.1.answer != ValueId::ABSENT) {
-        inspection.go_on()?;
+    for (op, row) in rows.filter(|(_, row)| row.answer != ValueId::ABSENT) {
+        inspection.check_stop()?;
         inspection.census.count(ANSWERED, &|| None);
         if row.answer == row.argument {
             continue;
         }
         inspection.census.count(WRONG, &|| None);
         inspection.accuse(0, &|| {
-            let it = Excerpt::of(history, "service", &[op]);
+            let excerpt = Excerpt::of(history, "service", &[op]);
             let headline = format!(
                 "{} asked for an echo of {} at {}, but was answered {}",
-                it.process(op),
+                excerpt.process(op),
                 short(&history.values().get(row.argument)),
-                it.began(op),
+                excerpt.began(op),
                 short(&answer(history, op))
             );
-            it.told(headline)
+            excerpt.into_counterexample(headline)
         });
     }
-    any_answer(inspection)
+    require_an_answer(inspection)
 }

@@ -6,9 +6,9 @@ use testimony_history::Value;
 
 use crate::explain::words::values::short;
 
-/// So many examples are kept of each count.
+/// How many examples are kept of each count.
 const EXAMPLES_MAX: usize = 5;
-/// So many points are kept for a plot.
+/// How many points are kept for a plot.
 const POINTS_MAX: usize = 1_000;
 
 pub(super) const ACKNOWLEDGED: &str = "acknowledged";
@@ -41,7 +41,7 @@ pub struct Census {
 pub struct CensusCount {
     /// The words that follow the number, such as `never read`.
     pub name: &'static str,
-    /// How often.
+    /// How many items were counted.
     pub number: u64,
     /// The first few elements, messages or keys that were counted.
     pub examples: Vec<Value>,
@@ -68,12 +68,13 @@ impl Census {
             number: 0,
             examples: Vec::new(),
         };
-        (self.subject, self.counts) = (subject, names.iter().map(count).collect());
+        self.subject = subject;
+        self.counts = names.iter().map(count).collect();
     }
 
     /// Adds one to a count. The total has no examples.
     pub(super) fn count(&mut self, name: &str, example: &dyn Fn() -> Option<Value>) {
-        let place = self.counts.iter().position(|it| it.name == name);
+        let place = self.counts.iter().position(|count| count.name == name);
         let place = place.expect("every count is named at the beginning");
         let count = &mut self.counts[place];
         count.number += 1;
@@ -84,21 +85,23 @@ impl Census {
 
     /// The count of that name; 0 if there is none.
     pub fn number(&self, name: &str) -> u64 {
-        let count = self.counts.iter().find(|it| it.name == name);
-        count.map_or(0, |it| it.number)
+        let count = self.counts.iter().find(|count| count.name == name);
+        count.map_or(0, |count| count.number)
     }
 }
 
 impl Spread {
-    /// `None` if there are no points.
+    /// Summarises pairs of the time when an element became known and its latency; `None` if there
+    /// are none.
     pub(super) fn of(mut points: Vec<(u64, u64)>) -> Option<Self> {
         let last = points.len().checked_sub(1)?;
-        let mut latencies: Vec<u64> = points.iter().map(|it| it.1).collect();
+        let mut latencies: Vec<u64> = points.iter().map(|&(_, latency)| latency).collect();
         latencies.sort_unstable();
         let at = |percent: usize| (percent, latencies[last.min((last + 1) * percent / 100)]);
         points.sort_unstable();
         let groups = points.chunks(points.len().div_ceil(POINTS_MAX));
-        let slowest = groups.filter_map(|group| group.iter().copied().max_by_key(|it| it.1));
+        let slowest =
+            groups.filter_map(|group| group.iter().copied().max_by_key(|&(_, latency)| latency));
         Some(Spread {
             percentiles: [0, 50, 95, 99, 100].map(at),
             points: slowest.collect(),
@@ -109,12 +112,14 @@ impl Spread {
 impl fmt::Display for Census {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let told = self.counts.iter().enumerate();
-        for (place, count) in told.filter(|(place, it)| *place == 0 || it.number > 0) {
+        for (place, count) in told.filter(|(place, count)| *place == 0 || count.number > 0) {
             let separator = if place == 0 { "" } else { "; " };
             write!(f, "{separator}{} {}", count.number, count.name)?;
             let mut examples: Vec<String> = count.examples.iter().map(short).collect();
             if !examples.is_empty() {
-                examples.extend((count.number > examples.len() as u64).then(|| "...".to_owned()));
+                if count.number > examples.len() as u64 {
+                    examples.push("...".to_owned());
+                }
                 write!(f, " ({})", examples.join(", "))?;
             }
         }

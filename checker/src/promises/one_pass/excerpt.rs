@@ -12,8 +12,9 @@ use crate::spec::verdict::{ConfirmedBy, Counterexample, Note};
 /// The most operations that get a sentence.
 const TOLD_MAX: usize = 12;
 
-/// Some operations, whose numbers rise, each under the name of its client. A process that took
-/// over after a time-out would seem to be a stranger where that time-out is left out.
+/// The operations with these ascending `numbers`, each with its client as its process. Otherwise a
+/// process that took over after a time-out would look like another client where the excerpt leaves
+/// that time-out out.
 pub(super) fn by_client(history: &CompactHistory, numbers: &[u32]) -> RecordedHistory {
     let mut operations = history.select(numbers).into_operations();
     for (operation, &number) in operations.iter_mut().zip(numbers) {
@@ -22,7 +23,8 @@ pub(super) fn by_client(history: &CompactHistory, numbers: &[u32]) -> RecordedHi
     History::from_operations(operations)
 }
 
-/// Its methods name operations by their numbers in the whole history.
+/// The operations of a counterexample under construction. Its methods name operations by their
+/// numbers in the whole history.
 pub(super) struct Excerpt {
     /// How its sentences speak of operations.
     pub(super) wording: Wording,
@@ -47,20 +49,20 @@ impl Excerpt {
     }
 
     fn place(&self, op: u32) -> usize {
-        self.numbers.partition_point(|&it| it < op)
+        self.numbers.partition_point(|&number| number < op)
     }
 
     fn words(&self) -> Words<'_> {
         Words::of_original(self.wording, &self.recorded, &self.recorded)
     }
 
-    /// "p3".
+    /// The name of an operation's process, such as "p3".
     pub(super) fn process(&self, op: u32) -> String {
         self.words().process(self.place(op))
     }
 
-    /// "the set s1".
-    pub(super) fn it(&self, op: u32) -> String {
+    /// The name of an operation's object, such as "the set s1".
+    pub(super) fn object(&self, op: u32) -> String {
         self.words().it(self.place(op))
     }
 
@@ -68,7 +70,7 @@ impl Excerpt {
         self.words().began(self.place(op))
     }
 
-    /// "(returned at 1.950 s)".
+    /// When an operation returned, such as "(returned at 1.950 s)".
     pub(super) fn returned(&self, op: u32) -> String {
         self.words().returned(self.place(op))
     }
@@ -82,9 +84,10 @@ impl Excerpt {
     /// Replaces the `value` or the `result` that an operation was answered.
     pub(super) fn answer_with(&mut self, op: u32, told: Value) {
         if let Outcome::Completed(answer) = &mut self.kept(op).outcome {
-            match answer.value.is_some() {
-                true => answer.value = Some(told),
-                false => answer.result = Some(told),
+            if answer.value.is_some() {
+                answer.value = Some(told);
+            } else {
+                answer.result = Some(told);
             }
         }
     }
@@ -97,12 +100,13 @@ impl Excerpt {
     }
 
     pub(super) fn note(&mut self, op: u32, text: &str) {
-        let (operation, text) = (self.kept(op).call.index, text.to_owned());
+        let operation = self.kept(op).call.index;
+        let text = text.to_owned();
         self.notes.push(Note { operation, text });
     }
 
     /// The counterexample that has this headline.
-    pub(super) fn told(self, headline: String) -> Counterexample {
+    pub(super) fn into_counterexample(self, headline: String) -> Counterexample {
         let operations = History::from_operations(ranked(self.kept));
         let all = operations.operations();
         let words = Words::of_original(self.wording, &operations, &self.recorded);

@@ -6,6 +6,7 @@ use testimony_history::compact::{Action, Fate, NEVER, Row};
 use testimony_history::{CompactHistory, Position};
 
 use super::inspection::{Inspection, operations, row};
+use crate::promises::timed::{call_time, return_time};
 
 /// A promise that names no quiet time allows at least this one, in nanoseconds.
 const QUIET_MIN: u64 = 1_000_000_000;
@@ -16,7 +17,7 @@ struct LastUpdates {
     end: Option<Position>,
     /// The last update of the client whose updates end there.
     own: u32,
-    /// Where those of all other clients end.
+    /// Where the updates of all other clients end.
     others: Option<Position>,
 }
 
@@ -42,16 +43,19 @@ fn is_update(row: &Row) -> bool {
 impl LastUpdates {
     fn of(history: &CompactHistory) -> Self {
         let mut last = LastUpdates::default();
-        for (op, it) in operations(history).filter(|it| is_update(it.1)) {
-            let end = Some(if it.returned == NEVER {
-                it.called
+        for (op, update) in operations(history).filter(|(_, row)| is_update(row)) {
+            let end = Some(if update.returned == NEVER {
+                update.called
             } else {
-                it.returned
+                update.returned
             });
             if last.end.is_some() && history.client(op) == history.client(last.own) {
-                (last.end, last.own) = (last.end.max(end), op);
+                last.end = last.end.max(end);
+                last.own = op;
             } else if end > last.end {
-                (last.others, last.end, last.own) = (last.end, end, op);
+                last.others = last.end;
+                last.end = end;
+                last.own = op;
             } else {
                 last.others = last.others.max(end);
             }
@@ -59,6 +63,7 @@ impl LastUpdates {
         last
     }
 
+    /// Whether all updates precede `read`, in real time or in its client's own order.
     fn are_before(self, history: &CompactHistory, read: u32) -> bool {
         let called = Some(row(history, read).called);
         let is_own = || read > self.own && history.client(read) == history.client(self.own);
@@ -66,8 +71,8 @@ impl LastUpdates {
     }
 
     fn later_reads(self, history: &CompactHistory) -> Vec<u32> {
-        let reads = operations(history).filter(|it| is_read(it.1) && it.1.fate.happened());
-        let reads = reads.map(|it| it.0);
+        let reads = operations(history).filter(|(_, row)| is_read(row) && row.fate.happened());
+        let reads = reads.map(|(op, _)| op);
         reads.filter(|&op| self.are_before(history, op)).collect()
     }
 }
@@ -79,7 +84,7 @@ pub fn last_reads(history: &CompactHistory) -> Vec<usize> {
 }
 
 impl FinalStretch {
-    /// No read is final.
+    /// A stretch in which no read is final.
     pub(super) fn none() -> Self {
         FinalStretch {
             from: u32::MAX,
@@ -88,12 +93,13 @@ impl FinalStretch {
         }
     }
 
-    /// Finds them, and counts them in the census.
+    /// Finds the final reads, and counts them in the census.
     ///
     /// # Errors
     /// Says why there are none, and what helps.
     pub(super) fn of(inspection: &mut Inspection<'_>) -> Result<Self, String> {
-        let (history, circumstances) = (inspection.history, inspection.circumstances);
+        let history = inspection.history;
+        let circumstances = inspection.circumstances;
         let updates = LastUpdates::of(history);
         let late = updates.later_reads(history);
         let advice = "End the test with a quiet time, and then read every key at every node";
@@ -125,8 +131,8 @@ impl FinalStretch {
             calm,
         };
         let reads = (0..).zip(history.rows()).skip(from as usize);
-        let reads = reads.filter(|it| is_read(it.1) && stretch.has(history, it.0));
-        let answered = reads.clone().filter(|it| it.1.fate.happened()).count() as u64;
+        let reads = reads.filter(|&(op, row)| is_read(row) && stretch.has(history, op));
+        let answered = reads.clone().filter(|(_, row)| row.fate.happened()).count() as u64;
         inspection.census.final_reads = Some((answered, reads.count() as u64 - answered));
         inspection.census.final_from = Some(history.index(from as usize));
         Ok(stretch)
@@ -144,7 +150,8 @@ fn after_quiet_time(
     late: &[u32],
     marked: &[u32],
 ) -> Result<u32, String> {
-    let (history, circumstances) = (inspection.history, inspection.circumstances);
+    let history = inspection.history;
+    let circumstances = inspection.circumstances;
     if circumstances.healed_at == u64::MAX {
         return Err(
             "a fault was never healed, so no read is final. Heal every fault before the \
@@ -152,13 +159,12 @@ fn after_quiet_time(
                 .to_owned(),
         );
     }
-    let (named, time) = (inspection.promise.quiet_time(), |op: u32| {
-        history.times(op as usize)
-    });
+    let named = inspection.promise.quiet_time();
+    let called = |op: u32| call_time(history, op as usize);
     // A question about one element does not prolong the quiet time of the whole reads.
     let is_whole = |op: &&u32| row(history, **op).action != Action::Contains;
     let last = late.iter().rfind(is_whole).or(late.last());
-    let Some(last) = last.and_then(|&op| time(op).0) else {
+    let Some(last) = last.and_then(|&op| called(op)) else {
         return match named {
             Some(Duration::ZERO) => Ok(late[0]),
             _ => Err(
@@ -169,16 +175,17 @@ fn after_quiet_time(
         };
     };
     // Without a quiet time, the order of the calls says all that the updates' times could say.
-    let updates = operations(history).filter(|it| is_update(it.1) && named != Some(Duration::ZERO));
-    let ends = updates.filter_map(|(op, _)| time(op).1.or(time(op).0));
-    let healed_at = Some(circumstances.healed_at).filter(|it| *it > 0);
+    let updates =
+        operations(history).filter(|(_, row)| is_update(row) && named != Some(Duration::ZERO));
+    let ends = updates.filter_map(|(op, _)| return_time(history, op as usize).or(called(op)));
+    let healed_at = Some(circumstances.healed_at).filter(|time| *time > 0);
     let slack = circumstances.clock_error.saturating_mul(2);
     let calm = ends.chain(healed_at).max();
-    let calm = calm.map_or(0, |it| it.saturating_add(slack));
+    let calm = calm.map_or(0, |time| time.saturating_add(slack));
     let longest = last.saturating_sub(calm);
-    let named = named.map(|it| u64::try_from(it.as_nanos()).unwrap_or(u64::MAX));
+    let named = named.map(|quiet| u64::try_from(quiet.as_nanos()).unwrap_or(u64::MAX));
     let first = |reads: &[u32], quiet: u64| {
-        let is_final = |op: &u32| time(*op).0 >= Some(calm.saturating_add(quiet));
+        let is_final = |op: &u32| called(*op) >= Some(calm.saturating_add(quiet));
         reads.iter().copied().find(is_final)
     };
     // A test that reads all through its quiet time is judged by the second half of it.
@@ -188,7 +195,7 @@ fn after_quiet_time(
         first(marked, named.unwrap_or(QUIET_MIN)),
     ];
     both.into_iter().flatten().min().ok_or_else(|| {
-        let [longest, quiet] = [longest, quiet].map(|it| it / 1_000_000);
+        let [longest, quiet] = [longest, quiet].map(|nanos| nanos / 1_000_000);
         format!(
             "no read is final: the last one was invoked {longest} ms after the last update or \
              heal, and the quiet time is {quiet} ms. Wait longer before the last reads, or name a \

@@ -69,7 +69,10 @@ impl<'a> Inspection<'a> {
     /// Builds a counterexample unless one of this rank or a lower one is known, and says whether
     /// it did. One bug breaks many rules, and the lowest rank is the one nearest to its cause.
     pub(super) fn accuse(&mut self, rank: u8, build: &dyn Fn() -> Counterexample) -> bool {
-        let is_better = self.breach.as_ref().is_none_or(|it| rank < it.0);
+        let is_better = self
+            .breach
+            .as_ref()
+            .is_none_or(|&(lowest, _)| rank < lowest);
         if is_better {
             self.breach = Some((rank, build()));
             self.census.may_have_started_filled = false;
@@ -78,19 +81,20 @@ impl<'a> Inspection<'a> {
     }
 
     /// Ends the check if its caller has raised the stop flag. A violation that is known stands.
-    pub(super) fn go_on(&self) -> Result<(), Reason> {
-        match self.circumstances.budget.is_some_and(Budget::stopped) {
-            true => Err(Reason::Stopped),
-            false => Ok(()),
+    pub(super) fn check_stop(&self) -> Result<(), Reason> {
+        if self.circumstances.budget.is_some_and(Budget::stopped) {
+            Err(Reason::Stopped)
+        } else {
+            Ok(())
         }
     }
 
-    /// Ends the check if it may not keep so many bytes for each of so many things.
-    pub(super) fn reserve(&self, things: usize, bytes: usize) -> Result<(), Reason> {
-        let needed = (things as u64).saturating_mul(bytes as u64);
+    /// Ends the check if the budget does not allow `bytes` of memory for each of `count` items.
+    pub(super) fn reserve(&self, count: usize, bytes: usize) -> Result<(), Reason> {
+        let needed = (count as u64).saturating_mul(bytes as u64);
         match self.circumstances.budget {
             Some(budget) if needed > budget.bytes => Err(Reason::Bytes),
-            _ => self.go_on(),
+            _ => self.check_stop(),
         }
     }
 
@@ -112,7 +116,7 @@ impl<'a> Inspection<'a> {
 /// checks see no other ones.
 pub(super) fn operations(history: &CompactHistory) -> impl Iterator<Item = (u32, &Row)> + Clone {
     let rows = (0..).zip(history.rows());
-    rows.filter(|it| it.1.fate != Fate::Failed)
+    rows.filter(|(_, row)| row.fate != Fate::Failed)
 }
 
 #[inline]

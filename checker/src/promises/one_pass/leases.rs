@@ -11,52 +11,62 @@ use testimony_history::compact::{Action, Fate};
 use testimony_history::{CompactHistory, Value};
 
 use super::inspection::{Inspection, answer, row};
+use crate::promises::timed::{call_time, return_time};
 use crate::sorting::Sorting;
 
-/// Times are nanoseconds, and those of returns are later by the errors of two clocks.
+/// The times between which something happened, in nanoseconds. The time of a return is taken to be
+/// later by the errors of two clocks.
+#[derive(Clone, Copy)]
+struct TimeBounds {
+    earliest: u64,
+    latest: u64,
+}
+
+/// One grant of a lease.
 struct LeaseHold {
     token: Option<i64>,
-    /// It was granted between these times.
-    granted: [u64; 2],
-    /// It ended between these times, by its release or by its expiry.
-    ended: [u64; 2],
+    /// When the lease was granted.
+    granted: TimeBounds,
+    /// When the lease ended, by its release or by its expiry.
+    ended: TimeBounds,
 }
 
 #[derive(Default)]
 struct LeasedLock {
     holds: Vec<LeaseHold>,
-    refusals: Vec<[u64; 2]>,
+    refusals: Vec<TimeBounds>,
     /// When each acquire of unknown outcome was invoked.
-    spare: Vec<u64>,
+    unknown_acquires: Vec<u64>,
 }
 
 /// Whether an order was found that keeps every lease. O(n log n).
 pub(super) fn are_kept(inspection: &mut Inspection<'_>, lease: Duration) -> bool {
-    let (history, lease) = (inspection.history, u64::try_from(lease.as_nanos()));
+    let history = inspection.history;
+    let lease = u64::try_from(lease.as_nanos());
     let slack = inspection.circumstances.clock_error.saturating_mul(2);
     let starts_free = inspection
         .circumstances
         .initial
-        .is_none_or(|it| *it == Value::Null);
-    let Some(lease) = lease
-        .ok()
-        .filter(|_| starts_free && times_tell_the_order(history, slack))
-    else {
+        .is_none_or(|initial| *initial == Value::Null);
+    let Ok(lease) = lease else {
         return false;
     };
+    if !starts_free || !times_tell_the_order(history, slack) {
+        return false;
+    }
     inspection.operations_by_key().iter().all(|operations| {
         let lock = LeasedLock::of(history, operations, lease, slack);
-        inspection.go_on().is_ok() && lock.is_some_and(|it| it.has_order(lease))
+        inspection.check_stop().is_ok() && lock.is_some_and(|lock| lock.has_order(lease))
     })
 }
 
 /// Whether every call has a time, and times order the calls as their positions and clients do.
 fn times_tell_the_order(history: &CompactHistory, slack: u64) -> bool {
     let rows = history.rows();
-    let called = |op: usize| history.times(op).0;
+    let called = |op: usize| call_time(history, op);
     let is_in_place = |op: usize| {
-        let next = rows.partition_point(|it| it.called < rows[op].returned);
-        let end = history.times(op).1.and_then(|it| it.checked_add(slack));
+        let next = rows.partition_point(|row| row.called < rows[op].returned);
+        let end = return_time(history, op).and_then(|end| end.checked_add(slack));
         called(next - 1) <= end && (next == rows.len() || end < called(next))
     };
     history.links().is_empty()
@@ -67,36 +77,52 @@ fn times_tell_the_order(history: &CompactHistory, slack: u64) -> bool {
 }
 
 impl LeasedLock {
-    /// `None` if a call has no place in a hold, or its process had an unknown outcome before.
+    /// Gathers the holds and refusals of one lock. `None` if a call belongs to no hold, or its
+    /// process had an unknown outcome before.
     fn of(history: &CompactHistory, operations: &[u32], lease: u64, slack: u64) -> Option<Self> {
         let mut lock = LeasedLock::default();
-        let (mut held, mut unsure) = (FxHashMap::default(), FxHashSet::default());
+        let mut held = FxHashMap::default();
+        let mut unsure = FxHashSet::default();
         for &op in operations {
-            let (it, client) = (row(history, op), history.client(op));
+            let operation = row(history, op);
+            let client = history.client(op);
             let (called, end) = history.times(op as usize);
-            let (called, end) = (called?, end.filter(|_| it.fate.happened()));
-            let span = [called, end.map_or(u64::MAX, |it| it.saturating_add(slack))];
+            let called = called?;
+            let latest = match end {
+                Some(end) if operation.fate.happened() => end.saturating_add(slack),
+                _ => u64::MAX,
+            };
+            let span = TimeBounds {
+                earliest: called,
+                latest,
+            };
             let expiry = called.saturating_add(lease);
             if unsure.contains(&client) {
                 return None;
             }
-            unsure.extend((it.fate == Fate::Unknown).then_some(client));
-            match (it.action, it.fate, answer(history, op)) {
-                (Action::Acquire, Fate::Unknown, _) => lock.spare.push(called),
+            if operation.fate == Fate::Unknown {
+                unsure.insert(client);
+            }
+            match (operation.action, operation.fate, answer(history, op)) {
+                (Action::Acquire, Fate::Unknown, _) => lock.unknown_acquires.push(called),
                 (Action::Acquire, _, Value::Bool(false)) => lock.refusals.push(span),
                 (Action::Acquire, _, Value::Null | Value::Bool(true) | Value::Int(_)) => {
                     held.insert(client, lock.holds.len());
                     lock.holds.push(LeaseHold {
-                        token: history.values().integer(it.answer),
+                        token: history.values().integer(operation.answer),
                         granted: span,
-                        ended: [expiry, u64::MAX],
+                        ended: TimeBounds {
+                            earliest: expiry,
+                            latest: u64::MAX,
+                        },
                     });
                 }
                 (Action::Renew, Fate::Unknown, _) | (Action::Renew, _, Value::Bool(false)) => {}
-                (Action::Renew, ..) => lock.holds[*held.get(&client)?].ended[0] = expiry,
+                (Action::Renew, ..) => lock.holds[*held.get(&client)?].ended.earliest = expiry,
                 (Action::Release, _, Value::Null | Value::Bool(true)) => {
                     let ended = &mut lock.holds[held.remove(&client)?].ended;
-                    *ended = [ended[0].min(called), span[1]];
+                    ended.earliest = ended.earliest.min(called);
+                    ended.latest = span.latest;
                 }
                 _ => return None,
             }
@@ -104,39 +130,48 @@ impl LeasedLock {
         Some(lock)
     }
 
+    /// Whether the holds fit one after another with rising tokens, and every refusal meets a hold.
     fn has_order(mut self, lease: u64) -> bool {
-        match self.holds.iter().all(|it| it.token.is_some()) {
-            true => self.holds.order_by_key(|it| it.token),
-            false => self.holds.order_by(|it| it.granted[1]),
+        if self.holds.iter().all(|hold| hold.token.is_some()) {
+            self.holds.order_by_key(|hold| hold.token);
+        } else {
+            self.holds.order_by(|hold| hold.granted.latest);
         }
-        let tokens = self.holds.iter().filter_map(|it| it.token);
-        let (mut starts, mut free_from) = (Vec::new(), 0);
+        let tokens = self.holds.iter().filter_map(|hold| hold.token);
+        let mut starts = Vec::new();
+        let mut free_from = 0;
         for hold in &self.holds {
-            let start = hold.granted[0].max(free_from);
-            free_from = hold.ended[0].max(start);
-            starts.extend((start <= hold.granted[1]).then_some(start));
+            let start = hold.granted.earliest.max(free_from);
+            free_from = hold.ended.earliest.max(start);
+            if start <= hold.granted.latest {
+                starts.push(start);
+            }
         }
         if starts.len() < self.holds.len() || !tokens.is_sorted_by(|a, b| a < b) {
             return false;
         }
         // Before each hold, and after the last: the first return of a refusal that met no hold.
         let mut unmet = vec![None; starts.len() + 1];
-        for [called, returned] in self.refusals {
-            let next = starts.partition_point(|&it| it <= returned);
+        for refusal in self.refusals {
+            let called = refusal.earliest;
+            let returned = refusal.latest;
+            let next = starts.partition_point(|&start| start <= returned);
             if self.holds[..next]
                 .last()
-                .is_none_or(|it| it.ended[1] < called)
+                .is_none_or(|hold| hold.ended.latest < called)
             {
-                unmet[next] = Some(unmet[next].map_or(returned, |it: u64| it.min(returned)));
+                unmet[next] =
+                    Some(unmet[next].map_or(returned, |earliest: u64| earliest.min(returned)));
             }
         }
-        let mut spare = self.spare.into_iter();
+        // Each gap with such a refusal needs an unknown acquire whose lease expires within the gap.
+        let mut unknown_acquires = self.unknown_acquires.into_iter();
         let mut gaps = unmet
             .into_iter()
             .enumerate()
-            .filter_map(|(next, it)| Some((next, it?)));
+            .filter_map(|(next, returned)| Some((next, returned?)));
         gaps.all(|(next, returned)| {
-            spare.next().is_some_and(|called| {
+            unknown_acquires.next().is_some_and(|called| {
                 let expiry = called.saturating_add(lease);
                 called <= returned && starts.get(next).is_none_or(|start| expiry <= *start)
             })

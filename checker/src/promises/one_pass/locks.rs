@@ -26,7 +26,7 @@ struct HeldSpan {
     until: Position,
     /// The operation that shows the grant.
     acquire: u32,
-    /// How many permits its process holds with it.
+    /// How many permits the process holds, this one included.
     depth: usize,
     /// The first and the last operation of the process that the stretch rests on.
     first: u32,
@@ -36,10 +36,10 @@ struct HeldSpan {
 /// The grants and releases of one lock by one process.
 #[derive(Default)]
 struct HolderState {
-    /// Its grants less its completed releases, and never below zero.
+    /// The process's grants less its completed releases, and never below zero.
     granted: usize,
     unknown_releases: usize,
-    /// Its first operation since it last certainly held nothing.
+    /// The process's first operation since it last certainly held nothing.
     first: u32,
     /// The acquires that it certainly holds, and those that it may hold.
     certain: Vec<u32>,
@@ -56,13 +56,45 @@ struct LockHolds<'a> {
     is_reentrant: bool,
     certain: Vec<HeldSpan>,
     possible: Vec<HeldSpan>,
-    /// Each refusal, how many permits its own process may have held, and how many it was granted.
-    refusals: Vec<(u32, [usize; 2])>,
+    refusals: Vec<RefusedAcquire>,
+}
+
+/// An acquire that was answered with false.
+#[derive(Clone, Copy)]
+struct RefusedAcquire {
+    op: u32,
+    /// The permits of the refused process itself.
+    own: PermitCounts,
+}
+
+/// A number of held permits, or a change of it.
+#[derive(Clone, Copy, Default)]
+struct PermitCounts {
+    /// The permits that may be held, counting acquires of unknown outcome.
+    possible: isize,
+    /// The permits that may be held by an acknowledged acquire.
+    granted: isize,
+}
+
+impl PermitCounts {
+    fn add(&mut self, change: PermitCounts) {
+        self.possible += change.possible;
+        self.granted += change.granted;
+    }
+}
+
+/// The beginning or the end of a [`HeldSpan`].
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct SpanBoundary {
+    position: Position,
+    is_end: bool,
+    /// The index of the span.
+    span: usize,
 }
 
 pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     let history = inspection.history;
-    if operations(history).any(|it| it.1.action == Action::Renew) {
+    if operations(history).any(|(_, row)| row.action == Action::Renew) {
         let why = "only a lease can be renewed: promise \"lease 10s\"";
         return Err(Reason::NotCovered(why.to_owned()));
     }
@@ -73,7 +105,7 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         _ => 1,
     };
     for operations in inspection.operations_by_key() {
-        inspection.go_on()?;
+        inspection.check_stop()?;
         let mut lock = LockHolds {
             history,
             operations: &operations,
@@ -92,10 +124,22 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     }
 }
 
-/// Where stretches begin and end, in order: the position, whether one ends there, and which. A
-/// brief hold ends before it begins.
-fn edges(spans: &[HeldSpan]) -> Vec<(Position, bool, usize)> {
-    let both = |(at, it): (usize, &HeldSpan)| [(it.from, false, at), (it.until, true, at)];
+/// The beginnings and ends of some spans, in order. A brief hold ends before it begins.
+fn edges(spans: &[HeldSpan]) -> Vec<SpanBoundary> {
+    let both = |(span, held): (usize, &HeldSpan)| {
+        [
+            SpanBoundary {
+                position: held.from,
+                is_end: false,
+                span,
+            },
+            SpanBoundary {
+                position: held.until,
+                is_end: true,
+                span,
+            },
+        ]
+    };
     let mut edges: Vec<_> = spans.iter().enumerate().flat_map(both).collect();
     edges.sort_unstable();
     edges
@@ -113,19 +157,22 @@ impl LockHolds<'_> {
     /// Pairs acquires with releases in each process's own order, which the clock may not show.
     fn pair(&mut self, inspection: &mut Inspection<'_>) {
         let history = self.history;
-        let no = history.values().find(&Value::Bool(false));
+        let false_id = history.values().find(&Value::Bool(false));
         let mut holders: FxHashMap<u64, HolderState> = FxHashMap::default();
         for &op in self.operations {
-            let it = row(history, op);
+            let operation = row(history, op);
             let holder = holders.entry(history.client(op)).or_default();
             if holder.possible.is_empty() && holder.unknown_releases == 0 {
                 holder.first = op;
             }
-            match (it.action, it.fate) {
-                (Action::Acquire, _) if Some(it.answer) == no => {
-                    let own = [holder.possible.len(), holder.granted];
-                    let own = if self.is_reentrant { [0, 0] } else { own };
-                    self.refusals.push((op, own));
+            match (operation.action, operation.fate) {
+                (Action::Acquire, _) if Some(operation.answer) == false_id => {
+                    let mut own = PermitCounts::default();
+                    if !self.is_reentrant {
+                        own.possible = holder.possible.len().cast_signed();
+                        own.granted = holder.granted.cast_signed();
+                    }
+                    self.refusals.push(RefusedAcquire { op, own });
                     if self.is_reentrant && !holder.certain.is_empty() {
                         inspection.accuse(2, &|| self.refused_holder(holder.first, op));
                     }
@@ -140,7 +187,7 @@ impl LockHolds<'_> {
                     }
                 }
                 (_, Fate::Unknown) => holder.unknown_releases += 1,
-                _ if Some(it.answer) == no => {}
+                _ if Some(operation.answer) == false_id => {}
                 _ if holder.possible.is_empty() => {
                     inspection.accuse(1, &|| self.stray_release(holder.first, op));
                 }
@@ -161,7 +208,7 @@ impl LockHolds<'_> {
             }
         }
         let mut holders: Vec<HolderState> = holders.into_values().collect();
-        holders.sort_unstable_by_key(|it| it.first);
+        holders.sort_unstable_by_key(|holder| holder.first);
         for holder in &mut holders {
             (0..holder.certain.len()).for_each(|_| self.end_certain(holder, None));
             (0..holder.possible.len()).for_each(|_| self.end_possible(holder, None));
@@ -182,12 +229,16 @@ impl LockHolds<'_> {
         });
     }
 
+    /// Ends the holder's innermost certain hold at the call of `release`, or never if it is `None`.
     fn end_certain(&mut self, holder: &mut HolderState, release: Option<u32>) {
         let acquire = holder.certain.pop();
         let is_outermost = !self.is_reentrant || holder.certain.is_empty();
-        let span = acquire.filter(|_| is_outermost).map(|acquire| HeldSpan {
+        if !is_outermost {
+            return;
+        }
+        let span = acquire.map(|acquire| HeldSpan {
             from: row(self.history, acquire).returned,
-            until: release.map_or(NEVER, |it| row(self.history, it).called),
+            until: release.map_or(NEVER, |release| row(self.history, release).called),
             acquire,
             depth: holder.certain.len() + 1,
             first: holder.first,
@@ -196,14 +247,20 @@ impl LockHolds<'_> {
         self.certain.extend(span);
     }
 
+    /// Ends the holder's innermost possible hold at the return of `release`, or never if it is
+    /// `None`.
     fn end_possible(&mut self, holder: &mut HolderState, release: Option<u32>) {
         let acquire = holder.possible.pop();
         let is_outermost = !self.is_reentrant || holder.possible.is_empty();
-        let until = release.map_or(NEVER, |it| row(self.history, it).returned);
-        let (depth, free_from) = (holder.possible.len() + 1, &mut holder.free_from);
+        let until = release.map_or(NEVER, |release| row(self.history, release).returned);
+        let depth = holder.possible.len() + 1;
+        let free_from = &mut holder.free_from;
         free_from.resize(free_from.len().max(depth), 0);
         let free_from = std::mem::replace(&mut free_from[depth - 1], until.saturating_add(1));
-        let span = acquire.filter(|_| is_outermost).map(|acquire| HeldSpan {
+        if !is_outermost {
+            return;
+        }
+        let span = acquire.map(|acquire| HeldSpan {
             from: row(self.history, acquire).called.max(free_from).min(until),
             until,
             acquire,
@@ -214,26 +271,32 @@ impl LockHolds<'_> {
         self.possible.extend(span);
     }
 
+    /// Sweeps over the certain holds, and accuses each one that begins while all permits are held.
     fn count_holders(&self, permits: usize, inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         let client = |span: &HeldSpan| self.history.client(span.acquire);
         let mut held: FxHashSet<usize> = FxHashSet::default();
-        for (_, ends, at) in edges(&self.certain) {
-            inspection.go_on()?;
+        for SpanBoundary {
+            is_end, span: at, ..
+        } in edges(&self.certain)
+        {
+            inspection.check_stop()?;
             let new = self.certain[at];
             let is_brief = new.until < new.from;
             // A brief hold meets the holds of other processes that last through all its moments.
-            let meets =
-                |it: &HeldSpan| client(it) != client(&new) && (!is_brief || it.until > new.from);
-            let others = || held.iter().map(|&at| self.certain[at]).filter(meets);
-            let is_excess = match is_brief {
-                true => held.len() + new.depth > permits && others().count() + new.depth > permits,
-                false => held.len() >= permits,
+            let meets = |span: &HeldSpan| {
+                client(span) != client(&new) && (!is_brief || span.until > new.from)
             };
-            if ends == is_brief && is_excess {
+            let others = || held.iter().map(|&at| self.certain[at]).filter(meets);
+            let is_excess = if is_brief {
+                held.len() + new.depth > permits && others().count() + new.depth > permits
+            } else {
+                held.len() >= permits
+            };
+            if is_end == is_brief && is_excess {
                 inspection.census.count(TOO_MANY, &|| None);
                 inspection.accuse(0, &|| self.too_many(new, others().collect(), permits));
             }
-            match (is_brief, ends) {
+            match (is_brief, is_end) {
                 (true, _) => {}
                 (false, true) => drop(held.remove(&at)),
                 (false, false) => drop(held.insert(at)),
@@ -250,74 +313,94 @@ impl LockHolds<'_> {
     ) -> Result<(), Reason> {
         let history = self.history;
         let edges = edges(&self.possible);
-        // The client of an edge, and how it changes the holds and the granted ones.
-        let change = |&(_, ends, at): &(Position, bool, usize)| {
-            let (acquire, sign) = (self.possible[at].acquire, if ends { -1 } else { 1 });
+        // The client of a boundary, and how the boundary changes the held permits.
+        let change = |edge: &SpanBoundary| {
+            let acquire = self.possible[edge.span].acquire;
+            let sign = if edge.is_end { -1 } else { 1 };
             let is_granted = row(history, acquire).fate != Fate::Unknown;
-            (
-                history.client(acquire),
-                [sign, sign * isize::from(is_granted)],
-            )
+            let by = PermitCounts {
+                possible: sign,
+                granted: sign * isize::from(is_granted),
+            };
+            (history.client(acquire), by)
         };
-        let add =
-            |sums: &mut [isize; 2], by: [isize; 2]| *sums = [sums[0] + by[0], sums[1] + by[1]];
-        let (mut all, mut by_client, mut past) = ([0; 2], FxHashMap::default(), 0);
-        for &(op, own) in &self.refusals {
-            inspection.go_on()?;
-            let (it, client) = (row(history, op), history.client(op));
-            while let Some(edge) = edges.get(past).filter(|edge| edge.0 < it.called) {
+        let mut all = PermitCounts::default();
+        let mut by_client = FxHashMap::<u64, PermitCounts>::default();
+        let mut past = 0;
+        for &RefusedAcquire { op, own } in &self.refusals {
+            inspection.check_stop()?;
+            let refusal = row(history, op);
+            let client = history.client(op);
+            while let Some(edge) = edges
+                .get(past)
+                .filter(|edge| edge.position < refusal.called)
+            {
                 let (holder, by) = change(edge);
-                add(&mut all, by);
-                add(by_client.entry(holder).or_default(), by);
+                all.add(by);
+                by_client.entry(holder).or_default().add(by);
                 past += 1;
             }
             let by_position = by_client.get(&client).copied().unwrap_or_default();
-            let mut held = [0, 1].map(|at| all[at] - by_position[at] + own[at].cast_signed());
+            // The client's own permits count by the order of its calls, and not by their positions.
+            let mut held = PermitCounts {
+                possible: all.possible - by_position.possible + own.possible,
+                granted: all.granted - by_position.granted + own.granted,
+            };
             let is_full = |held: isize| held.cast_unsigned() >= permits;
-            let mut was_full = held.map(is_full);
+            let mut may_be_full = is_full(held.possible);
+            let mut is_full_by_grants = is_full(held.granted);
             let meanwhile = edges[past..]
                 .iter()
-                .take_while(|edge| edge.0 <= it.returned);
-            let mut meanwhile = meanwhile.map(change).filter(|it| it.0 != client);
-            while !was_full[1]
-                && let Some((_, by)) = meanwhile.next()
-            {
-                add(&mut held, by);
-                was_full = [0, 1].map(|at| was_full[at] || is_full(held[at]));
+                .take_while(|edge| edge.position <= refusal.returned);
+            let mut meanwhile = meanwhile
+                .map(change)
+                .filter(|&(holder, _)| holder != client);
+            while !is_full_by_grants && let Some((_, by)) = meanwhile.next() {
+                held.add(by);
+                may_be_full |= is_full(held.possible);
+                is_full_by_grants |= is_full(held.granted);
             }
             inspection.census.count(REFUSED, &|| None);
-            if !was_full[0] {
+            if !may_be_full {
                 inspection.accuse(2, &|| self.needless_refusal(op));
-            } else if !was_full[1] {
+            } else if !is_full_by_grants {
                 inspection.census.count(EXCUSED, &|| None);
             }
         }
         Ok(())
     }
 
-    /// The operations that some stretches rest on, and one more.
+    /// An excerpt of `op` and of some `spans`, each given by the first and the last operation of
+    /// one process. Other refusals are left out.
     fn excerpt(&self, spans: &[(u32, u32)], op: u32) -> Excerpt {
         let process = |op: u32| self.history.client(op);
         let mut shown = vec![op];
         for &(first, last) in spans {
-            let later = &self.operations[self.operations.partition_point(|&it| it < first)..];
-            let within = later.iter().copied().take_while(|&it| it <= last);
-            shown.extend(within.filter(|&it| process(it) == process(last)));
+            let later = &self.operations[self.operations.partition_point(|&other| other < first)..];
+            let within = later.iter().copied().take_while(|&other| other <= last);
+            shown.extend(within.filter(|&other| process(other) == process(last)));
         }
-        let is_refusal = |op: u32| self.refusals.binary_search_by_key(&op, |it| it.0).is_ok();
-        shown.retain(|&it| it == op || !is_refusal(it));
+        let is_refusal = |op: u32| {
+            self.refusals
+                .binary_search_by_key(&op, |refusal| refusal.op)
+                .is_ok()
+        };
+        shown.retain(|&other| other == op || !is_refusal(other));
         Excerpt::of(self.history, self.noun(), &shown)
     }
 
     fn too_many(&self, new: HeldSpan, mut others: Vec<HeldSpan>, permits: usize) -> Counterexample {
-        others.sort_unstable_by_key(|it| it.acquire);
-        let spans = others.iter().chain([&new]).map(|it| (it.first, it.last));
-        let it = self.excerpt(&spans.collect::<Vec<_>>(), new.acquire);
+        others.sort_unstable_by_key(|span| span.acquire);
+        let spans = others
+            .iter()
+            .chain([&new])
+            .map(|span| (span.first, span.last));
+        let excerpt = self.excerpt(&spans.collect::<Vec<_>>(), new.acquire);
         let holders = others.iter().chain(std::iter::repeat(&new));
         let names = Vec::from_iter(
             holders
                 .take(permits.min(5))
-                .map(|at| it.process(at.acquire)),
+                .map(|at| excerpt.process(at.acquire)),
         );
         let what = match permits {
             _ if self.is_reentrant => format!("{} still held it", names[0]),
@@ -328,46 +411,61 @@ impl LockHolds<'_> {
             ),
             all => format!("all its {all} permits were still held"),
         };
-        let (process, lock) = (it.process(new.acquire), it.it(new.acquire));
+        let process = excerpt.process(new.acquire);
+        let lock = excerpt.object(new.acquire);
         let deed = match row(self.history, new.acquire).action {
             Action::Acquire => "acquired",
             _ => "acquired and released",
         };
         let headline = format!(
             "{process} {deed} {lock} {}, but {what}",
-            it.returned(new.acquire)
+            excerpt.returned(new.acquire)
         );
-        it.told(headline)
+        excerpt.into_counterexample(headline)
     }
 
     fn stray_release(&self, first: u32, op: u32) -> Counterexample {
-        let it = self.excerpt(&[(first, op)], op);
-        let (process, lock, when) = (it.process(op), it.it(op), it.began(op));
-        let why = match self.is_reentrant {
-            true => "did not hold it",
-            false => "held none of its permits",
+        let excerpt = self.excerpt(&[(first, op)], op);
+        let process = excerpt.process(op);
+        let lock = excerpt.object(op);
+        let when = excerpt.began(op);
+        let why = if self.is_reentrant {
+            "did not hold it"
+        } else {
+            "held none of its permits"
         };
-        it.told(format!("{process} released {lock} at {when}, but {why}"))
+        excerpt.into_counterexample(format!("{process} released {lock} at {when}, but {why}"))
     }
 
     fn refused_holder(&self, first: u32, op: u32) -> Counterexample {
-        let it = self.excerpt(&[(first, op)], op);
-        let (process, lock, when) = (it.process(op), it.it(op), it.began(op));
-        it.told(format!(
+        let excerpt = self.excerpt(&[(first, op)], op);
+        let process = excerpt.process(op);
+        let lock = excerpt.object(op);
+        let when = excerpt.began(op);
+        excerpt.into_counterexample(format!(
             "{process} was refused {lock} at {when}, but held it itself"
         ))
     }
 
     fn needless_refusal(&self, op: u32) -> Counterexample {
         let refusal = row(self.history, op);
-        let overlaps = |it: &&HeldSpan| it.from <= refusal.returned && refusal.called <= it.until;
+        let overlaps =
+            |span: &&HeldSpan| span.from <= refusal.returned && refusal.called <= span.until;
         let spans = self.possible.iter().filter(overlaps);
-        let it = self.excerpt(&spans.map(|it| (it.first, it.last)).collect::<Vec<_>>(), op);
-        let why = match self.is_reentrant {
-            true => "no other process can have held it then",
-            false => "it had a free permit all the while",
+        let excerpt = self.excerpt(
+            &spans
+                .map(|span| (span.first, span.last))
+                .collect::<Vec<_>>(),
+            op,
+        );
+        let why = if self.is_reentrant {
+            "no other process can have held it then"
+        } else {
+            "it had a free permit all the while"
         };
-        let (process, lock, when) = (it.process(op), it.it(op), it.began(op));
-        it.told(format!("{process} was refused {lock} at {when}, but {why}"))
+        let process = excerpt.process(op);
+        let lock = excerpt.object(op);
+        let when = excerpt.began(op);
+        excerpt.into_counterexample(format!("{process} was refused {lock} at {when}, but {why}"))
     }
 }

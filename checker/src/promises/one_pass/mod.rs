@@ -30,7 +30,7 @@ pub use inspection::Circumstances;
 use inspection::{Inspection, operations};
 pub use shortcut::{Shortcut, shortcut};
 
-/// No check keeps more bytes than these for an operation, but for the changes of a batch.
+/// The most memory that a check needs for one operation, apart from the changes of a batch.
 const BYTES_PER_OPERATION: usize = 128;
 
 /// Whether [`judge`] decides this promise.
@@ -55,12 +55,17 @@ pub fn judge(
     let verdict = match (inspection.breach.take(), decided) {
         (Some((_, mut found)), _) => {
             if !stands_alone(&found, &inspection) {
-                let all = Vec::from_iter(operations(history).map(|it| it.0));
-                (found.operations, found.key) = (excerpt::by_client(history, &all), None);
+                let all = Vec::from_iter(operations(history).map(|(op, _)| op));
+                found.operations = excerpt::by_client(history, &all);
+                found.key = None;
                 found.notes.clear();
             }
-            let key = found.key.as_ref().and_then(|it| history.values().find(it));
-            let of_key = operations(history).filter(|it| key.is_none_or(|key| it.1.key == key));
+            let key = found
+                .key
+                .as_ref()
+                .and_then(|key| history.values().find(key));
+            let of_key =
+                operations(history).filter(|(_, row)| key.is_none_or(|key| row.key == key));
             found.original_operations = of_key.count();
             found.explanation.sentences.push(meaning(promise));
             Verdict::Illegal(Box::new(found))

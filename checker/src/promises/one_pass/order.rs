@@ -9,38 +9,66 @@ use testimony_history::{CompactHistory, Position};
 use super::inspection::row;
 
 /// A number, such as an offset or a revision, and the operation that has it.
-pub(super) type Numbered = (i64, u32);
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct NumberedOp {
+    pub(super) number: i64,
+    pub(super) op: u32,
+}
+
+impl NumberedOp {
+    pub(super) fn new(number: i64, op: u32) -> Self {
+        NumberedOp { number, op }
+    }
+}
+
+/// The return of an operation that has a number.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct NumberedReturn {
+    position: Position,
+    number: i64,
+    op: u32,
+}
 
 /// The highest number of the completed operations that precede an operation.
 pub(super) struct HighestBefore {
     /// The returns that had a higher number than all before them.
-    returns: Vec<(Position, i64, u32)>,
-    /// The same of each client, unless positions show the order of all calls.
-    own: FxHashMap<u64, Vec<Numbered>>,
+    returns: Vec<NumberedReturn>,
+    /// By client: its operations that had a higher number than all its earlier ones. Empty if
+    /// positions show the order of all calls.
+    own: FxHashMap<u64, Vec<NumberedOp>>,
 }
 
 impl HighestBefore {
-    pub(super) fn of(history: &CompactHistory, all: &mut dyn Iterator<Item = Numbered>) -> Self {
-        let (mut returns, mut own) = (Vec::new(), FxHashMap::<_, Vec<Numbered>>::default());
-        for it in all {
-            returns.push((row(history, it.1).returned, it.0, it.1));
+    pub(super) fn of(history: &CompactHistory, all: &mut dyn Iterator<Item = NumberedOp>) -> Self {
+        let mut returns = Vec::new();
+        let mut own = FxHashMap::<_, Vec<NumberedOp>>::default();
+        for numbered in all {
+            returns.push(NumberedReturn {
+                position: row(history, numbered.op).returned,
+                number: numbered.number,
+                op: numbered.op,
+            });
             if !history.links().is_empty() {
-                let own = own.entry(history.client(it.1)).or_default();
-                own.extend(own.last().is_none_or(|last| last.0 < it.0).then_some(it));
+                let own = own.entry(history.client(numbered.op)).or_default();
+                if own.last().is_none_or(|last| last.number < numbered.number) {
+                    own.push(numbered);
+                }
             }
         }
         returns.sort_unstable();
-        returns.dedup_by(|later, kept| later.1 <= kept.1);
+        returns.dedup_by(|later, kept| later.number <= kept.number);
         returns.shrink_to_fit();
         HighestBefore { returns, own }
     }
 
-    pub(super) fn before(&self, history: &CompactHistory, op: u32) -> Option<Numbered> {
+    pub(super) fn before(&self, history: &CompactHistory, op: u32) -> Option<NumberedOp> {
         let called = row(history, op).called;
-        let past = &self.returns[..self.returns.partition_point(|it| it.0 < called)];
+        let past = &self.returns[..self.returns.partition_point(|end| end.position < called)];
         let own = of_client(&self.own, history, op);
-        let own = own[..own.partition_point(|it| it.1 < op)].last();
-        past.last().map(|it| (it.1, it.2)).max(own.copied())
+        let own = own[..own.partition_point(|numbered| numbered.op < op)].last();
+        past.last()
+            .map(|end| NumberedOp::new(end.number, end.op))
+            .max(own.copied())
     }
 }
 
@@ -48,82 +76,111 @@ impl HighestBefore {
 #[derive(Default)]
 pub(super) struct LowestAfter {
     /// The operations that have a lower number than all later ones.
-    calls: Vec<Numbered>,
-    /// The same of each client, unless positions show the order of all calls.
-    own: FxHashMap<u64, Vec<Numbered>>,
+    calls: Vec<NumberedOp>,
+    /// By client: its operations that have a lower number than all its later ones. Empty if
+    /// positions show the order of all calls.
+    own: FxHashMap<u64, Vec<NumberedOp>>,
 }
 
 impl LowestAfter {
-    pub(super) fn of(history: &CompactHistory, all: &mut dyn Iterator<Item = Numbered>) -> Self {
-        let push = |lowest: &mut Vec<Numbered>, it: Numbered| {
-            lowest.truncate(lowest.partition_point(|earlier| earlier.0 < it.0));
-            lowest.push(it);
+    pub(super) fn of(history: &CompactHistory, all: &mut dyn Iterator<Item = NumberedOp>) -> Self {
+        let push = |lowest: &mut Vec<NumberedOp>, numbered: NumberedOp| {
+            lowest.truncate(lowest.partition_point(|earlier| earlier.number < numbered.number));
+            lowest.push(numbered);
         };
         let mut table = LowestAfter::default();
-        for it in all {
-            push(&mut table.calls, it);
+        for numbered in all {
+            push(&mut table.calls, numbered);
             if !history.links().is_empty() {
-                push(table.own.entry(history.client(it.1)).or_default(), it);
+                push(
+                    table.own.entry(history.client(numbered.op)).or_default(),
+                    numbered,
+                );
             }
         }
         table
     }
 
-    /// `op` has completed.
-    pub(super) fn after(&self, history: &CompactHistory, op: u32) -> Option<Numbered> {
+    /// The lowest number among the operations that `op` precedes. `op` must have completed.
+    pub(super) fn after(&self, history: &CompactHistory, op: u32) -> Option<NumberedOp> {
         let returned = row(history, op).returned;
-        let is_earlier = |it: &Numbered| row(history, it.1).called <= returned;
+        let is_earlier = |numbered: &NumberedOp| row(history, numbered.op).called <= returned;
         let later = self.calls.get(self.calls.partition_point(is_earlier));
         let own = of_client(&self.own, history, op);
-        let own = own.get(own.partition_point(|it| it.1 <= op));
+        let own = own.get(own.partition_point(|numbered| numbered.op <= op));
         later.into_iter().chain(own).copied().min()
     }
 }
 
 fn of_client<'a>(
-    own: &'a FxHashMap<u64, Vec<Numbered>>,
+    own: &'a FxHashMap<u64, Vec<NumberedOp>>,
     history: &CompactHistory,
     op: u32,
-) -> &'a [Numbered] {
-    let own = (!own.is_empty()).then(|| own.get(&history.client(op)));
-    own.flatten().map_or(&[], Vec::as_slice)
+) -> &'a [NumberedOp] {
+    if own.is_empty() {
+        return &[];
+    }
+    own.get(&history.client(op)).map_or(&[], Vec::as_slice)
 }
 
 /// The highest number of the operations that may have taken effect before an operation returned.
 #[derive(Clone, Default)]
 pub(super) struct HighestInvoked {
-    /// From an operation on: the highest number, and the highest one of any other client.
-    records: Vec<(u32, Numbered, Option<Numbered>)>,
+    records: Vec<HighestRecord>,
+}
+
+/// The highest numbers among the operations up to `from`. It holds until the next record.
+#[derive(Clone, Copy)]
+struct HighestRecord {
+    from: u32,
+    highest: NumberedOp,
+    /// The highest number of any client but that of `highest`.
+    other: Option<NumberedOp>,
 }
 
 impl HighestInvoked {
-    pub(super) fn push(&mut self, history: &CompactHistory, it: Numbered) {
-        let Some(&(_, highest, other)) = self.records.last() else {
-            return self.records.push((it.1, it, None));
+    pub(super) fn push(&mut self, history: &CompactHistory, numbered: NumberedOp) {
+        let Some(&HighestRecord { highest, other, .. }) = self.records.last() else {
+            return self.records.push(HighestRecord {
+                from: numbered.op,
+                highest: numbered,
+                other: None,
+            });
         };
-        let is_same = history.client(highest.1) == history.client(it.1);
-        if it.0 > highest.0 {
+        let is_same = history.client(highest.op) == history.client(numbered.op);
+        if numbered.number > highest.number {
             let other = if is_same { other } else { Some(highest) };
-            self.records.push((it.1, it, other));
-        } else if !is_same && other.is_none_or(|other| other.0 < it.0) {
-            self.records.push((it.1, highest, Some(it)));
+            self.records.push(HighestRecord {
+                from: numbered.op,
+                highest: numbered,
+                other,
+            });
+        } else if !is_same && other.is_none_or(|other| other.number < numbered.number) {
+            self.records.push(HighestRecord {
+                from: numbered.op,
+                highest,
+                other: Some(numbered),
+            });
         }
     }
 
-    pub(super) fn by_the_end_of(&self, history: &CompactHistory, op: u32) -> Option<Numbered> {
-        let (records, returned) = (&self.records, row(history, op).returned);
-        let invoked = records.partition_point(|it| row(history, it.0).called <= returned);
-        let &(_, highest, other) = records[..invoked].last()?;
-        if !history.precedes(op, highest.1) {
+    pub(super) fn by_the_end_of(&self, history: &CompactHistory, op: u32) -> Option<NumberedOp> {
+        let records = &self.records;
+        let returned = row(history, op).returned;
+        let invoked =
+            records.partition_point(|record| row(history, record.from).called <= returned);
+        let &HighestRecord { highest, other, .. } = records[..invoked].last()?;
+        if !history.precedes(op, highest.op) {
             return Some(highest);
         }
-        let earlier = records[..records.partition_point(|it| it.0 <= op)].last();
-        earlier.map(|it| it.1).max(other)
+        // The highest number belongs to a later call of the same client, which does not count.
+        let earlier = records[..records.partition_point(|record| record.from <= op)].last();
+        earlier.map(|record| record.highest).max(other)
     }
 }
 
-/// Those of some operations, which are in the order of their calls, that `op` does not precede.
-/// Only they can have caused its answer.
+/// The `operations` that `op` does not precede, and that can therefore have caused its answer. They
+/// must be in the order of their calls.
 pub(super) fn in_time_for<'a>(
     history: &'a CompactHistory,
     op: u32,
@@ -131,6 +188,6 @@ pub(super) fn in_time_for<'a>(
 ) -> impl Iterator<Item = u32> + 'a {
     let returned = row(history, op).returned;
     let invoked = operations.iter().copied();
-    let invoked = invoked.take_while(move |&it| row(history, it).called <= returned);
-    invoked.filter(move |&it| !history.precedes(op, it))
+    let invoked = invoked.take_while(move |&other| row(history, other).called <= returned);
+    invoked.filter(move |&other| !history.precedes(op, other))
 }

@@ -36,7 +36,8 @@ pub fn shortcut(
     budget: &Budget,
 ) -> Option<Shortcut> {
     let promise = promise.fitting(history.model()).ok()?;
-    let (initial, budget) = (circumstances.initial, Some(budget));
+    let initial = circumstances.initial;
+    let budget = Some(budget);
     let mut inspection = Inspection::of(
         history,
         promise,
@@ -45,13 +46,19 @@ pub fn shortcut(
             ..circumstances
         },
     );
-    let (mut verdict, mut others, mut undelivered) = (None, Vec::new(), None);
+    let mut verdict = None;
+    let mut others = Vec::new();
+    let mut undelivered = None;
     match promise {
         _ if !matches!(promise, Promise::Lease(_)) && !promise.is_of_delivery() => return None,
         _ if let Err(reason) = inspection.reserve(history.len(), BYTES_PER_OPERATION) => {
             verdict = Some(Verdict::Undecided(Exhausted::because(reason)));
         }
-        Promise::Lease(lease) => leases::are_kept(&mut inspection, lease).then_some(())?,
+        Promise::Lease(lease) => {
+            if !leases::are_kept(&mut inspection, lease) {
+                return None;
+            }
+        }
         _ => {
             let keys = inspection.operations_by_key();
             let decide = |promise| delivery::decide_keys(history, initial, promise, &keys);
@@ -64,7 +71,9 @@ pub fn shortcut(
                 others.push((Promise::AtLeastOnce, standing));
             }
             undelivered = delivery::count(history, initial, promise, &keys);
-            verdict = decide(promise).err().map(|it| failed(it, &inspection));
+            verdict = decide(promise)
+                .err()
+                .map(|failure| failed(failure, &inspection));
         }
     }
     let (standing, witness) = linearize(&inspection);
@@ -84,27 +93,26 @@ pub fn shortcut(
     })
 }
 
-/// The suspects of a queue break the promise on their own, so an inquiry into them finds the words.
+/// The verdict for a failed check of delivery. Its suspects break the promise on their own, so an
+/// [`Inquiry`] into them alone yields the explained counterexample.
 fn failed(failure: Failure, inspection: &Inspection<'_>) -> Verdict {
-    let (
-        history,
-        Circumstances {
-            initial, budget, ..
-        },
-    ) = (inspection.history, inspection.circumstances);
+    let history = inspection.history;
+    let Circumstances {
+        initial, budget, ..
+    } = inspection.circumstances;
     let suspects = match failure {
         Failure::Broken(suspects) => suspects.operations,
         Failure::Undecided(reason) => return Verdict::Undecided(Exhausted::because(reason)),
     };
-    let (few, budget) = (
-        excerpt::by_client(history, &suspects),
-        budget.expect("a shortcut has one"),
-    );
+    let few = excerpt::by_client(history, &suspects);
+    let budget = budget.expect("a shortcut has one");
     let inquiry = Inquiry::of(history.model(), initial, &few, budget);
     let mut verdict = inquiry.judge(inspection.promise).verdict;
     if let Verdict::Illegal(found) = &mut verdict {
         let key = history.rows()[suspects[0] as usize].key;
-        found.original_operations = operations(history).filter(|it| it.1.key == key).count();
+        found.original_operations = operations(history)
+            .filter(|(_, row)| row.key == key)
+            .count();
     }
     verdict
 }
@@ -113,15 +121,14 @@ fn failed(failure: Failure, inspection: &Inspection<'_>) -> Verdict {
 fn linearize(inspection: &Inspection<'_>) -> (Standing, Witness) {
     let history = inspection.history;
     // Only a lease gives a renewal its meaning.
-    let is_plain = operations(history).all(|it| it.1.action != Action::Renew);
+    let is_plain = operations(history).all(|(_, row)| row.action != Action::Renew);
     let is_allowed = inspection
         .reserve(history.len(), BYTES_PER_OPERATION)
         .is_ok();
-    let Some(budget) = inspection
-        .circumstances
-        .budget
-        .filter(|_| is_plain && is_allowed)
-    else {
+    if !is_plain || !is_allowed {
+        return (Standing::Undecided, Witness::default());
+    }
+    let Some(budget) = inspection.circumstances.budget else {
         return (Standing::Undecided, Witness::default());
     };
     let brief = Budget {

@@ -7,20 +7,20 @@
 use rustc_hash::FxHashMap;
 
 use super::graph::{EdgeReason, ViewEdge, ViewGraph};
-use crate::promises::attempt::{Failure, Suspects};
+use crate::promises::attempt::{Failure, MissedOperation, Suspects};
 use crate::sorting::sorted_once;
 use crate::spec::partition::narrow;
 
 /// Every solution that has the `given` edges has one of `edges`.
 #[derive(Clone, Default)]
 pub(super) struct Clause {
-    /// The most plausible first.
+    /// The edges to choose from, the most plausible first.
     pub(super) edges: Vec<ViewEdge>,
     pub(super) given: Vec<EdgeReason>,
-    /// The operations that it follows from; first the one whose answer is wrong.
+    /// The operations that the clause follows from. The first is the one whose answer is wrong.
     pub(super) operations: Vec<u32>,
     /// See [`Suspects::missed`].
-    pub(super) missed: Option<(u32, u32)>,
+    pub(super) missed: Option<MissedOperation>,
 }
 
 /// The effect of settling a clause.
@@ -40,9 +40,16 @@ struct Lemma {
 
 struct Guess {
     edge: ViewEdge,
-    /// When it was made and for which operation, while it is in the graph.
-    made: Option<(u64, u32)>,
+    /// `None` while the edge is not in the graph.
+    made: Option<GuessOrigin>,
     lemmas: Vec<u32>,
+}
+
+/// When a guess was made, and for which operation.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct GuessOrigin {
+    time: u64,
+    owner: u32,
 }
 
 #[derive(Default)]
@@ -74,11 +81,12 @@ impl ViewChoices {
                 break;
             }
         }
-        let (owner, missed) = (clause.operations[0], clause.missed);
+        let owner = clause.operations[0];
+        let missed = clause.missed;
         let is_certain = !clause
             .given
             .iter()
-            .any(|it| matches!(it, EdgeReason::Guessed(_)));
+            .any(|reason| matches!(reason, EdgeReason::Guessed(_)));
         match free[..] {
             [only] if is_certain => {
                 graph.insert(only, EdgeReason::Proved(self.learn(graph, clause)));
@@ -89,7 +97,7 @@ impl ViewChoices {
                 let lemma = self.learn(graph, clause);
                 return self.retract(graph, lemma).ok_or_else(|| {
                     Failure::Broken(Suspects {
-                        operations: self.behind(lemma),
+                        operations: self.operations_of_proof(lemma),
                         missed,
                         headline: None,
                     })
@@ -113,8 +121,8 @@ impl ViewChoices {
         fits
     }
 
-    /// The reasons that rule an edge out. Of several lemmas, the one with the oldest guesses leads
-    /// furthest.
+    /// The reasons that rule an edge out: a lemma, or a cycle that the edge would close. Of several
+    /// lemmas it takes the one with the oldest guesses, which backtracks furthest.
     fn obstacle(&self, graph: &mut ViewGraph<'_>, edge: ViewEdge) -> Option<Vec<EdgeReason>> {
         graph.attempt.visit(8);
         let Some(&number) = self.numbers.get(&edge) else {
@@ -122,12 +130,12 @@ impl ViewChoices {
         };
         let others = |lemma: u32| {
             let guesses = self.lemmas[lemma as usize].guesses.iter().copied();
-            guesses.filter(move |&it| it != number)
+            guesses.filter(move |&guess| guess != number)
         };
         let dated = |&lemma: &u32| {
-            let later = |latest: u64, it: u32| {
+            let later = |latest: u64, guess: u32| {
                 graph.attempt.visit(1);
-                Some(latest.max(self.guesses[it as usize].made?.0))
+                Some(latest.max(self.guesses[guess as usize].made?.time))
             };
             Some((others(lemma).try_fold(0, later)?, lemma))
         };
@@ -158,12 +166,17 @@ impl ViewChoices {
             narrow(self.guesses.len() - 1)
         });
         self.clock += 1;
-        self.guesses[number as usize].made = Some((self.clock, owner));
+        self.guesses[number as usize].made = Some(GuessOrigin {
+            time: self.clock,
+            owner,
+        });
         graph.insert(edge, EdgeReason::Guessed(number));
     }
 
+    /// Stores the reasons of a clause as a lemma, and returns its number.
     fn learn(&mut self, graph: &ViewGraph<'_>, clause: Clause) -> u32 {
-        let (mut premises, mut guesses) = (Vec::new(), Vec::new());
+        let mut premises = Vec::new();
+        let mut guesses = Vec::new();
         graph.attempt.visit(16 + 4 * clause.given.len());
         for ground in clause.given {
             match ground {
@@ -195,16 +208,17 @@ impl ViewChoices {
         }
         let latest = guesses
             .iter()
-            .max_by_key(|&&it| self.guesses[it as usize].made)?;
+            .max_by_key(|&&guess| self.guesses[guess as usize].made)?;
         let guess = &mut self.guesses[*latest as usize];
         graph.remove(guess.edge);
-        let (_, owner) = guess.made.take().expect("an obstacle is in the graph");
+        let GuessOrigin { owner, .. } = guess.made.take().expect("an obstacle is in the graph");
         Some(ClauseStep::Retracted(owner))
     }
 
     /// The operations that a lemma's proof mentions.
-    fn behind(&mut self, lemma: u32) -> Vec<u32> {
-        let (mut open, mut operations) = (vec![lemma], Vec::new());
+    fn operations_of_proof(&mut self, lemma: u32) -> Vec<u32> {
+        let mut open = vec![lemma];
+        let mut operations = Vec::new();
         while let Some(lemma) = open.pop() {
             operations.extend(std::mem::take(&mut self.lemmas[lemma as usize].operations));
             open.extend(std::mem::take(&mut self.lemmas[lemma as usize].premises));

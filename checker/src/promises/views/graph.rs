@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use crate::promises::attempt::Attempt;
 use crate::spec::partition::narrow;
 
-/// So many updates are looked at one by one, before a binary search.
+/// How many updates are scanned linearly before a binary search.
 const NEAR: usize = 8;
 
 /// `from` comes before `to`.
@@ -28,6 +28,13 @@ pub(super) enum EdgeReason {
     Guessed(u32),
 }
 
+/// The key of an update, and the update's rank among the updates of that key.
+#[derive(Clone, Copy)]
+struct UpdateRank {
+    key: u32,
+    rank: u32,
+}
+
 pub(super) struct ViewGraph<'a> {
     pub(super) attempt: &'a Attempt<'a>,
     incoming: Vec<Vec<(ViewEdge, EdgeReason)>>,
@@ -35,15 +42,17 @@ pub(super) struct ViewGraph<'a> {
     places: Vec<u32>,
     /// By key: its updates, in the order. A read then need not look through those of other keys.
     updates: Vec<Vec<u32>>,
-    /// Their places. A binary search through `places` would miss the cache at every step.
+    /// By key: the places of its updates. A binary search through `places` would miss the cache at
+    /// every step.
     update_places: Vec<Vec<u32>>,
-    /// By node that is an update: its key, and its rank among that key's updates.
-    ranks: Vec<Option<(u32, u32)>>,
+    /// By node: its rank, if it is an update.
+    ranks: Vec<Option<UpdateRank>>,
     /// By key: the rank that [`ViewGraph::reorder`] gives out next.
     next_ranks: Vec<u32>,
     /// The nodes that the last walk reached, its start first.
     reached: Vec<u32>,
-    /// For each of those, the next node on the way to the start.
+    /// For each node that the last walk reached, the next node on the way to the start, and the
+    /// reason of that edge.
     onward: Vec<Option<(u32, EdgeReason)>>,
     /// The edges that a walk has yet to follow.
     waiting: [VecDeque<(ViewEdge, EdgeReason)>; 3],
@@ -56,18 +65,23 @@ impl<'a> ViewGraph<'a> {
         order: Vec<u32>,
         key_of: &dyn Fn(u32) -> Option<u32>,
     ) -> Self {
-        let (mut places, mut ranks) = (vec![0; order.len()], vec![None; order.len()]);
+        let mut places = vec![0; order.len()];
+        let mut ranks = vec![None; order.len()];
         let mut updates: Vec<Vec<u32>> = Vec::new();
         for (place, &node) in (0..).zip(&order) {
             places[node as usize] = place;
             if let Some(key) = key_of(node) {
                 updates.resize(updates.len().max(key as usize + 1), Vec::new());
-                ranks[node as usize] = Some((key, narrow(updates[key as usize].len())));
+                ranks[node as usize] = Some(UpdateRank {
+                    key,
+                    rank: narrow(updates[key as usize].len()),
+                });
                 updates[key as usize].push(node);
             }
         }
-        let (incoming, onward) = (vec![Vec::new(); order.len()], vec![None; order.len()]);
-        let placed = |nodes: &Vec<u32>| nodes.iter().map(|&it| places[it as usize]).collect();
+        let incoming = vec![Vec::new(); order.len()];
+        let onward = vec![None; order.len()];
+        let placed = |nodes: &Vec<u32>| nodes.iter().map(|&node| places[node as usize]).collect();
         ViewGraph {
             update_places: updates.iter().map(placed).collect(),
             attempt,
@@ -93,14 +107,18 @@ impl<'a> ViewGraph<'a> {
             return &[];
         };
         let start = match self.ranks[self.order[from as usize] as usize] {
-            Some((its_key, rank)) if its_key == key => rank as usize,
-            _ => places.partition_point(|&it| it < from),
+            Some(update) if update.key == key => update.rank as usize,
+            _ => places.partition_point(|&place| place < from),
         };
         // Most stretches are short, or reach to the end.
-        let length = match places[start..].iter().take(NEAR).position(|&it| it >= to) {
+        let length = match places[start..]
+            .iter()
+            .take(NEAR)
+            .position(|&place| place >= to)
+        {
             Some(length) => length,
             None if to == u32::MAX => places.len() - start,
-            None => places[start..].partition_point(|&it| it < to),
+            None => places[start..].partition_point(|&place| place < to),
         };
         &self.updates[key as usize][start..][..length]
     }
@@ -108,7 +126,7 @@ impl<'a> ViewGraph<'a> {
     pub(super) fn has(&self, edge: ViewEdge) -> bool {
         self.incoming[edge.to as usize]
             .iter()
-            .any(|it| it.0 == edge)
+            .any(|&(known, _)| known == edge)
     }
 
     pub(super) fn is_sorted(&self) -> bool {
@@ -144,12 +162,12 @@ impl<'a> ViewGraph<'a> {
             for &(edge, ground) in &self.incoming[node as usize] {
                 let is_near = self.place(edge.from) >= floor || (only_shown && node == start);
                 if is_near && !self.has_reached(edge.from) && (edge.shows || !only_shown) {
-                    let line = match ground {
+                    let priority = match ground {
                         EdgeReason::Promised => 0,
                         EdgeReason::Proved(_) => 1,
                         EdgeReason::Guessed(_) => 2,
                     };
-                    self.waiting[line].push_back((edge, ground));
+                    self.waiting[priority].push_back((edge, ground));
                 }
             }
         }
@@ -162,9 +180,13 @@ impl<'a> ViewGraph<'a> {
     /// The proved and guessed edges by which the last walk reached a node.
     pub(super) fn grounds(&self, mut node: u32) -> Vec<EdgeReason> {
         let mut grounds = Vec::new();
-        while let Some((next, ground)) = self.onward[node as usize].filter(|it| it.0 != node) {
+        while let Some((next, ground)) =
+            self.onward[node as usize].filter(|&(next, _)| next != node)
+        {
             self.attempt.visit(1);
-            grounds.extend((ground != EdgeReason::Promised).then_some(ground));
+            if ground != EdgeReason::Promised {
+                grounds.push(ground);
+            }
             node = next;
         }
         grounds
@@ -182,12 +204,13 @@ impl<'a> ViewGraph<'a> {
     /// Adds an edge that closes no cycle. Its source moves back with its ancestors, as a stale read
     /// should, and all other nodes keep their order.
     pub(super) fn insert(&mut self, edge: ViewEdge, ground: EdgeReason) {
-        let (low, high) = (self.place(edge.to) as usize, self.place(edge.from) as usize);
+        let low = self.place(edge.to) as usize;
+        let high = self.place(edge.from) as usize;
         if low < high {
             self.walk(edge.from, narrow(low), false);
             let between = self.order[low..=high].iter();
             let (moved, rest): (Vec<u32>, Vec<u32>) =
-                between.partition(|&&it| self.has_reached(it));
+                between.partition(|&&node| self.has_reached(node));
             self.reorder(low, &moved, &rest);
             self.attempt.visit(high - low);
         }
@@ -201,15 +224,17 @@ impl<'a> ViewGraph<'a> {
 
     /// Puts the nodes from a place on into a new order, and the updates of each key with them.
     fn reorder(&mut self, low: usize, moved: &[u32], rest: &[u32]) {
-        // The updates of a key among them have ranks that follow each other, and share these anew.
+        // The affected updates of a key have consecutive ranks, which are dealt out again from the
+        // lowest.
         for &node in self.order[low..][..moved.len() + rest.len()].iter().rev() {
-            if let Some((key, rank)) = self.ranks[node as usize] {
+            if let Some(UpdateRank { key, rank }) = self.ranks[node as usize] {
                 self.next_ranks[key as usize] = rank;
             }
         }
         for (place, &node) in (narrow(low)..).zip(moved.iter().chain(rest)) {
-            (self.order[place as usize], self.places[node as usize]) = (node, place);
-            if let Some((key, rank)) = &mut self.ranks[node as usize] {
+            self.order[place as usize] = node;
+            self.places[node as usize] = place;
+            if let Some(UpdateRank { key, rank }) = &mut self.ranks[node as usize] {
                 *rank = self.next_ranks[*key as usize];
                 self.next_ranks[*key as usize] += 1;
                 self.updates[*key as usize][*rank as usize] = node;
@@ -219,6 +244,6 @@ impl<'a> ViewGraph<'a> {
     }
 
     pub(super) fn remove(&mut self, edge: ViewEdge) {
-        self.incoming[edge.to as usize].retain(|it| it.0 != edge);
+        self.incoming[edge.to as usize].retain(|&(known, _)| known != edge);
     }
 }

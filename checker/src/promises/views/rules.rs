@@ -36,14 +36,17 @@ pub(crate) fn heeds_real_time(promise: Promise) -> bool {
 }
 
 impl PromiseRules<'_> {
+    /// The node of an operation's view.
     pub(super) fn view(&self, op: u32) -> u32 {
         op + u32::from(!spans_keys(self.promise)) * narrow(self.all.len())
     }
 
+    /// The node of what an operation's session hands to it.
     fn session(&self, op: u32) -> u32 {
         op + 2 * narrow(self.all.len())
     }
 
+    /// The operation that a node belongs to.
     pub(super) fn operation(&self, node: u32) -> u32 {
         node % narrow(self.all.len())
     }
@@ -53,10 +56,12 @@ impl PromiseRules<'_> {
         first < then && precedes(self.all, first as usize, then as usize)
     }
 
-    /// The order with each operation behind its client's last one and behind the updates that its
-    /// answer shows. Edges would move them there one by one, an unknown write past all the rest.
+    /// Rearranges `order` so that each operation follows its client's previous one and the updates
+    /// that its answer shows. Inserting edges would do the same far more slowly, one operation at a
+    /// time.
     pub(super) fn with_sources_first(&self, order: &[u32]) -> Vec<u32> {
-        let (before, mut is_met) = (predecessors(self.all), vec![false; order.len()]);
+        let before = predecessors(self.all);
+        let mut is_met = vec![false; order.len()];
         let mut open: Vec<(u32, bool)> = order.iter().rev().map(|&op| (op, false)).collect();
         let mut sorted = Vec::with_capacity(order.len());
         while let Some((op, is_ready)) = open.pop() {
@@ -66,10 +71,10 @@ impl PromiseRules<'_> {
                 open.push((op, true));
                 let needs = self.facts[op as usize].needs.iter();
                 let sources = needs
-                    .filter_map(|it| it.as_ending())
+                    .filter_map(|need| need.as_ending())
                     .flat_map(Ending::shown);
                 let earlier = sources.rev().chain(before[op as usize]);
-                open.extend(earlier.map(|it| (it, false)));
+                open.extend(earlier.map(|source| (source, false)));
             }
         }
         sorted

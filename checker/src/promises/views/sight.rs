@@ -10,6 +10,7 @@ use super::choices::Clause;
 use super::graph::{ViewEdge, ViewGraph};
 use super::rules::{PromiseRules, heeds_real_time};
 use crate::consistency::need::{Ending, Sum};
+use crate::promises::attempt::MissedOperation;
 use crate::promises::needs::OperationFacts;
 use crate::sorting::Sorting;
 
@@ -36,10 +37,13 @@ impl<'a> Sight<'a> {
     pub(super) fn of(rules: &'a PromiseRules<'a>, graph: &'a mut ViewGraph<'_>, op: u32) -> Self {
         let floor = match &rules.facts[op as usize].needs[..] {
             [] => graph.place(rules.view(op)),
-            [only] if let Some(ending) = only.as_ending().filter(|it| !it.from_start) => {
+            [only] if let Some(ending) = only.as_ending().filter(|ending| !ending.from_start) => {
                 graph.attempt.visit(ending.bases.len() + ending.tail.len());
                 let sources = ending.bases.iter().chain(&ending.tail);
-                sources.map(|&it| graph.place(it)).min().unwrap_or(0)
+                sources
+                    .map(|&source| graph.place(source))
+                    .min()
+                    .unwrap_or(0)
             }
             _ => 0,
         };
@@ -64,14 +68,14 @@ impl<'a> Sight<'a> {
             // A write that the answer must show may be far back. If no edge shows it directly, it
             // is taken for unseen and gets one, which costs less than the walk to it.
             let is_certain = |update: &&u32| match &facts.needs[..] {
-                [only] if floor > 0 => only.as_ending().is_some_and(|it| {
-                    it.tail.is_empty() && !it.from_start && it.bases == [**update]
+                [only] if floor > 0 => only.as_ending().is_some_and(|ending| {
+                    ending.tail.is_empty() && !ending.from_start && ending.bases == [**update]
                 }),
                 _ => false,
             };
             let mut updates = graph.updates(facts.key.number, floor, u32::MAX).iter();
-            let first = updates.find(|it| !is_certain(it));
-            let first = first.map_or(u32::MAX, |&it| graph.place(it));
+            let first = updates.find(|update| !is_certain(update));
+            let first = first.map_or(u32::MAX, |&update| graph.place(update));
             graph.walk(rules.view(op), first, true);
         }
         Sight {
@@ -98,66 +102,80 @@ impl<'a> Sight<'a> {
         }
     }
 
-    /// Those of some sorted updates of the key that it sees, from the floor on.
+    /// The updates of `among`, which is sorted, that the operation sees from the floor on.
     fn seen(&self, among: &[u32]) -> Vec<u32> {
         let end = self.place(self.rules.view(self.op));
         let stretch = self.graph.updates(self.facts.key.number, self.floor, end);
         let visits = stretch.len().min(among.len());
         self.graph.attempt.visit(visits);
         if among.len() <= stretch.len() {
-            let recent = among.iter().filter(|&&it| self.place(it) >= self.floor);
-            return recent.copied().filter(|&it| self.sees(it)).collect();
+            let recent = among
+                .iter()
+                .filter(|&&update| self.place(update) >= self.floor);
+            return recent
+                .copied()
+                .filter(|&update| self.sees(update))
+                .collect();
         }
-        let is_seen = |&it: &u32| self.sees(it) && among.binary_search(&it).is_ok();
+        let is_seen = |&update: &u32| self.sees(update) && among.binary_search(&update).is_ok();
         stretch.iter().copied().filter(is_seen).collect()
     }
 
-    /// The other updates of the key that it sees, or those that it does not, in order.
+    /// The key's other updates that the operation sees, or does not see if `seen` is false, in
+    /// order.
     pub(super) fn updates(&self, seen: bool) -> Vec<u32> {
         let all = &self.facts.key.updates;
-        let mut updates = match seen {
-            true => self.seen(all),
-            false => all.iter().copied().filter(|&it| !self.sees(it)).collect(),
+        let mut updates = if seen {
+            self.seen(all)
+        } else {
+            all.iter()
+                .copied()
+                .filter(|&update| !self.sees(update))
+                .collect()
         };
-        updates.retain(|&it| it != self.op);
+        updates.retain(|&update| update != self.op);
         self.graph.attempt.visit(4 * updates.len());
-        updates.order_by(|&it| self.place(it));
+        updates.order_by(|&update| self.place(update));
         updates
     }
 
-    /// The last visible base.
+    /// The last of an ending's bases that the operation sees.
     pub(super) fn base(&self, need: &Ending) -> Option<u32> {
-        let seen = need.bases.iter().copied().filter(|&it| self.sees(it));
-        seen.max_by_key(|&it| self.place(it))
+        let seen = need.bases.iter().copied().filter(|&base| self.sees(base));
+        seen.max_by_key(|&base| self.place(base))
     }
 
     /// The repairs for each flaw of an ending.
     pub(super) fn ending(&self, need: &Ending) -> Vec<Vec<Repair>> {
-        let missing = need.tail.iter().filter(|&&it| !self.sees(it));
-        let mut flaws: Vec<_> = missing.map(|&it| vec![Repair::Show(it)]).collect();
+        let missing = need.tail.iter().filter(|&&update| !self.sees(update));
+        let mut flaws: Vec<_> = missing.map(|&update| vec![Repair::Show(update)]).collect();
         let swapped = need
             .tail
             .windows(2)
-            .filter(|it| self.place(it[0]) > self.place(it[1]));
-        flaws.extend(swapped.map(|it| vec![Repair::Before(it[0], it[1])]));
+            .filter(|pair| self.place(pair[0]) > self.place(pair[1]));
+        flaws.extend(swapped.map(|pair| vec![Repair::Before(pair[0], pair[1])]));
         if !flaws.is_empty() {
             return flaws;
         }
         let seen = self.seen(&need.among);
         if need.from_start && need.bases.is_empty() && need.tail.is_empty() {
-            return Vec::from_iter(self.nearest(&seen).map(|it| vec![Repair::Hide(it)]));
+            return Vec::from_iter(self.nearest(&seen).map(|update| vec![Repair::Hide(update)]));
         }
+        // An intruder is a visible update after `after` that the answer does not show.
         let first_intruder = |after: Option<u32>| {
-            let floor = after.map(|it| self.place(it));
+            let floor = after.map(|update| self.place(update));
             let later = seen
                 .iter()
-                .map(|&it| (self.place(it), it))
-                .filter(|it| Some(it.0) > floor);
-            let is_tail = |place| need.tail.binary_search_by_key(&place, |&it| self.place(it));
+                .map(|&update| (self.place(update), update))
+                .filter(|&(place, _)| Some(place) > floor);
+            let is_tail = |place| {
+                need.tail
+                    .binary_search_by_key(&place, |&update| self.place(update))
+            };
             later
-                .filter(|it| is_tail(it.0).is_err())
+                .filter(|&(place, _)| is_tail(place).is_err())
                 .min()
-                .map(|it| it.1)
+                .map(|(_, update)| update)
         };
         if let Some(&first) = need.tail.first()
             && let Some(intruder) = first_intruder(Some(first))
@@ -171,26 +189,38 @@ impl<'a> Sight<'a> {
             ];
         }
         let base = self.base(need);
-        let (has_base, intruder) = (need.from_start || base.is_some(), first_intruder(base));
+        let has_base = need.from_start || base.is_some();
+        let intruder = first_intruder(base);
         if has_base && intruder.is_none() {
             return flaws;
         }
-        let newest = seen.iter().map(|&it| self.place(it)).max().unwrap_or(0);
-        let newest = need.tail.first().map_or(newest, |&it| self.place(it));
+        let newest = seen
+            .iter()
+            .map(|&update| self.place(update))
+            .max()
+            .unwrap_or(0);
+        let newest = need
+            .tail
+            .first()
+            .map_or(newest, |&update| self.place(update));
         let mut bases = need.bases.clone();
         self.graph.attempt.visit(16 * bases.len());
         // The nearest base on the proper side changes the least.
-        bases.order_by_key(|&it| {
+        bases.order_by_key(|&base| {
             (
-                (self.place(it) < newest) == need.tail.is_empty(),
-                self.place(it).abs_diff(newest),
+                (self.place(base) < newest) == need.tail.is_empty(),
+                self.place(base).abs_diff(newest),
             )
         });
         let cover = |base: u32| match intruder {
             Some(intruder) if self.sees(base) => Repair::Before(intruder, base),
             _ => Repair::Show(base),
         };
-        let hidden = intruder.filter(|_| has_base).map(Repair::Hide);
+        let hidden = if has_base {
+            intruder.map(Repair::Hide)
+        } else {
+            None
+        };
         vec![
             hidden
                 .into_iter()
@@ -199,23 +229,25 @@ impl<'a> Sight<'a> {
         ]
     }
 
-    /// Of some updates that must all be hidden, the one with the shortest proof if it cannot be.
-    /// Failing one of its own process, a total order takes the first, which hides all at once.
+    /// Picks one of several updates that must all be hidden. It prefers one of the operation's own
+    /// process, which gives the shortest proof if hiding fails. A total order takes the earliest,
+    /// since hiding it hides the later ones too.
     fn nearest(&self, seen: &[u32]) -> Option<u32> {
         let process = |op: u32| self.rules.all[op as usize].process;
         let is_total = self.rules.promise == Promise::Sequential;
-        seen.iter().copied().max_by_key(|&it| {
+        seen.iter().copied().max_by_key(|&update| {
             let place = if is_total {
-                !self.place(it)
+                !self.place(update)
             } else {
-                self.place(it)
+                self.place(update)
             };
-            (process(it) == process(self.op), place)
+            (process(update) == process(self.op), place)
         })
     }
 
-    /// On a key that only grows, an operation cannot see one that found more. The search would
-    /// learn that only by trying every subset of the updates.
+    /// The repairs if the operation sees another one that found a larger value, which is impossible
+    /// on a key that only grows. The search would learn that only by trying every subset of the
+    /// updates.
     pub(super) fn descent(&self) -> Option<Vec<Repair>> {
         let height = **self.facts.height.as_ref()?;
         let is_higher = |&&other: &&u32| {
@@ -228,7 +260,7 @@ impl<'a> Sight<'a> {
                     .is_some_and(|found| found + own > height)
         };
         let higher = self.facts.key.operations.iter().filter(is_higher);
-        let first = *higher.min_by_key(|&&it| self.place(it))?;
+        let first = *higher.min_by_key(|&&other| self.place(other))?;
         let mut repairs = vec![Repair::Hide(self.rules.view(first))];
         if self.rules.view(first) != first && self.sees(first) {
             repairs.push(Repair::Hide(first));
@@ -251,13 +283,13 @@ impl<'a> Sight<'a> {
             .key
             .updates
             .iter()
-            .filter(|&&it| self.sees(it) && self.counts(need, it));
-        need.total - counted.map(|&it| self.amount(it)).sum::<i128>()
+            .filter(|&&update| self.sees(update) && self.counts(need, update));
+        need.total - counted.map(|&update| self.amount(update)).sum::<i128>()
     }
 
     /// The repairs of a wrong sum.
     pub(super) fn sum(&self, need: &Sum) -> Option<Vec<Repair>> {
-        if let Some(end) = need.until.filter(|&it| !self.sees(it)) {
+        if let Some(end) = need.until.filter(|&end| !self.sees(end)) {
             return Some(vec![Repair::Show(end)]);
         }
         let sign = self.shortfall(need).signum();
@@ -266,12 +298,15 @@ impl<'a> Sight<'a> {
         }
         let helps = |op: u32| self.amount(op).signum() == sign;
         let unseen = self.updates(false).into_iter();
-        let mut repairs: Vec<Repair> = unseen.filter(|&it| helps(it)).map(Repair::Show).collect();
+        let mut repairs: Vec<Repair> = unseen
+            .filter(|&update| helps(update))
+            .map(Repair::Show)
+            .collect();
         for op in self
             .updates(true)
             .into_iter()
             .rev()
-            .filter(|&it| Some(it) != need.until)
+            .filter(|&update| Some(update) != need.until)
         {
             match (self.counts(need, op), helps(op)) {
                 (true, false) => {
@@ -289,31 +324,38 @@ impl<'a> Sight<'a> {
     /// or without the last ones.
     pub(super) fn shortcut(&self, need: &Sum) -> Vec<ViewEdge> {
         let run = |updates: &[u32], mut rest: i128| {
-            updates.iter().position(|&it| {
-                rest -= self.amount(it);
+            updates.iter().position(|&update| {
+                rest -= self.amount(update);
                 rest == 0
             })
         };
-        let (mut seen, mut unseen) = (self.updates(true), self.updates(false));
+        let mut seen = self.updates(true);
+        let mut unseen = self.updates(false);
         seen.reverse();
-        unseen.retain(|&it| self.counts(need, it) && !self.rules.precedes(self.op, it));
+        unseen.retain(|&update| self.counts(need, update) && !self.rules.precedes(self.op, update));
         let shortfall = self.shortfall(need);
         if let Some(last) = run(&unseen, shortfall) {
             return unseen[..=last]
                 .iter()
-                .filter_map(|&it| self.edge(Repair::Show(it)))
+                .filter_map(|&update| self.edge(Repair::Show(update)))
                 .collect();
         }
-        let last = run(&seen, -shortfall).filter(|_| need.until.is_none());
+        if need.until.is_some() {
+            return Vec::new();
+        }
+        let last = run(&seen, -shortfall);
         Vec::from_iter(last.and_then(|last| self.edge(Repair::Hide(seen[last]))))
     }
 
-    /// Every change to the view.
-    pub(super) fn anything(&self) -> Vec<Repair> {
+    /// Every possible change to the view: hiding, showing or swapping updates.
+    pub(super) fn all_repairs(&self) -> Vec<Repair> {
         let seen = self.updates(true);
-        let hidden = seen.iter().rev().map(|&it| Repair::Hide(it));
+        let hidden = seen.iter().rev().map(|&update| Repair::Hide(update));
         let shown = self.updates(false).into_iter().map(Repair::Show);
-        let swapped = seen.windows(2).rev().map(|it| Repair::Before(it[1], it[0]));
+        let swapped = seen
+            .windows(2)
+            .rev()
+            .map(|pair| Repair::Before(pair[1], pair[0]));
         hidden.chain(shown).chain(swapped).collect()
     }
 
@@ -321,11 +363,13 @@ impl<'a> Sight<'a> {
         let promise = self.rules.promise;
         let is_total = promise == Promise::Sequential;
         let (from, to, shows) = match repair {
-            Repair::Show(it) if heeds_real_time(promise) && self.rules.precedes(self.op, it) => {
+            Repair::Show(node)
+                if heeds_real_time(promise) && self.rules.precedes(self.op, node) =>
+            {
                 return None;
             }
-            Repair::Show(it) => (it, self.rules.view(self.op), true),
-            Repair::Hide(it) if is_total => (self.op, it, true),
+            Repair::Show(node) => (node, self.rules.view(self.op), true),
+            Repair::Hide(node) if is_total => (self.op, node, true),
             Repair::Hide(_) => return None,
             Repair::Before(first, then) => (first, then, is_total),
         };
@@ -337,14 +381,17 @@ impl<'a> Sight<'a> {
         self.graph.attempt.visit(16 + 8 * repairs.len());
         // Real systems serve stale reads sooner than they reorder updates, and foresee nothing.
         repairs.order_by(|repair| match *repair {
-            Repair::Hide(it) => u32::from(self.rules.precedes(self.rules.operation(it), self.op)),
+            Repair::Hide(node) => {
+                u32::from(self.rules.precedes(self.rules.operation(node), self.op))
+            }
             Repair::Before(first, then) => 2 * u32::from(self.rules.precedes(then, first)),
-            Repair::Show(it) => 3 * u32::from(self.rules.precedes(self.op, it)),
+            Repair::Show(node) => 3 * u32::from(self.rules.precedes(self.op, node)),
         });
-        let (mut clause, mut hidden) = (unless.clone(), Vec::new());
+        let mut clause = unless.clone();
+        let mut hidden = Vec::new();
         clause
             .edges
-            .splice(..0, repairs.iter().filter_map(|&it| self.edge(it)));
+            .splice(..0, repairs.iter().filter_map(|&repair| self.edge(repair)));
         for repair in repairs {
             let Repair::Hide(node) = repair else { continue };
             hidden.push(self.rules.operation(node));
@@ -352,7 +399,10 @@ impl<'a> Sight<'a> {
                 clause.given.extend(self.graph.grounds(node));
             }
         }
-        clause.missed = (hidden.len() == 1).then(|| (self.op, hidden[0]));
+        clause.missed = (hidden.len() == 1).then(|| MissedOperation {
+            observer: self.op,
+            missed: hidden[0],
+        });
         clause.operations.push(self.op);
         clause.operations.extend(hidden);
         clause

@@ -1,4 +1,8 @@
 //! A counter ends at the sum of its acknowledged additions and of some that have no outcome.
+//!
+//! Three things are tested, in this order. Each final read is such a sum. Each answer lies between
+//! the least and the greatest sum of the additions that were invoked before it returned. The final
+//! reads agree, except in additions of unknown outcome that may have taken effect among them.
 
 use rustc_hash::FxHashMap;
 use testimony_history::{CompactHistory, Position, Value};
@@ -19,7 +23,7 @@ const SUMS_MAX: i128 = 4_096;
 
 /// The values that a counter may end at.
 struct CounterEnds {
-    /// With no addition of unknown outcome.
+    /// The value if no addition of unknown outcome took effect.
     sure: i128,
     least: i128,
     most: i128,
@@ -39,13 +43,16 @@ fn seen(history: &CompactHistory, read: u32) -> i128 {
 
 impl CounterEnds {
     fn of(sure: i128, unknown: &[i128]) -> Self {
-        let least = sure + unknown.iter().filter(|it| **it < 0).sum::<i128>();
-        let most = sure + unknown.iter().filter(|it| **it > 0).sum::<i128>();
+        let least = sure + unknown.iter().filter(|amount| **amount < 0).sum::<i128>();
+        let most = sure + unknown.iter().filter(|amount| **amount > 0).sum::<i128>();
         let mut is_sum = Vec::new();
         if most - least <= SUMS_MAX {
             // From the least sum on, leaving a negative addition out is like making a positive one.
             is_sum.push(true);
-            for step in unknown.iter().flat_map(|it| usize::try_from(it.abs())) {
+            for step in unknown
+                .iter()
+                .flat_map(|amount| usize::try_from(amount.abs()))
+            {
                 is_sum.resize(is_sum.len() + step, false);
                 for at in (step..is_sum.len()).rev() {
                     is_sum[at] |= is_sum[at - step];
@@ -61,14 +68,15 @@ impl CounterEnds {
     }
 
     fn allow(&self, value: i128) -> bool {
-        let is_sum = |at: usize| self.is_sum.get(at).is_none_or(|it| *it);
+        let is_sum = |at: usize| self.is_sum.get(at).is_none_or(|is_sum| *is_sum);
         value <= self.most
             && value >= self.least
             && usize::try_from(value - self.least).map_or(true, is_sum)
     }
 }
 
-/// The sums of the negative and of the positive amounts among the first so many of some additions.
+/// Prefix sums of some additions: `sums[n]` has the sums of the negative and of the positive
+/// amounts among the first `n`.
 struct RunningSums {
     additions: Vec<u32>,
     sums: Vec<[i128; 2]>,
@@ -83,12 +91,13 @@ impl RunningSums {
     }
 
     fn push(&mut self, history: &CompactHistory, op: u32) {
-        let ([down, up], amount) = (self.sums[self.additions.len()], amount(history, op));
+        let [down, up] = self.sums[self.additions.len()];
+        let amount = amount(history, op);
         self.additions.push(op);
         self.sums.push([down + amount.min(0), up + amount.max(0)]);
     }
 
-    /// Of the additions that were invoked up to this position.
+    /// The sums of the negative and of the positive amounts that were invoked up to `end`.
     fn until(&self, history: &CompactHistory, end: Position) -> [i128; 2] {
         let is_invoked = |op: &u32| row(history, *op).called <= end;
         self.sums[self.additions.partition_point(is_invoked)]
@@ -104,11 +113,12 @@ struct CounterSight {
     most: i128,
 }
 
-/// The sights of all reads, and of the additions that tell a value.
-fn sights(it: &KeyHistory<'_>, initial: i128) -> Vec<CounterSight> {
-    let history = it.history;
-    let (mut all, mut own) = (RunningSums::new(), FxHashMap::default());
-    for &op in &it.updates {
+/// The answers of all reads, and of the additions that return a value, each with its bounds.
+fn sights(of_key: &KeyHistory<'_>, initial: i128) -> Vec<CounterSight> {
+    let history = of_key.history;
+    let mut all = RunningSums::new();
+    let mut own = FxHashMap::default();
+    for &op in &of_key.updates {
         all.push(history, op);
         if !history.links().is_empty() {
             let sums = own.entry(history.client(op));
@@ -119,6 +129,7 @@ fn sights(it: &KeyHistory<'_>, initial: i128) -> Vec<CounterSight> {
         let answered = row(history, op);
         let value = history.values().integer(answered.answer)?.into();
         let [least, most] = [0, 1].map(|side| {
+            // With equal times, the client's own later additions only seem to overlap this call.
             let later = own.get(&history.client(op)).map_or(0, |own| {
                 own.until(history, answered.returned)[side]
                     - own.until(history, answered.called)[side]
@@ -132,71 +143,86 @@ fn sights(it: &KeyHistory<'_>, initial: i128) -> Vec<CounterSight> {
             most,
         })
     };
-    let answers = it.reads.iter().chain(&it.updates);
+    let answers = of_key.reads.iter().chain(&of_key.updates);
     answers.filter_map(sight).collect()
 }
 
-pub(super) fn inspect(it: &KeyHistory<'_>, inspection: &mut Inspection<'_>) -> Result<(), String> {
-    let history = it.history;
+pub(super) fn inspect(
+    of_key: &KeyHistory<'_>,
+    inspection: &mut Inspection<'_>,
+) -> Result<(), String> {
+    let history = of_key.history;
     let initial = inspection
         .circumstances
         .initial
-        .filter(|it| **it != Value::Null);
+        .filter(|initial| **initial != Value::Null);
     let initial = i128::from(initial.map_or(Ok(0), integer)?);
-    let added: i128 = it.acknowledged().map(|op| amount(history, op)).sum();
-    let unknown: Vec<i128> = it.unknown().map(|op| amount(history, op)).collect();
-    let (ends, finals) = (CounterEnds::of(initial + added, &unknown), &it.finals);
-    let sights = sights(it, initial);
-    let is_impossible = |it: &&CounterSight| !(it.least..=it.most).contains(&it.value);
+    let added: i128 = of_key.acknowledged().map(|op| amount(history, op)).sum();
+    let unknown: Vec<i128> = of_key.unknown().map(|op| amount(history, op)).collect();
+    let ends = CounterEnds::of(initial + added, &unknown);
+    let finals = &of_key.finals;
+    let sights = sights(of_key, initial);
+    let is_impossible = |sight: &&CounterSight| !(sight.least..=sight.most).contains(&sight.value);
     let starts_elsewhere = sights.first().as_ref().is_some_and(is_impossible);
     let differs = |op: &u32| seen(history, *op) != seen(history, finals[0]);
     if let Some(&read) = finals.iter().find(|&&op| !ends.allow(seen(history, op))) {
-        let name = match seen(history, read) < ends.least {
-            true => LOST,
-            false => NEVER_SENT,
+        let name = if seen(history, read) < ends.least {
+            LOST
+        } else {
+            NEVER_SENT
         };
         inspection.census.count(name, &|| key(history, read));
-        if inspection.accuse(0, &|| wrong_sum(it, read, &ends)) {
+        if inspection.accuse(0, &|| wrong_sum(of_key, read, &ends)) {
             inspection.census.may_have_started_filled = starts_elsewhere;
         }
     } else if let Some(&sight) = sights.iter().find(is_impossible) {
         inspection
             .census
             .count(NEVER_SENT, &|| key(history, sight.op));
-        if inspection.accuse(1, &|| out_of_reach(it, sight)) {
+        if inspection.accuse(1, &|| out_of_reach(of_key, sight)) {
             inspection.census.may_have_started_filled = starts_elsewhere;
         }
     } else if finals.iter().any(differs) {
-        let proofs = seen_in_time(it, &sights);
-        let is_late = proofs.is_empty() || may_differ(it, ends.sure, &proofs);
+        let proofs = seen_in_time(of_key, &sights);
+        let is_late = proofs.is_empty() || may_differ(of_key, ends.sure, &proofs);
         let name = if is_late { EXCUSED } else { DIVERGED };
         inspection.census.count(name, &|| key(history, finals[0]));
         if !is_late {
-            inspection.accuse(2, &|| diverged(it, &proofs));
+            inspection.accuse(2, &|| diverged(of_key, &proofs));
         }
     }
     Ok(())
 }
 
-/// Each addition of unknown outcome without which an answer before the quiet time would be out of
-/// reach, and that answer.
-fn seen_in_time(it: &KeyHistory<'_>, sights: &[CounterSight]) -> Vec<(u32, u32)> {
-    let history = it.history;
+/// An addition of unknown outcome, and an answer that would be out of reach without it.
+struct SeenAddition {
+    addition: u32,
+    answer: u32,
+}
+
+/// The additions of unknown outcome that an answer before the quiet time proves, in call order.
+fn seen_in_time(of_key: &KeyHistory<'_>, sights: &[CounterSight]) -> Vec<SeenAddition> {
+    let history = of_key.history;
     let mut early = sights.to_vec();
-    early.retain(|sight| row(history, sight.op).returned < it.stretch.calm);
+    early.retain(|sight| row(history, sight.op).returned < of_key.stretch.calm);
     early.order_by(|sight| row(history, sight.op).returned);
     // Of the answers that returned after a call: the nearest to its least sum, and to its greatest.
-    let (mut nearest, mut proofs) = ([(i128::MAX, 0); 2], Vec::new());
-    for op in Vec::from_iter(it.unknown()).into_iter().rev() {
+    let mut nearest = [(i128::MAX, 0); 2];
+    let mut proofs = Vec::new();
+    for op in Vec::from_iter(of_key.unknown()).into_iter().rev() {
         let called = row(history, op).called;
-        while let Some(sight) = early.pop_if(|it| row(history, it.op).returned >= called) {
+        while let Some(sight) = early.pop_if(|sight| row(history, sight.op).returned >= called) {
             nearest[0] = nearest[0].min((sight.value - sight.least, sight.op));
             nearest[1] = nearest[1].min((sight.most - sight.value, sight.op));
         }
         let amount = amount(history, op);
         let (room, answer) = nearest[usize::from(amount > 0)];
-        proofs
-            .extend((room < amount.abs() && !history.precedes(answer, op)).then_some((op, answer)));
+        if room < amount.abs() && !history.precedes(answer, op) {
+            proofs.push(SeenAddition {
+                addition: op,
+                answer,
+            });
+        }
     }
     proofs.reverse();
     proofs
@@ -204,29 +230,37 @@ fn seen_in_time(it: &KeyHistory<'_>, sights: &[CounterSight]) -> Vec<(u32, u32)>
 
 /// Whether the final reads can share one sum of the additions that were seen in time, and differ
 /// only in the other additions of unknown outcome.
-fn may_differ(it: &KeyHistory<'_>, sure: i128, proofs: &[(u32, u32)]) -> bool {
-    let history = it.history;
-    let [timely, late] = [(true, sure), (false, 0)].map(|(was_seen, sure)| {
-        let fits = |op: &u32| proofs.binary_search_by_key(op, |it| it.0).is_ok() == was_seen;
-        let amounts = it.unknown().filter(fits).map(|op| amount(history, op));
+fn may_differ(of_key: &KeyHistory<'_>, sure: i128, proofs: &[SeenAddition]) -> bool {
+    let history = of_key.history;
+    let sums_of = |was_seen: bool, sure: i128| {
+        let fits = |op: &u32| {
+            proofs
+                .binary_search_by_key(op, |proof| proof.addition)
+                .is_ok()
+                == was_seen
+        };
+        let amounts = of_key.unknown().filter(fits).map(|op| amount(history, op));
         CounterEnds::of(sure, &Vec::from_iter(amounts))
-    });
-    let values = Vec::from_iter(it.finals.iter().map(|&op| seen(history, op)));
-    let least = values.iter().map(|it| it - late.most);
-    let most = values.iter().map(|it| it - late.least);
-    let (least, most) = (
-        least.fold(timely.least, i128::max),
-        most.fold(timely.most, i128::min),
-    );
-    let is_shared = |sum: i128| timely.allow(sum) && values.iter().all(|it| late.allow(it - sum));
+    };
+    let timely = sums_of(true, sure);
+    let late = sums_of(false, 0);
+    let values = Vec::from_iter(of_key.finals.iter().map(|&op| seen(history, op)));
+    let least = values.iter().map(|value| value - late.most);
+    let most = values.iter().map(|value| value - late.least);
+    let least = least.fold(timely.least, i128::max);
+    let most = most.fold(timely.most, i128::min);
+    let is_shared =
+        |sum: i128| timely.allow(sum) && values.iter().all(|value| late.allow(value - sum));
     most - least > SUMS_MAX || (least..=most).any(is_shared)
 }
 
-/// Some additions as one, if their sum fits, beside other operations.
+/// An excerpt of `additions` and `others`. If the sum of the additions fits an `i64`, they are
+/// merged into `additions[kept]`.
 fn joined(history: &CompactHistory, additions: &[u32], kept: usize, others: &[u32]) -> Excerpt {
     let sum: i128 = additions.iter().map(|&op| amount(history, op)).sum();
-    let Some(sum) = i64::try_from(sum).ok().filter(|_| additions.len() > 1) else {
-        return Excerpt::of(history, "counter", &[additions, others].concat());
+    let sum = match i64::try_from(sum) {
+        Ok(sum) if additions.len() > 1 => sum,
+        _ => return Excerpt::of(history, "counter", &[additions, others].concat()),
     };
     let mut excerpt = Excerpt::of(history, "counter", &[&[additions[kept]], others].concat());
     excerpt.kept(additions[kept]).input.value = Some(Value::Int(sum));
@@ -235,49 +269,58 @@ fn joined(history: &CompactHistory, additions: &[u32], kept: usize, others: &[u3
     excerpt
 }
 
-fn out_of_reach(it: &KeyHistory<'_>, sight: CounterSight) -> Counterexample {
-    let (history, op, is_above) = (it.history, sight.op, sight.value > sight.most);
+fn out_of_reach(of_key: &KeyHistory<'_>, sight: CounterSight) -> Counterexample {
+    let history = of_key.history;
+    let op = sight.op;
+    let is_above = sight.value > sight.most;
     let helps = |other: &u32| *other != op && (amount(history, *other) > 0) == is_above;
-    let additions = Vec::from_iter(in_time_for(history, op, &it.updates).filter(helps));
+    let additions = Vec::from_iter(in_time_for(history, op, &of_key.updates).filter(helps));
     let excerpt = joined(history, &additions, 0, &[op]);
-    let (bound, sum) = match is_above {
-        true => ("most", sight.most),
-        false => ("least", sight.least),
+    let (bound, sum) = if is_above {
+        ("most", sight.most)
+    } else {
+        ("least", sight.least)
     };
-    let (process, counter, when) = (excerpt.process(op), excerpt.it(op), excerpt.began(op));
-    excerpt.told(format!(
+    let process = excerpt.process(op);
+    let counter = excerpt.object(op);
+    let when = excerpt.began(op);
+    excerpt.into_counterexample(format!(
         "{process} found {counter} at {} at {when}, but the additions that had been invoked by \
          then make it at {bound} {sum}",
         sight.value
     ))
 }
 
-/// Every addition stays, since the answers before the quiet time are sums of different ones.
-fn diverged(it: &KeyHistory<'_>, proofs: &[(u32, u32)]) -> Counterexample {
-    let (history, mut finals) = (it.history, it.finals.clone());
+/// The counterexample for final reads that disagree. It keeps every addition, since the answers
+/// before the quiet time are sums of different ones.
+fn diverged(of_key: &KeyHistory<'_>, proofs: &[SeenAddition]) -> Counterexample {
+    let history = of_key.history;
+    let mut finals = of_key.finals.clone();
     finals.order_by_key(|&op| seen(history, op));
     finals.dedup_by_key(|op| seen(history, *op));
-    let answers = Vec::from_iter(proofs.iter().map(|it| it.1));
-    let shown = [&it.updates[..], &answers, &finals].concat();
+    let answers = Vec::from_iter(proofs.iter().map(|proof| proof.answer));
+    let shown = [&of_key.updates[..], &answers, &finals].concat();
     let excerpt = Excerpt::of(history, "counter", &shown);
     let [low, high, early] = [finals[0], finals[finals.len() - 1], answers[0]].map(|op| {
-        let (process, when) = (excerpt.process(op), excerpt.began(op));
+        let process = excerpt.process(op);
+        let when = excerpt.began(op);
         format!("{process} found {} at {when}", seen(history, op))
     });
-    let counter = excerpt.it(finals[0]);
-    excerpt.told(format!(
+    let counter = excerpt.object(finals[0]);
+    excerpt.into_counterexample(format!(
         "the final reads of {counter} disagree: {low}, and {high}. An addition of unknown outcome \
          would explain that, but it had taken effect when {early}, before the quiet time"
     ))
 }
 
-fn wrong_sum(it: &KeyHistory<'_>, read: u32, ends: &CounterEnds) -> Counterexample {
-    let additions = Vec::from_iter(it.acknowledged());
-    let others = Vec::from_iter(it.unknown().chain([read]));
+fn wrong_sum(of_key: &KeyHistory<'_>, read: u32, ends: &CounterEnds) -> Counterexample {
+    let additions = Vec::from_iter(of_key.acknowledged());
+    let others = Vec::from_iter(of_key.unknown().chain([read]));
     let last = additions.len().saturating_sub(1);
-    let excerpt = joined(it.history, &additions, last, &others);
-    let (value, CounterEnds { least, most, .. }) = (seen(it.history, read), ends);
-    let unknown = match it.unknown().count() {
+    let excerpt = joined(of_key.history, &additions, last, &others);
+    let value = seen(of_key.history, read);
+    let CounterEnds { least, most, .. } = ends;
+    let unknown = match of_key.unknown().count() {
         0 => String::new(),
         _ if (least..=most).contains(&&value) => {
             ", and no choice of the additions of unknown outcome makes up the difference".to_owned()
@@ -288,9 +331,9 @@ fn wrong_sum(it: &KeyHistory<'_>, read: u32, ends: &CounterEnds) -> Counterexamp
         "{}'s final read of {} returned {value} at {}, but the acknowledged additions make it \
          {}{unknown}",
         excerpt.process(read),
-        excerpt.it(read),
+        excerpt.object(read),
         excerpt.began(read),
         ends.sure
     );
-    excerpt.told(headline)
+    excerpt.into_counterexample(headline)
 }

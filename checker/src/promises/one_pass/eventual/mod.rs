@@ -30,7 +30,8 @@ struct KeyHistory<'a> {
 
 impl<'a> KeyHistory<'a> {
     fn of(history: &'a CompactHistory, mut updates: Vec<u32>, stretch: FinalStretch) -> Self {
-        let (mut reads, mut probes) = (Vec::new(), Vec::new());
+        let mut reads = Vec::new();
+        let mut probes = Vec::new();
         updates.retain(|&op| {
             match (row(history, op).action, row(history, op).fate) {
                 (Action::Read | Action::Contains, Fate::Unknown) => {}
@@ -54,7 +55,7 @@ impl<'a> KeyHistory<'a> {
     /// Whether one of the updates from `first` on fits, and can have caused the answer of `op`.
     fn has_cause(&self, op: u32, first: u32, fits: &dyn Fn(u32) -> bool) -> bool {
         first < op || {
-            let later = &self.updates[self.updates.partition_point(|&it| it < first)..];
+            let later = &self.updates[self.updates.partition_point(|&update| update < first)..];
             in_time_for(self.history, op, later).any(fits)
         }
     }
@@ -74,7 +75,8 @@ impl<'a> KeyHistory<'a> {
 }
 
 pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
-    let (history, promise) = (inspection.history, inspection.promise);
+    let history = inspection.history;
+    let promise = inspection.promise;
     let contents = history.model().contents();
     match contents {
         Contents::Set => sets::begin(&mut inspection.census),
@@ -88,22 +90,31 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         _ => FinalStretch::of(inspection),
     };
     let found = finals.clone().unwrap_or_else(|_| FinalStretch::none());
-    let (mut sets, mut unread) = (sets::SetInspector::default(), None);
+    let mut sets = sets::SetInspector::default();
+    let mut unread = None;
     for operations in inspection.operations_by_key() {
-        inspection.go_on()?;
-        let it = KeyHistory::of(history, operations, found);
-        let acknowledged = it.acknowledged().next();
-        let missed = acknowledged.filter(|_| it.finals.is_empty());
+        inspection.check_stop()?;
+        let of_key = KeyHistory::of(history, operations, found);
+        let acknowledged = of_key.acknowledged().next();
+        let missed = if of_key.finals.is_empty() {
+            acknowledged
+        } else {
+            None
+        };
         unread = unread.or(missed);
-        if let Some(op) = acknowledged.filter(|_| contents != Contents::Set) {
+        if contents != Contents::Set
+            && let Some(op) = acknowledged
+        {
             inspection.census.count("updated", &|| None);
-            missed.inspect(|_| inspection.census.count(NEVER_READ, &|| key(history, op)));
+            if missed.is_some() {
+                inspection.census.count(NEVER_READ, &|| key(history, op));
+            }
         }
         let inspected = match contents {
-            Contents::Set => sets.inspect(&it, inspection),
-            Contents::Number => counters::inspect(&it, inspection).map_err(Reason::NotCovered),
+            Contents::Set => sets.inspect(&of_key, inspection),
+            Contents::Number => counters::inspect(&of_key, inspection).map_err(Reason::NotCovered),
             _ => {
-                registers::inspect(&it, inspection);
+                registers::inspect(&of_key, inspection);
                 Ok(())
             }
         };
@@ -114,7 +125,8 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     finals.map_err(Reason::Untested)?;
     let census = &inspection.census;
     let lack = match unread {
-        // Jepsen's rule has no name for this, and yet no set can answer so.
+        // Jepsen's `set-full` ignores an element that no process added, but no correct set returns
+        // one, so this is no pass.
         _ if promise == Promise::SetFull && census.number(NEVER_SENT) > 0 => {
             let why = "a read has an element that no process added, which `set-full` does not \
                        judge. Promise \"eventual\", or give the first elements with --initial";

@@ -1,4 +1,8 @@
 //! A register ends at one value everywhere, and that value was written.
+//!
+//! In this order, a key is tested for a value that no write can have caused, for a final read of
+//! the initial value after an acknowledged write, and for final reads that disagree. A write of
+//! unknown outcome excuses a disagreement, since it may have taken effect between the reads.
 
 use rustc_hash::FxHashMap;
 use testimony_history::compact::{Action, Fate, ValueId};
@@ -24,7 +28,7 @@ struct ValueWriters {
 }
 
 impl ValueWriters {
-    /// Whether an update may have written it only while the final reads were under way.
+    /// Whether an update may have written the value only while the final reads were under way.
     fn may_be_late(&self) -> bool {
         self.unknown > 0 && (self.all > 1 || self.sighting.is_none())
     }
@@ -39,59 +43,70 @@ fn written(history: &CompactHistory, op: u32) -> ValueId {
 
 /// The value that an operation's answer says the register had.
 fn found(history: &CompactHistory, op: u32) -> Option<ValueId> {
-    let it = row(history, op);
-    let found = match it.fate {
-        Fate::Swapped => it.argument,
-        _ if it.action == Action::Write => ValueId::ABSENT,
-        _ => it.answer,
+    let operation = row(history, op);
+    let found = match operation.fate {
+        Fate::Swapped => operation.argument,
+        _ if operation.action == Action::Write => ValueId::ABSENT,
+        _ => operation.answer,
     };
     (found != ValueId::ABSENT).then_some(found)
 }
 
-pub(super) fn inspect(it: &KeyHistory<'_>, inspection: &mut Inspection<'_>) {
-    let history = it.history;
+pub(super) fn inspect(of_key: &KeyHistory<'_>, inspection: &mut Inspection<'_>) {
+    let history = of_key.history;
     let initial = inspection.circumstances.initial.map(canonical);
     let initial = history.values().find(&initial.unwrap_or_default());
     let mut writers: FxHashMap<ValueId, ValueWriters> = FxHashMap::default();
-    for op in it.unknown().chain(it.acknowledged()) {
+    for op in of_key.unknown().chain(of_key.acknowledged()) {
         let of_value = writers.entry(written(history, op)).or_default();
         if of_value.all == 0 || op < of_value.first {
             of_value.first = op;
         }
-        (of_value.last, of_value.all) = (op, of_value.all + 1);
+        of_value.last = op;
+        of_value.all += 1;
         of_value.unknown += u32::from(row(history, op).fate == Fate::Unknown);
     }
     let seen = |read: u32| row(history, read).answer;
-    for &read in &it.reads {
-        let is_early = row(history, read).returned < it.stretch.calm && Some(seen(read)) != initial;
-        if let Some(of_value) = writers.get_mut(&seen(read)).filter(|_| is_early) {
+    for &read in &of_key.reads {
+        let is_early =
+            row(history, read).returned < of_key.stretch.calm && Some(seen(read)) != initial;
+        if is_early && let Some(of_value) = writers.get_mut(&seen(read)) {
             of_value.sighting = Some(read);
         }
     }
     let is_unwritten = |read: &&u32| !writers.contains_key(&seen(**read));
     let is_invented = |&(op, value): &(u32, ValueId)| {
         let writes_it = |other: u32| other != op && written(history, other) == value;
-        let has_cause = |of: &ValueWriters| it.has_cause(op, of.first, &writes_it);
+        let has_cause = |of: &ValueWriters| of_key.has_cause(op, of.first, &writes_it);
         Some(value) != initial && !writers.get(&value).is_some_and(has_cause)
     };
-    let answers = it.reads.iter().chain(&it.probes).chain(&it.updates);
+    let answers = of_key
+        .reads
+        .iter()
+        .chain(&of_key.probes)
+        .chain(&of_key.updates);
     let mut answers = answers.filter_map(|&op| Some((op, found(history, op)?)));
-    let (finals, name) = (&it.finals, |read: u32| key(history, read));
-    let is_settled = |read: &u32| writers.get(&seen(*read)).is_none_or(|it| !it.may_be_late());
+    let finals = &of_key.finals;
+    let name = |read: u32| key(history, read);
+    let is_settled = |read: &u32| {
+        writers
+            .get(&seen(*read))
+            .is_none_or(|of_value| !of_value.may_be_late())
+    };
     let mut settled = finals.iter().copied().filter(is_settled);
     let first = settled.next();
     let other = settled.find(|&read| Some(seen(read)) != first.map(seen));
     if let Some((read, value)) = answers.find(is_invented) {
         inspection.census.count(NEVER_SENT, &|| name(read));
-        let write = writers.get(&value).map(|it| it.first);
-        if inspection.accuse(0, &|| invented(history, (read, value), write)) {
-            let is_first = it.reads.first().is_none_or(|first| read <= *first);
+        let write = writers.get(&value).map(|of_value| of_value.first);
+        if inspection.accuse(0, &|| invented(history, read, value, write)) {
+            let is_first = of_key.reads.first().is_none_or(|first| read <= *first);
             inspection.census.may_have_started_filled = is_first;
         }
     } else if let Some((&read, write)) = finals
         .iter()
         .find(is_unwritten)
-        .zip(it.acknowledged().last())
+        .zip(of_key.acknowledged().last())
     {
         inspection.census.count(LOST, &|| name(read));
         inspection.accuse(1, &|| forgotten(history, write, read));
@@ -99,67 +114,80 @@ pub(super) fn inspect(it: &KeyHistory<'_>, inspection: &mut Inspection<'_>) {
         inspection.census.count(DIVERGED, &|| name(one));
         let sources = [one, other]
             .into_iter()
-            .filter_map(|it| writers.get(&seen(it)));
-        let is_unknown = |it: &ValueWriters| it.unknown > 0;
-        let sources =
-            sources.flat_map(|it| [Some(it.last), it.sighting.filter(|_| is_unknown(it))]);
-        let shown: Vec<u32> = sources.flatten().chain([one, other]).collect();
+            .filter_map(|read| writers.get(&seen(read)));
+        let mut shown = vec![one, other];
+        for of_value in sources {
+            shown.push(of_value.last);
+            // The early read proves that the write of unknown outcome was not late.
+            if of_value.unknown > 0 {
+                shown.extend(of_value.sighting);
+            }
+        }
         inspection.accuse(2, &|| diverged(history, &shown, one, other));
     } else if finals.iter().any(|&read| seen(read) != seen(finals[0])) {
         inspection.census.count(EXCUSED, &|| name(finals[0]));
     }
 }
 
-fn said(history: &CompactHistory, read: u32) -> String {
+fn answer_text(history: &CompactHistory, read: u32) -> String {
     short(&answer(history, read))
 }
 
-/// `write` is the first one of that value, which came too late.
+/// The counterexample for an `op` that found a `value` which no write can have caused. `write` is
+/// the first write of that value, if there is one; it came too late.
 fn invented(
     history: &CompactHistory,
-    (op, value): (u32, ValueId),
+    op: u32,
+    value: ValueId,
     write: Option<u32>,
 ) -> Counterexample {
-    let it = Excerpt::of(history, "register", &[op, write.unwrap_or(op)]);
-    let (process, register, when) = (it.process(op), it.it(op), it.began(op));
+    let excerpt = Excerpt::of(history, "register", &[op, write.unwrap_or(op)]);
+    let process = excerpt.process(op);
+    let register = excerpt.object(op);
+    let when = excerpt.began(op);
     let value = short(&history.values().get(value));
     let why = match write.filter(|write| *write != op) {
-        Some(write) => format!("the first write of it was invoked at {}", it.began(write)),
+        Some(write) => format!(
+            "the first write of it was invoked at {}",
+            excerpt.began(write)
+        ),
         None => "no write that may have taken effect has that value".to_owned(),
     };
-    it.told(format!(
+    excerpt.into_counterexample(format!(
         "{process} read {value} from {register} at {when}, but {why}"
     ))
 }
 
 fn forgotten(history: &CompactHistory, write: u32, read: u32) -> Counterexample {
-    let it = Excerpt::of(history, "register", &[write, read]);
+    let excerpt = Excerpt::of(history, "register", &[write, read]);
     let value: Value = history.values().get(written(history, write));
     let headline = format!(
         "{}'s final read of {} returned the initial value {} at {}, but {} had written {} {}",
-        it.process(read),
-        it.it(read),
-        said(history, read),
-        it.began(read),
-        it.process(write),
+        excerpt.process(read),
+        excerpt.object(read),
+        answer_text(history, read),
+        excerpt.began(read),
+        excerpt.process(write),
         short(&value),
-        it.returned(write)
+        excerpt.returned(write)
     );
-    it.told(headline)
+    excerpt.into_counterexample(headline)
 }
 
 fn diverged(history: &CompactHistory, shown: &[u32], one: u32, other: u32) -> Counterexample {
-    let it = Excerpt::of(history, "register", shown);
+    let excerpt = Excerpt::of(history, "register", shown);
     let read = |op| {
         format!(
             "{} read {} at {}",
-            it.process(op),
-            said(history, op),
-            it.began(op)
+            excerpt.process(op),
+            answer_text(history, op),
+            excerpt.began(op)
         )
     };
-    let (register, one, other) = (it.it(one), read(one), read(other));
-    it.told(format!(
+    let register = excerpt.object(one);
+    let one = read(one);
+    let other = read(other);
+    excerpt.into_counterexample(format!(
         "the final reads of {register} disagree: {one}, and {other}"
     ))
 }

@@ -1,4 +1,9 @@
 //! Classifies each element of a set, by the final reads or by Jepsen's `set-full`.
+//!
+//! One pass over the updates and one over the reads gather an [`ElementFate`] for each element.
+//! Under eventual consistency, an acknowledged element that no remove may have taken must be in
+//! every final read. Under `set-full`, an element must be in the last read if an add or a read
+//! showed it before.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::compact::{Action, Fate, Row, ValueId};
@@ -13,13 +18,15 @@ use crate::promises::one_pass::census::{
 };
 use crate::promises::one_pass::excerpt::Excerpt;
 use crate::promises::one_pass::inspection::{Inspection, answer, row};
+use crate::promises::timed::call_time;
 use crate::spec::partition::narrow;
 use crate::spec::values::{items, starting_elements};
 use crate::spec::verdict::{Counterexample, Reason};
 
 const REAPPEARED: &str = "reappeared";
 const STALE: &str = "missed by a read at first";
-/// No operation, and no element. A million elements have no room for options.
+/// Stands for no operation or no element. An `Option` would take too much memory with a million
+/// elements.
 const NONE: u32 = u32::MAX;
 
 pub(super) fn begin(census: &mut Census) {
@@ -39,21 +46,21 @@ pub(super) fn begin(census: &mut Census) {
 /// The fate of one element. Operations go by their numbers.
 #[derive(Clone, Copy)]
 struct ElementFate {
-    /// Its acknowledged add that returned first, or else its first update; none for an initial
-    /// element.
+    /// The element's acknowledged add that returned first, or else its first update; none for an
+    /// initial element.
     update: u32,
     first_add: u32,
-    /// A remove that found it.
+    /// A remove that found the element.
     removal: u32,
-    /// The answer with it that returned first.
+    /// The first operation to return an answer that has the element.
     sighting: u32,
-    /// The read with it that was looked at last.
+    /// The read that the backward pass most recently found the element in.
     stamp: u32,
-    /// The last read without it.
+    /// The last read that lacks the element.
     absent: u32,
-    /// How many final reads have it.
+    /// How many final reads have the element.
     present: u32,
-    /// Its adds that did not fail, of which an initial element has one.
+    /// How many adds of the element did not fail. Being an initial element counts as one.
     adds: u8,
     is_acknowledged: bool,
     has_unknown_add: bool,
@@ -91,23 +98,27 @@ pub(super) struct SetInspector {
     invented: FxHashMap<Value, u32>,
     /// How many elements ended up everywhere.
     pub(super) stable: u64,
-    /// When each of them became known, and how much later a read still lacked it.
+    /// When each stable element became known, and how much later a read still lacked it.
     pub(super) latencies: Vec<(u64, u64)>,
 }
 
 fn returned(history: &CompactHistory, op: u32) -> Position {
     let row = history.rows().get(op as usize);
-    row.map_or(Position::MAX, |it| it.returned)
+    row.map_or(Position::MAX, |row| row.returned)
 }
 
 /// The values that the client of the last read had added or read just before it, each with its
 /// operation, where positions do not show that order.
-fn own_proofs(it: &KeyHistory<'_>) -> FxHashMap<Value, u32> {
-    let (history, mut proofs) = (it.history, FxHashMap::default());
-    let Some(&last) = it.reads.last().filter(|_| !history.links().is_empty()) else {
+fn own_proofs(of_key: &KeyHistory<'_>) -> FxHashMap<Value, u32> {
+    let history = of_key.history;
+    let mut proofs = FxHashMap::default();
+    if history.links().is_empty() {
+        return proofs;
+    }
+    let Some(&last) = of_key.reads.last() else {
         return proofs;
     };
-    for &op in it.reads.iter().chain(&it.updates) {
+    for &op in of_key.reads.iter().chain(&of_key.updates) {
         let own = row(history, op);
         if own.returned < row(history, last).called || !history.precedes(op, last) {
             continue;
@@ -116,7 +127,7 @@ fn own_proofs(it: &KeyHistory<'_>) -> FxHashMap<Value, u32> {
             Action::Read => proofs.extend(
                 items(&answer(history, op))
                     .iter()
-                    .map(|it| (it.clone(), op)),
+                    .map(|element| (element.clone(), op)),
             ),
             _ => proofs.extend([(history.values().get(own.argument), op)]),
         }
@@ -136,15 +147,17 @@ impl ElementFate {
         } else {
             NONE
         };
-        match returned(history, add) <= returned(history, self.sighting) {
-            true => add,
-            false => self.sighting,
+        if returned(history, add) <= returned(history, self.sighting) {
+            add
+        } else {
+            self.sighting
         }
     }
 
     /// Whether an update of it may have taken effect only while the final reads were under way.
-    fn may_be_late(&self, it: &KeyHistory<'_>) -> bool {
-        let was_seen = self.adds == 1 && returned(it.history, self.sighting) < it.stretch.calm;
+    fn may_be_late(&self, of_key: &KeyHistory<'_>) -> bool {
+        let was_seen =
+            self.adds == 1 && returned(of_key.history, self.sighting) < of_key.stretch.calm;
         self.has_unknown_remove || (self.has_unknown_add && !was_seen)
     }
 }
@@ -152,52 +165,53 @@ impl ElementFate {
 impl SetInspector {
     pub(super) fn inspect(
         &mut self,
-        it: &KeyHistory<'_>,
+        of_key: &KeyHistory<'_>,
         inspection: &mut Inspection<'_>,
     ) -> Result<(), Reason> {
-        let history = it.history;
+        let history = of_key.history;
         if self.places.is_empty() {
             self.places = vec![NONE; history.values().len()];
             self.initial =
                 starting_elements(inspection.circumstances.initial).map_err(Reason::NotCovered)?;
             self.initial_places = self.initial.iter().cloned().zip(0..).collect();
         }
-        let there = ElementFate {
+        let initial_fate = ElementFate {
             adds: 1,
             is_acknowledged: true,
             ..UNTOUCHED
         };
-        self.elements = vec![there; self.initial.len()];
-        self.take_updates(it);
+        self.elements = vec![initial_fate; self.initial.len()];
+        self.take_updates(of_key);
         let is_full = inspection.promise == Promise::SetFull;
-        let asks_more = self.elements.iter().any(ElementFate::may_be_removed);
-        if is_full && (asks_more || !it.probes.is_empty()) {
+        let has_removes = self.elements.iter().any(ElementFate::may_be_removed);
+        if is_full && (has_removes || !of_key.probes.is_empty()) {
             let why = "`set-full` knows only adds and reads, and no `remove` or `contains`: \
                        promise \"eventual\"";
             return Err(Reason::NotCovered(why.to_owned()));
         }
-        self.take_reads(it, inspection)?;
-        self.take_probes(it);
+        self.take_reads(of_key, inspection)?;
+        self.take_probes(of_key);
         let own = if is_full {
-            own_proofs(it)
+            own_proofs(of_key)
         } else {
             FxHashMap::default()
         };
-        self.judge_inventions(it, &own, inspection);
+        self.judge_inventions(of_key, &own, inspection);
         for place in 0..self.elements.len() {
             let element = self.elements[place];
             if element.is_acknowledged && place >= self.initial.len() {
                 inspection.census.count(ACKNOWLEDGED, &|| None);
             }
-            let is_stable = match is_full {
-                true => self.judge_by_last_read(place, it, &own, inspection),
-                false => self.judge_by_final_reads(place, it, inspection),
+            let is_stable = if is_full {
+                self.judge_by_last_read(place, of_key, &own, inspection)
+            } else {
+                self.judge_by_final_reads(place, of_key, inspection)
             };
             if is_stable {
                 self.measure(place, history, &mut inspection.census);
             }
         }
-        for &op in &it.updates {
+        for &op in &of_key.updates {
             self.places[row(history, op).argument.at()] = NONE;
         }
         Ok(())
@@ -218,10 +232,10 @@ impl SetInspector {
         self.initial.get(place).cloned().unwrap_or_else(added)
     }
 
-    fn take_updates(&mut self, it: &KeyHistory<'_>) {
-        let history = it.history;
+    fn take_updates(&mut self, of_key: &KeyHistory<'_>) {
+        let history = of_key.history;
         let yes: Option<ValueId> = history.values().find(&Value::Bool(true));
-        for &op in &it.updates {
+        for &op in &of_key.updates {
             let update = row(history, op);
             let known = self.place(history, &history.values().get(update.argument));
             let place = known.unwrap_or_else(|| {
@@ -238,10 +252,14 @@ impl SetInspector {
                 (Action::Add, _)
                     if element.is_acknowledged
                         && returned(history, element.update) < update.returned => {}
-                (Action::Add, _) => (element.update, element.is_acknowledged) = (op, true),
+                (Action::Add, _) => {
+                    element.update = op;
+                    element.is_acknowledged = true;
+                }
                 (_, Fate::Unknown) => element.has_unknown_remove = true,
                 _ if Some(update.answer) == yes => {
-                    (element.removal, element.has_completed_remove) = (op, true);
+                    element.removal = op;
+                    element.has_completed_remove = true;
                 }
                 _ => element.has_completed_remove = true,
             }
@@ -252,21 +270,21 @@ impl SetInspector {
     }
 
     /// Notes that the answer of `op` has a value. Returns its place, unless no add explains that.
-    fn sight(
+    fn note_sighting(
         &mut self,
-        it: &KeyHistory<'_>,
+        of_key: &KeyHistory<'_>,
         op: u32,
         value: &Value,
         is_full: bool,
     ) -> Option<usize> {
-        let history = it.history;
+        let history = of_key.history;
         let adds_it = |other: u32| {
             let other = row(history, other);
             other.action == Action::Add && history.values().get(other.argument) == *value
         };
         let is_added = |&place: &usize| {
             let first = self.elements[place].first_add;
-            is_full || place < self.initial.len() || it.has_cause(op, first, &adds_it)
+            is_full || place < self.initial.len() || of_key.has_cause(op, first, &adds_it)
         };
         let place = self.place(history, value).filter(is_added);
         let first = match place {
@@ -283,22 +301,23 @@ impl SetInspector {
     /// later ones have, so the work is that of looking at each answer twice.
     fn take_reads(
         &mut self,
-        it: &KeyHistory<'_>,
+        of_key: &KeyHistory<'_>,
         inspection: &Inspection<'_>,
     ) -> Result<(), Reason> {
-        let (history, is_full) = (it.history, inspection.promise == Promise::SetFull);
-        let mut always: Vec<u32> = (0..narrow(self.elements.len())).collect();
-        for &read in it.reads.iter().rev() {
-            inspection.go_on()?;
-            let is_final = it.stretch.has(history, read);
+        let history = of_key.history;
+        let is_full = inspection.promise == Promise::SetFull;
+        let mut in_all_later: Vec<u32> = (0..narrow(self.elements.len())).collect();
+        for &read in of_key.reads.iter().rev() {
+            inspection.check_stop()?;
+            let is_final = of_key.stretch.has(history, read);
             for value in items(&answer(history, read)) {
-                if let Some(place) = self.sight(it, read, value, is_full) {
+                if let Some(place) = self.note_sighting(of_key, read, value, is_full) {
                     let element = &mut self.elements[place];
                     element.present += u32::from(is_final && element.stamp != read);
                     element.stamp = read;
                 }
             }
-            always.retain(|&place| {
+            in_all_later.retain(|&place| {
                 let element = &mut self.elements[place as usize];
                 element.absent = if element.stamp == read { NONE } else { read };
                 element.stamp == read
@@ -308,67 +327,85 @@ impl SetInspector {
     }
 
     /// A `contains` is a read of one element, and a remove that found its element has seen it.
-    fn take_probes(&mut self, it: &KeyHistory<'_>) {
-        let history = it.history;
+    fn take_probes(&mut self, of_key: &KeyHistory<'_>) {
+        let history = of_key.history;
         self.probed = FxHashMap::default();
         let is_remove = |op: &&u32| row(history, **op).action == Action::Remove;
-        for &op in it.probes.iter().chain(it.updates.iter().filter(is_remove)) {
+        for &op in of_key
+            .probes
+            .iter()
+            .chain(of_key.updates.iter().filter(is_remove))
+        {
             let Value::Bool(has_it) = answer(history, op) else {
                 continue;
             };
             let value = history.values().get(row(history, op).argument);
-            let place = match has_it {
-                true => self.sight(it, op, &value, false),
-                false => self.place(history, &value),
+            let place = if has_it {
+                self.note_sighting(of_key, op, &value, false)
+            } else {
+                self.place(history, &value)
             };
-            if let Some(place) = place.filter(|_| !is_remove(&&op) && it.stretch.has(history, op)) {
+            if let Some(place) = place
+                && !is_remove(&&op)
+                && of_key.stretch.has(history, op)
+            {
                 self.probed.entry(place).or_default()[usize::from(has_it)] = Some(op);
             }
         }
     }
 
-    /// `set-full` allows a value that no process added, but not that it vanishes again.
+    /// Judges the values that no add explains. `set-full` allows such a value, but not that it
+    /// vanishes again.
     fn judge_inventions(
         &mut self,
-        it: &KeyHistory<'_>,
+        of_key: &KeyHistory<'_>,
         own: &FxHashMap<Value, u32>,
         inspection: &mut Inspection<'_>,
     ) {
-        let (history, is_full) = (it.history, inspection.promise == Promise::SetFull);
+        let history = of_key.history;
+        let is_full = inspection.promise == Promise::SetFull;
         // Elements of the first read may predate the history, so they are reported last.
-        let is_first = |op: u32| it.reads.first().is_none_or(|first| op <= *first);
+        let is_first = |op: u32| of_key.reads.first().is_none_or(|first| op <= *first);
         let order = |(value, op): (Value, u32)| (is_first(op), op, value);
         let mut invented =
             Vec::from_iter(std::mem::take(&mut self.invented).into_iter().map(order));
         invented.sort_unstable();
-        let last = it.reads.last().filter(|_| is_full && !invented.is_empty());
+        let last = if is_full && !invented.is_empty() {
+            of_key.reads.last()
+        } else {
+            None
+        };
         let in_last = last.map(|&last| answer(history, last)).unwrap_or_default();
         let in_last = FxHashSet::from_iter(items(&in_last));
         for (is_first, op, value) in invented {
             inspection.census.count(NEVER_SENT, &|| Some(value.clone()));
             let rank = if is_first { 3 } else { 0 };
-            if let Some(&last) = last.filter(|_| !in_last.contains(&value))
+            if let Some(&last) = last
+                && !in_last.contains(&value)
                 && let Some(proof) = own.get(&value).copied().or(Some(op))
                 && history.precedes(proof, last)
             {
                 inspection.census.count(LOST, &|| Some(value.clone()));
-                inspection.accuse(1, &|| self.lost(it, &value, [NONE, proof, last], "last"));
-            } else if !is_full && inspection.accuse(rank, &|| self.never_sent(it, op, &value)) {
+                inspection.accuse(1, &|| {
+                    self.lost(of_key, &value, [NONE, proof, last], "last")
+                });
+            } else if !is_full && inspection.accuse(rank, &|| self.never_sent(of_key, op, &value)) {
                 inspection.census.may_have_started_filled = is_first;
             }
         }
     }
 
-    /// Returns whether the element is in the last read.
+    /// Judges an element by `set-full`, and returns whether it is in the last read.
     fn judge_by_last_read(
         &self,
         place: usize,
-        it: &KeyHistory<'_>,
+        of_key: &KeyHistory<'_>,
         own: &FxHashMap<Value, u32>,
         inspection: &mut Inspection<'_>,
     ) -> bool {
-        let (history, element) = (it.history, self.elements[place]);
-        let last = it.reads.last().copied();
+        let history = of_key.history;
+        let element = self.elements[place];
+        let last = of_key.reads.last().copied();
         if last.is_some_and(|last| element.absent != last) {
             return true;
         }
@@ -382,7 +419,7 @@ impl SetInspector {
                     if is_initial { NONE } else { proof },
                     last,
                 ];
-                inspection.accuse(0, &|| self.lost(it, &value, shown, "last"));
+                inspection.accuse(0, &|| self.lost(of_key, &value, shown, "last"));
                 LOST
             }
             _ => NEVER_READ,
@@ -391,22 +428,24 @@ impl SetInspector {
         false
     }
 
-    /// Returns whether the element was added for good, and is in every final read.
+    /// Judges an element by eventual consistency. Returns whether it was added for good, and is in
+    /// every final read.
     fn judge_by_final_reads(
         &self,
         place: usize,
-        it: &KeyHistory<'_>,
+        of_key: &KeyHistory<'_>,
         inspection: &mut Inspection<'_>,
     ) -> bool {
-        let (history, element) = (it.history, self.elements[place]);
-        let probes = self.probed.get(&place).copied().unwrap_or_default();
-        let is_lacked = (element.present as usize) < it.finals.len() || probes[0].is_some();
+        let history = of_key.history;
+        let element = self.elements[place];
+        let [denial, affirmation] = self.probed.get(&place).copied().unwrap_or_default();
+        let is_lacked = (element.present as usize) < of_key.finals.len() || denial.is_some();
         let is_owed = element.is_acknowledged && !element.may_be_removed();
-        let name = match element.present + u32::from(probes[1].is_some()) {
+        let name = match element.present + u32::from(affirmation.is_some()) {
             _ if element.adds == 0 => return false,
             0 if !is_lacked => NEVER_READ,
             1.. if element.removal != NONE && element.adds == 1 => {
-                inspection.accuse(1, &|| self.reappeared(place, it));
+                inspection.accuse(1, &|| self.reappeared(place, of_key));
                 REAPPEARED
             }
             _ if !is_lacked => return !element.may_be_removed(),
@@ -417,15 +456,15 @@ impl SetInspector {
                     } else {
                         element.update
                     };
-                    let shown = [NONE, add, self.final_answer(place, it, false)];
-                    self.lost(it, &self.value(history, place), shown, "final")
+                    let shown = [NONE, add, self.final_answer(place, of_key, false)];
+                    self.lost(of_key, &self.value(history, place), shown, "final")
                 });
                 LOST
             }
             0 if element.has_completed_remove => return false,
             0 if !element.is_acknowledged && element.sighting == NONE => NEVER_READ,
-            1.. if !element.may_be_late(it) => {
-                inspection.accuse(2, &|| self.diverged(place, it));
+            1.. if !element.may_be_late(of_key) => {
+                inspection.accuse(2, &|| self.diverged(place, of_key));
                 DIVERGED
             }
             _ => EXCUSED,
@@ -436,12 +475,11 @@ impl SetInspector {
         false
     }
 
+    /// Counts a stable element, and records how long reads still lacked it after it became known.
     fn measure(&mut self, place: usize, history: &CompactHistory, census: &mut Census) {
         self.stable += 1;
-        let (proof, absent) = (
-            self.elements[place].proof(history),
-            self.elements[place].absent,
-        );
+        let proof = self.elements[place].proof(history);
+        let absent = self.elements[place].absent;
         if place < self.initial.len() || proof == NONE {
             return;
         }
@@ -450,13 +488,18 @@ impl SetInspector {
             census.count(STALE, &|| None);
         }
         if let (_, Some(known)) = history.times(proof as usize) {
-            let missed = is_stale.then(|| history.times(absent as usize).0).flatten();
-            let latency = missed.map_or(0, |it| it.saturating_sub(known));
+            let missed = if is_stale {
+                call_time(history, absent as usize)
+            } else {
+                None
+            };
+            let latency = missed.map_or(0, |missed| missed.saturating_sub(known));
             self.latencies.push((known, latency));
         }
     }
 
-    /// Some operations, whose reads keep only one element and the initial ones.
+    /// An excerpt of the operations `shown`, whose reads keep only `value` and the initial
+    /// elements.
     fn excerpt(&self, history: &CompactHistory, shown: &[u32], value: &Value) -> Excerpt {
         let shown: Vec<u32> = shown.iter().copied().filter(|&op| op != NONE).collect();
         let mut excerpt = Excerpt::of(history, "set", &shown);
@@ -466,7 +509,8 @@ impl SetInspector {
             .filter(|&&op| row(history, op).action == Action::Read)
         {
             let whole = answer(history, read);
-            let is_kept = |it: &&Value| *it == value || self.initial_places.contains_key(it);
+            let is_kept =
+                |element: &&Value| *element == value || self.initial_places.contains_key(element);
             excerpt.answer_with(
                 read,
                 Value::list(items(&whole).iter().filter(is_kept).cloned()),
@@ -475,15 +519,16 @@ impl SetInspector {
         excerpt
     }
 
-    fn never_sent(&self, it: &KeyHistory<'_>, op: u32, value: &Value) -> Counterexample {
-        let history = it.history;
+    fn never_sent(&self, of_key: &KeyHistory<'_>, op: u32, value: &Value) -> Counterexample {
+        let history = of_key.history;
         let add = self
             .place(history, value)
             .map(|at| self.elements[at].first_add);
         let excerpt = self.excerpt(history, &[op, add.unwrap_or(NONE)], value);
-        let (key, argument) = (row(history, op).key, history.values().find(value));
+        let key = row(history, op).key;
+        let argument = history.values().find(value);
         let adds_it =
-            |it: &Row| (it.action, it.key, Some(it.argument)) == (Action::Add, key, argument);
+            |row: &Row| (row.action, row.key, Some(row.argument)) == (Action::Add, key, argument);
         let why = match add.filter(|add| *add != NONE) {
             Some(add) => format!("its first add was invoked at {}", excerpt.began(add)),
             None if history.rows().iter().any(adds_it) => {
@@ -491,24 +536,27 @@ impl SetInspector {
             }
             None => "no process added it".to_owned(),
         };
-        let (process, set, when) = (excerpt.process(op), excerpt.it(op), excerpt.began(op));
-        excerpt.told(format!(
+        let process = excerpt.process(op);
+        let set = excerpt.object(op);
+        let when = excerpt.began(op);
+        excerpt.into_counterexample(format!(
             "{process} found {} in {set} at {when}, but {why}",
             short(value)
         ))
     }
 
-    /// `proof` is the add or the read that shows that the element was there, and `read` lacks it.
+    /// The counterexample for a lost element. `proof` is the add or the read that shows that the
+    /// element was there, and `read` lacks it.
     fn lost(
         &self,
-        it: &KeyHistory<'_>,
+        of_key: &KeyHistory<'_>,
         value: &Value,
         [add, proof, read]: [u32; 3],
         which: &str,
     ) -> Counterexample {
-        let history = it.history;
+        let history = of_key.history;
         let excerpt = self.excerpt(history, &[add, proof, read], value);
-        let why = match history.rows().get(proof as usize).map(|it| it.action) {
+        let why = match history.rows().get(proof as usize).map(|row| row.action) {
             None => "the set started with it".to_owned(),
             Some(action) => {
                 let verb = if action == Action::Add {
@@ -523,69 +571,73 @@ impl SetInspector {
                 )
             }
         };
-        let (process, set, when) = (excerpt.process(read), excerpt.it(read), excerpt.began(read));
-        excerpt.told(format!(
+        let process = excerpt.process(read);
+        let set = excerpt.object(read);
+        let when = excerpt.began(read);
+        excerpt.into_counterexample(format!(
             "{} is missing from {process}'s {which} read of {set} at {when}, but {why}",
             short(value)
         ))
     }
 
     /// The last final read or `contains` that has an element, or that lacks it.
-    fn final_answer(&self, place: usize, it: &KeyHistory<'_>, has_it: bool) -> u32 {
-        let value = self.value(it.history, place);
-        let fits = |read: &u32| items(&answer(it.history, *read)).contains(&value) == has_it;
+    fn final_answer(&self, place: usize, of_key: &KeyHistory<'_>, has_it: bool) -> u32 {
+        let value = self.value(of_key.history, place);
+        let fits = |read: &u32| items(&answer(of_key.history, *read)).contains(&value) == has_it;
         let probe = self
             .probed
             .get(&place)
-            .and_then(|it| it[usize::from(has_it)]);
-        let found = it.finals.iter().copied().rfind(fits).or(probe);
+            .and_then(|probes| probes[usize::from(has_it)]);
+        let found = of_key.finals.iter().copied().rfind(fits).or(probe);
         found.expect("a final answer was counted")
     }
 
     /// The element, a final read that has it, and its updates that did not fail.
-    fn story(&self, place: usize, it: &KeyHistory<'_>) -> (Value, u32, Vec<u32>) {
-        let (history, value) = (it.history, self.value(it.history, place));
+    fn evidence_of(&self, place: usize, of_key: &KeyHistory<'_>) -> (Value, u32, Vec<u32>) {
+        let history = of_key.history;
+        let value = self.value(of_key.history, place);
         let id = history.values().find(&value);
-        let updates = it.updates.iter().copied();
+        let updates = of_key.updates.iter().copied();
         let updates = updates.filter(|&op| Some(row(history, op).argument) == id);
         let updates = updates.collect();
-        (value, self.final_answer(place, it, true), updates)
+        (value, self.final_answer(place, of_key, true), updates)
     }
 
-    fn reappeared(&self, place: usize, it: &KeyHistory<'_>) -> Counterexample {
-        let ((value, read, mut shown), removal) =
-            (self.story(place, it), self.elements[place].removal);
-        shown.retain(|&op| op == removal || row(it.history, op).action == Action::Add);
+    fn reappeared(&self, place: usize, of_key: &KeyHistory<'_>) -> Counterexample {
+        let (value, read, mut shown) = self.evidence_of(place, of_key);
+        let removal = self.elements[place].removal;
+        shown.retain(|&op| op == removal || row(of_key.history, op).action == Action::Add);
         shown.push(read);
-        let excerpt = self.excerpt(it.history, &shown, &value);
+        let excerpt = self.excerpt(of_key.history, &shown, &value);
         let headline = format!(
             "{} is in {}'s final read of {} at {}, but {} had removed it {}, and no process added \
              it again",
             short(&value),
             excerpt.process(read),
-            excerpt.it(read),
+            excerpt.object(read),
             excerpt.began(read),
             excerpt.process(removal),
             excerpt.returned(removal)
         );
-        excerpt.told(headline)
+        excerpt.into_counterexample(headline)
     }
 
-    fn diverged(&self, place: usize, it: &KeyHistory<'_>) -> Counterexample {
-        let ((value, with, mut shown), element) = (self.story(place, it), self.elements[place]);
-        let without = self.final_answer(place, it, false);
+    fn diverged(&self, place: usize, of_key: &KeyHistory<'_>) -> Counterexample {
+        let (value, with, mut shown) = self.evidence_of(place, of_key);
+        let element = self.elements[place];
+        let without = self.final_answer(place, of_key, false);
         shown.extend([with, without]);
         shown.extend(element.has_unknown_add.then_some(element.sighting));
-        let excerpt = self.excerpt(it.history, &shown, &value);
+        let excerpt = self.excerpt(of_key.history, &shown, &value);
         let headline = format!(
             "the final reads of {} disagree: {} found {} in it at {}, and {} did not at {}",
-            excerpt.it(with),
+            excerpt.object(with),
             excerpt.process(with),
             short(&value),
             excerpt.began(with),
             excerpt.process(without),
             excerpt.began(without)
         );
-        excerpt.told(headline)
+        excerpt.into_counterexample(headline)
     }
 }

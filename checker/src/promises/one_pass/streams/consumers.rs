@@ -1,14 +1,16 @@
 //! Follows each client through its polls and sends, which may neither skip nor go back.
 
-use rustc_hash::FxHashMap;
-use testimony_history::compact::{Action, Fate, ValueId};
+use std::ops::Range;
 
-use super::contents::{Shown, StreamContents};
+use rustc_hash::FxHashMap;
+use testimony_history::compact::{Action, Fate};
+
+use super::contents::{Address, Shown, StreamContents};
 use super::moves::ConsumerMoves;
 use super::polls::{batches, message, name};
 use super::{BACKWARDS, SKIPPED, StreamRule};
 use crate::promises::one_pass::inspection::{Inspection, operations, row};
-use crate::promises::one_pass::order::{HighestInvoked, Numbered};
+use crate::promises::one_pass::order::{HighestInvoked, NumberedOp};
 use crate::sorting::sorted_once;
 use crate::spec::values::{items, numbered};
 use crate::spec::verdict::{Counterexample, Reason};
@@ -17,12 +19,12 @@ use crate::spec::verdict::{Counterexample, Reason};
 #[derive(Clone, Default)]
 pub(super) struct PollProgress {
     /// The highest offset of each poll that named none.
-    pub(super) consumed: Vec<Numbered>,
+    pub(super) consumed: Vec<NumberedOp>,
     /// The offsets at which such a poll may begin because a client chose them: by a commit, or by
     /// asking for an offset and then going on from there.
     pub(super) chosen: HighestInvoked,
-    /// The offsets that polls passed over: from the first on, and below the second.
-    pub(super) skipped: Vec<(i64, i64)>,
+    /// The offsets that polls passed over.
+    pub(super) skipped: Vec<Range<i64>>,
 }
 
 /// Where a consumer has to go on in a stream.
@@ -36,16 +38,16 @@ struct Cursor {
 
 #[derive(Default)]
 struct Consumer {
-    /// Whether the system may move it between any two polls, as a rebalance does.
+    /// Whether the system may move the consumer between any two polls, as a rebalance does.
     is_subscribed: bool,
-    /// Its place in each stream that it has polled, if that is known.
+    /// The consumer's cursor in each stream that it has polled, if that is known.
     cursors: FxHashMap<u32, Option<Cursor>>,
-    /// Its place in all other streams.
+    /// The consumer's cursor in the streams that it has not polled.
     beginning: Option<Cursor>,
     moves: ConsumerMoves,
 }
 
-/// Returns the progress in each stream.
+/// Accuses the polls and sends that skip or go back, and returns the progress in each stream.
 pub(super) fn follow(
     streams: &StreamContents<'_>,
     inspection: &mut Inspection<'_>,
@@ -54,29 +56,39 @@ pub(super) fn follow(
     let mut progress = vec![PollProgress::default(); streams.names.len()];
     let mut consumers: FxHashMap<u64, Consumer> = FxHashMap::default();
     // For each client and stream: the least offset of its last acknowledged send.
-    let mut last_sends: FxHashMap<(u64, Option<u32>), Numbered> = FxHashMap::default();
-    for (op, it) in operations(history) {
-        inspection.go_on()?;
-        let (client, stream) = (history.client(op), streams.of_operation(op));
-        match it.action {
+    let mut last_sends: FxHashMap<(u64, Option<u32>), NumberedOp> = FxHashMap::default();
+    for (op, operation) in operations(history) {
+        inspection.check_stop()?;
+        let client = history.client(op);
+        let stream = streams.of_operation(op);
+        match operation.action {
             Action::Send => {
                 let offsets = streams.offsets(op);
-                let earlier = match offsets.filter(|_| it.fate != Fate::Unknown) {
-                    Some([least, _]) => last_sends.insert((client, stream), (least, op)),
-                    None => last_sends.get(&(client, stream)).copied(),
+                let earlier = match offsets {
+                    Some([least, _]) if operation.fate != Fate::Unknown => {
+                        last_sends.insert((client, stream), NumberedOp::new(least, op))
+                    }
+                    _ => last_sends.get(&(client, stream)).copied(),
                 };
-                let most = streams.lowest_of_retries(op).or(offsets.map(|it| it[1]));
-                if let Some((earlier, most)) = earlier.zip(most).filter(|it| it.0.0 > it.1) {
+                let most = streams
+                    .lowest_of_retries(op)
+                    .or(offsets.map(|[_, most]| most));
+                if let Some((earlier, most)) = earlier.zip(most)
+                    && earlier.number > most
+                {
                     inspection.census.count(BACKWARDS, &|| None);
                     let rank = StreamRule::InOrder as u8;
-                    inspection.accuse(rank, &|| sent_backwards(streams, earlier, (most, op)));
+                    inspection.accuse(rank, &|| {
+                        sent_backwards(streams, earlier, NumberedOp::new(most, op))
+                    });
                 }
             }
             Action::CommitOffset
-                if let Some((stream, at)) = stream.zip(history.values().integer(it.argument)) =>
+                if let Some((stream, at)) =
+                    stream.zip(history.values().integer(operation.argument)) =>
             {
                 let chosen = &mut progress[stream as usize].chosen;
-                chosen.push(history, (at.saturating_add(1), op));
+                chosen.push(history, NumberedOp::new(at.saturating_add(1), op));
             }
             Action::Poll => {
                 let consumer = consumers.entry(client).or_default();
@@ -86,7 +98,7 @@ pub(super) fn follow(
             Action::Subscribe => {
                 let consumer = consumers.entry(client).or_default();
                 consumer.is_subscribed = true;
-                consumer.moves.may_subscribe |= it.fate == Fate::Unknown;
+                consumer.moves.may_subscribe |= operation.fate == Fate::Unknown;
             }
             _ => {}
         }
@@ -96,20 +108,27 @@ pub(super) fn follow(
 
 impl Consumer {
     fn assign(&mut self, op: u32, streams: &StreamContents<'_>) {
-        let it = row(streams.history, op);
-        let keys = numbered(streams.history.values(), it.argument);
+        let operation = row(streams.history, op);
+        let keys = numbered(streams.history.values(), operation.argument);
         let kept = keys.iter().flat_map(items);
         let kept = sorted_once(kept.filter_map(|key| streams.number(&name(key))));
-        if it.fate == Fate::Unknown {
+        if operation.fate == Fate::Unknown {
             return self.moves.may_assign(&kept);
         }
-        let kept = kept.iter().filter(|_| !self.is_subscribed);
-        let kept = kept.filter_map(|it| Some((*it, *self.cursors.get(it)?)));
-        (self.cursors, self.is_subscribed) = (kept.collect(), self.moves.may_subscribe);
+        // Under a subscription the system may have moved the consumer, so no cursor is known.
+        if self.is_subscribed {
+            self.cursors.clear();
+        }
+        let kept = kept
+            .iter()
+            .filter_map(|stream| Some((*stream, *self.cursors.get(stream)?)));
+        self.cursors = kept.collect();
+        self.is_subscribed = self.moves.may_subscribe;
         let after = Some(op);
         self.beginning = keys.is_none().then_some(Cursor { next: 0, after });
     }
 
+    /// Moves the cursors through a poll's messages, and accuses each jump that nothing explains.
     fn poll(
         &mut self,
         op: u32,
@@ -117,18 +136,18 @@ impl Consumer {
         progress: &mut [PollProgress],
         inspection: &mut Inspection<'_>,
     ) {
-        let (history, rank) = (streams.history, StreamRule::InOrder as u8);
-        let it = row(history, op);
-        let asked = history.values().integer(it.argument);
-        let named = streams
-            .of_operation(op)
-            .filter(|_| it.key != ValueId::ABSENT);
-        self.moves.poll(named, asked, it.fate);
-        if it.fate == Fate::Unknown {
+        let history = streams.history;
+        let rank = StreamRule::InOrder as u8;
+        let operation = row(history, op);
+        let asked = history.values().integer(operation.argument);
+        let named = streams.named_by(op);
+        self.moves.poll(named, asked, operation.fate);
+        if operation.fate == Fate::Unknown {
             return;
         }
         if asked.is_some() && named.is_none() {
-            (self.cursors, self.beginning) = Default::default();
+            self.cursors = FxHashMap::default();
+            self.beginning = None;
         }
         for (name, pairs) in batches(history, op).unwrap_or_default() {
             let stream = streams
@@ -136,55 +155,58 @@ impl Consumer {
                 .expect("every polled stream has a number");
             let progress = &mut progress[stream as usize];
             let place = self.cursors.entry(stream).or_insert(self.beginning);
-            let known = place.filter(|_| !self.is_subscribed);
+            let known = if self.is_subscribed { None } else { *place };
             let mut cursor = asked.map(|next| Cursor { next, after: None }).or(known);
             let mut highest = None;
             for (offset, _) in items(&pairs).iter().filter_map(message) {
                 let is_first = highest.is_none() && asked.is_none();
-                let (next, after) = (offset + 1, Some(op));
+                let next = offset + 1;
+                let after = Some(op);
                 highest = highest.max(Some(offset));
                 let before = cursor.replace(Cursor { next, after });
-                let Some(before) = before.filter(|it| it.next != offset) else {
+                let Some(before) = before.filter(|before| before.next != offset) else {
                     continue;
                 };
-                let skipped = streams.first_between((stream, before.next), offset);
+                let skipped = streams.first_between(Address::new(stream, before.next), offset);
                 if (skipped.is_none() && offset > before.next)
                     || (is_first && self.moves.explain(stream, before.next, offset))
                 {
                     continue;
                 }
-                progress.skipped.extend(skipped.map(|from| (from, offset)));
+                progress.skipped.extend(skipped.map(|from| from..offset));
                 let name = skipped.map_or(BACKWARDS, |_| SKIPPED);
                 inspection.census.count(name, &|| None);
-                inspection.accuse(rank, &|| {
-                    jump(streams, op, before, (stream, offset), skipped)
-                });
+                inspection.accuse(rank, &|| jump(streams, op, before, stream, offset, skipped));
             }
-            *place = cursor.filter(|it| it.after.is_some());
-            if let Some(highest) = highest.filter(|_| asked.is_none()) {
-                progress.consumed.push((highest, op));
+            *place = cursor.filter(|cursor| cursor.after.is_some());
+            if let Some(highest) = highest
+                && asked.is_none()
+            {
+                progress.consumed.push(NumberedOp::new(highest, op));
                 if let Some(sought) = self.moves.sought(stream) {
-                    progress.chosen.push(history, (sought, op));
+                    progress.chosen.push(history, NumberedOp::new(sought, op));
                 }
             }
         }
     }
 }
 
-/// A poll that returned `offset` where its cursor stood elsewhere.
+/// The counterexample for a poll that returned `offset` while its cursor stood elsewhere.
 fn jump(
     streams: &StreamContents<'_>,
     poll: u32,
     cursor: Cursor,
-    (stream, offset): (u32, i64),
+    stream: u32,
+    offset: i64,
     skipped: Option<i64>,
 ) -> Counterexample {
-    let (here, last) = ([offset], [cursor.next.saturating_sub(1)]);
-    let proof = skipped.map(|at| (streams.stored[&(stream, at)].shown_by, [at]));
+    let here = [offset];
+    let last = [cursor.next.saturating_sub(1)];
+    let proof = skipped.map(|at| (streams.stored[&Address::new(stream, at)].shown_by, [at]));
     let mut shown: Vec<Shown<'_>> = vec![(poll, &here)];
-    shown.extend(cursor.after.map(|it| (it, &last[..])));
-    shown.extend(proof.as_ref().map(|it| (it.0, &it.1[..])));
-    let it = streams.excerpt(stream, &shown, cursor.after.is_none().then_some(poll));
+    shown.extend(cursor.after.map(|op| (op, &last[..])));
+    shown.extend(proof.as_ref().map(|(op, offsets)| (*op, &offsets[..])));
+    let excerpt = streams.excerpt(stream, &shown, cursor.after.is_none().then_some(poll));
     let from = match cursor.after {
         Some(op) if row(streams.history, op).action == Action::Assign => {
             "after it had gone back to the beginning".to_owned()
@@ -197,34 +219,47 @@ fn jump(
     };
     let fault = match proof {
         Some((op, [at])) => {
-            let (deed, message) = (streams.deed(&it, op), streams.message_at((stream, at)));
+            let deed = streams.deed(&excerpt, op);
+            let message = streams.message_at(Address::new(stream, at));
             format!("the poll skipped a message, since {deed} {message}")
         }
         None => "the poll went backwards".to_owned(),
     };
-    let (process, stream, when) = (it.process(poll), streams.called(stream), it.began(poll));
-    it.told(format!(
+    let process = excerpt.process(poll);
+    let stream = streams.called(stream);
+    let when = excerpt.began(poll);
+    excerpt.into_counterexample(format!(
         "{process} was given offset {offset} of {stream} at {when}, {from}: {fault}"
     ))
 }
 
 fn sent_backwards(
     streams: &StreamContents<'_>,
-    (higher, earlier): Numbered,
-    (lower, later): Numbered,
+    earlier: NumberedOp,
+    later: NumberedOp,
 ) -> Counterexample {
+    let NumberedOp {
+        number: higher,
+        op: earlier,
+    } = earlier;
+    let NumberedOp {
+        number: lower,
+        op: later,
+    } = later;
     let stream = streams
         .of_operation(later)
         .expect("every send has a stream");
-    let mut shown = [earlier, later].map(|it| streams.sightings(it)).concat();
+    let mut shown = [earlier, later]
+        .map(|send| streams.sightings(send))
+        .concat();
     shown.extend([(earlier, &[][..]), (later, &[])]);
-    let it = streams.excerpt(stream, &shown, None);
+    let excerpt = streams.excerpt(stream, &shown, None);
     let headline = format!(
         "{}'s send to {} at {} got offset {lower}, but its earlier send had got offset {higher} {}",
-        it.process(later),
+        excerpt.process(later),
         streams.called(stream),
-        it.began(later),
-        it.returned(earlier)
+        excerpt.began(later),
+        excerpt.returned(earlier)
     );
-    it.told(headline)
+    excerpt.into_counterexample(headline)
 }

@@ -21,15 +21,25 @@ use crate::spec::values::items;
 use crate::spec::verdict::{Counterexample, Reason};
 
 /// The number of a stream, and an offset in it.
-pub(super) type Address = (u32, i64);
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Address {
+    pub(super) stream: u32,
+    pub(super) offset: i64,
+}
+
+impl Address {
+    pub(super) fn new(stream: u32, offset: i64) -> Self {
+        Address { stream, offset }
+    }
+}
 
 /// The message at one offset.
 #[derive(Clone, Copy)]
 pub(super) struct Stored {
     message: ValueId,
-    /// The send or the poll that showed it there first.
+    /// The send or the poll that first showed the message at this offset.
     pub(super) shown_by: u32,
-    /// The poll with it that returned first.
+    /// The first poll to return the message.
     pub(super) polled_by: Option<u32>,
 }
 
@@ -37,7 +47,7 @@ pub(super) struct Stored {
 #[derive(Default)]
 pub(super) struct OpenSends {
     sends: Vec<u32>,
-    /// How many of them have an unknown outcome.
+    /// How many of the sends have an unknown outcome.
     pub(super) unknown: usize,
     /// The offsets at which polls show the message, and which no send reported; rising in the end.
     pub(super) copies: Vec<i64>,
@@ -51,8 +61,8 @@ pub(super) struct StreamContents<'a> {
     pub(super) names: Vec<Arc<str>>,
     numbers: FxHashMap<Arc<str>, u32>,
     of_keys: FxHashMap<ValueId, u32>,
-    /// Trees, since messages and offsets come nearly in order. In hash tables every look missed the
-    /// cache.
+    /// By stream and message. This and `stored` are trees, since messages and offsets come nearly
+    /// in order, and every lookup in a hash table missed the cache.
     open: BTreeMap<(u32, ValueId), OpenSends>,
     pub(super) stored: BTreeMap<Address, Stored>,
     /// For each message that was sent to a stream, whether all those sends failed. Only a violation
@@ -73,20 +83,20 @@ impl<'a> StreamContents<'a> {
             stored: BTreeMap::new(),
             failures: OnceCell::new(),
         };
-        for (op, it) in operations(history) {
-            inspection.go_on()?;
-            let names_stream = it.action == Action::Send || it.key != ValueId::ABSENT;
-            if names_stream && !streams.of_keys.contains_key(&it.key) {
+        for (op, operation) in operations(history) {
+            inspection.check_stop()?;
+            let names_stream = operation.action == Action::Send || operation.key != ValueId::ABSENT;
+            if names_stream && !streams.of_keys.contains_key(&operation.key) {
                 let stream = streams.intern(&name(&key(history, op).unwrap_or_default()));
-                streams.of_keys.insert(it.key, stream);
+                streams.of_keys.insert(operation.key, stream);
             }
-            if it.action == Action::Send {
+            if operation.action == Action::Send {
                 streams.take_send(op, inspection);
             }
         }
-        for (op, it) in operations(history) {
-            inspection.go_on()?;
-            if it.action == Action::Poll && it.fate.happened() {
+        for (op, operation) in operations(history) {
+            inspection.check_stop()?;
+            if operation.action == Action::Poll && operation.fate.happened() {
                 streams.take_poll(op, inspection)?;
             }
         }
@@ -115,18 +125,29 @@ impl<'a> StreamContents<'a> {
         self.of_keys.get(&row(self.history, op).key).copied()
     }
 
+    /// The stream that a poll names, or `None` if it has no key and so polls all streams.
+    pub(super) fn named_by(&self, poll: u32) -> Option<u32> {
+        if row(self.history, poll).key == ValueId::ABSENT {
+            return None;
+        }
+        self.of_operation(poll)
+    }
+
     /// The first offset from `address` on, and below `end`, at which a message is known to stand.
     pub(super) fn first_between(&self, address: Address, end: i64) -> Option<i64> {
         let (next, _) = self.stored.range(address..).next()?;
-        (next.0 == address.0 && next.1 < end).then_some(next.1)
+        (next.stream == address.stream && next.offset < end).then_some(next.offset)
     }
 
     /// The sends without an offset that this send is one of.
     pub(super) fn open_sends(&self, send: u32) -> Option<&OpenSends> {
-        let it = row(self.history, send);
-        let has_offset = self.history.values().integer(it.answer).is_some();
-        let stream = self.of_operation(send).filter(|_| !has_offset)?;
-        self.open.get(&(stream, it.argument))
+        let operation = row(self.history, send);
+        let has_offset = self.history.values().integer(operation.answer).is_some();
+        if has_offset {
+            return None;
+        }
+        let stream = self.of_operation(send)?;
+        self.open.get(&(stream, operation.argument))
     }
 
     /// The lowest and the highest offset at which a send can stand, if it is known to stand at one.
@@ -138,36 +159,34 @@ impl<'a> StreamContents<'a> {
             .integer(row(self.history, send).answer);
         reported.map(|at| [at, at]).or_else(|| {
             let open = self.open_sends(send)?;
-            let copies = Some(&open.copies).filter(|it| it.len() == open.sends.len())?;
+            let copies = Some(&open.copies).filter(|copies| copies.len() == open.sends.len())?;
             Some([*copies.first()?, *copies.last()?])
         })
     }
 
     /// The lowest offset of a message that only this send and its client's retries can have stored.
     pub(super) fn lowest_of_retries(&self, send: u32) -> Option<i64> {
-        let open = self.open_sends(send).filter(|it| it.sends[0] == send)?;
-        let is_own = |&it: &u32| self.history.client(it) == self.history.client(send);
-        open.copies
-            .first()
-            .copied()
-            .filter(|_| open.sends.iter().all(is_own))
+        let open = self.open_sends(send).filter(|open| open.sends[0] == send)?;
+        let is_own = |&other: &u32| self.history.client(other) == self.history.client(send);
+        let lowest = *open.copies.first()?;
+        open.sends.iter().all(is_own).then_some(lowest)
     }
 
     /// The polls that show where a send without an offset stands.
     pub(super) fn sightings(&self, send: u32) -> Vec<Shown<'_>> {
-        let copies = self.open_sends(send).map_or(&[][..], |it| &it.copies);
+        let copies = self.open_sends(send).map_or(&[][..], |open| &open.copies);
         let stream = self.of_operation(send).expect("every send has a stream");
-        let shown_by = |at: &[i64]| self.stored[&(stream, at[0])].shown_by;
+        let shown_by = |at: &[i64]| self.stored[&Address::new(stream, at[0])].shown_by;
         copies.chunks(1).map(|at| (shown_by(at), at)).collect()
     }
 
-    /// "5 at offset 3".
+    /// The message at an address in words, such as "5 at offset 3".
     pub(super) fn message_at(&self, address: Address) -> String {
         let message = self.history.values().get(self.stored[&address].message);
-        format!("{} at offset {}", short(&message), address.1)
+        format!("{} at offset {}", short(&message), address.offset)
     }
 
-    /// "the stream k1".
+    /// The name of a stream in a sentence, such as "the stream k1".
     pub(super) fn called(&self, stream: u32) -> String {
         match &*self.names[stream as usize] {
             "null" => "the stream".to_owned(),
@@ -190,25 +209,29 @@ impl<'a> StreamContents<'a> {
         for (name, pairs) in batches {
             let stream = self.intern(&name);
             for (offset, message) in items(&pairs).iter().filter_map(message) {
-                self.take_message(op, (stream, offset), message, inspection);
+                self.take_message(op, Address { stream, offset }, message, inspection);
             }
         }
         Ok(())
     }
 
     fn take_send(&mut self, op: u32, inspection: &mut Inspection<'_>) {
-        let (it, values) = (row(self.history, op), self.history.values());
-        let (stream, message) = (self.of_keys[&it.key], it.argument);
-        if it.fate.happened() {
+        let operation = row(self.history, op);
+        let values = self.history.values();
+        let stream = self.of_keys[&operation.key];
+        let message = operation.argument;
+        if operation.fate.happened() {
             inspection.census.count(ACKNOWLEDGED, &|| None);
         }
-        let Some(offset) = values.integer(it.answer) else {
+        let Some(offset) = values.integer(operation.answer) else {
             let open = self.open.entry((stream, message)).or_default();
-            open.unknown += usize::from(it.fate == Fate::Unknown);
+            open.unknown += usize::from(operation.fate == Fate::Unknown);
             return open.sends.push(op);
         };
-        match self.stored.entry((stream, offset)) {
-            Entry::Occupied(_) => self.conflict((stream, offset), op, message, inspection),
+        match self.stored.entry(Address { stream, offset }) {
+            Entry::Occupied(_) => {
+                self.conflict(Address { stream, offset }, op, message, inspection);
+            }
             Entry::Vacant(free) => drop(free.insert(Stored {
                 message,
                 shown_by: op,
@@ -217,6 +240,8 @@ impl<'a> StreamContents<'a> {
         }
     }
 
+    /// Notes that the poll `op` returned `value` at an address. Accuses it if no send can have put
+    /// the value there by then.
     fn take_message(
         &mut self,
         op: u32,
@@ -234,14 +259,16 @@ impl<'a> StreamContents<'a> {
         };
         let (shown_by, is_free) = match self.stored.get_mut(&at) {
             Some(there) if there.message == message => {
-                let earlier = there.polled_by.filter(|it| returned(*it) < returned(op));
+                let earlier = there
+                    .polled_by
+                    .filter(|poll| returned(*poll) < returned(op));
                 there.polled_by = earlier.or(Some(op));
                 (Some(there.shown_by), false)
             }
-            None if let Some(open) = self.open.get_mut(&(at.0, message))
+            None if let Some(open) = self.open.get_mut(&(at.stream, message))
                 && open.copies.len() < open.sends.len() =>
             {
-                open.copies.push(at.1);
+                open.copies.push(at.offset);
                 self.stored.insert(at, stored);
                 (Some(op), false)
             }
@@ -253,22 +280,24 @@ impl<'a> StreamContents<'a> {
                 Action::Send => history.precedes(op, shown_by),
                 _ => self
                     .open
-                    .get(&(at.0, message))
+                    .get(&(at.stream, message))
                     .is_some_and(|open| in_time_for(history, op, &open.sends).next().is_none()),
             };
             if is_early {
                 inspection.census.count(NEVER_SENT, &example);
                 inspection.accuse(StreamRule::Sent as u8, &|| {
-                    self.early(at.0, &[(op, [at.1])])
+                    self.early(at.stream, &[(op, [at.offset])])
                 });
             }
             return;
         }
-        match self.has_failed(at.0, message) {
+        match self.has_failed(at.stream, message) {
             Some(false) if is_free => {
                 self.stored.insert(at, stored);
                 inspection.census.count(DUPLICATED, &example);
-                inspection.accuse(StreamRule::Once as u8, &|| self.duplicate(at.0, message));
+                inspection.accuse(StreamRule::Once as u8, &|| {
+                    self.duplicate(at.stream, message)
+                });
             }
             Some(false) => self.conflict(at, op, message, inspection),
             sent => {
@@ -285,12 +314,13 @@ impl<'a> StreamContents<'a> {
     fn has_failed(&self, stream: u32, message: ValueId) -> Option<bool> {
         let failures = self.failures.get_or_init(|| {
             let mut failures = FxHashMap::default();
-            for (op, it) in (0..)
+            for (op, operation) in (0..)
                 .zip(self.history.rows())
-                .filter(|it| it.1.action == Action::Send)
+                .filter(|(_, row)| row.action == Action::Send)
             {
                 let stream = name(&key(self.history, op).unwrap_or_default());
-                *failures.entry((stream, it.argument)).or_insert(true) &= it.fate == Fate::Failed;
+                *failures.entry((stream, operation.argument)).or_insert(true) &=
+                    operation.fate == Fate::Failed;
             }
             failures
         });
@@ -308,12 +338,15 @@ impl<'a> StreamContents<'a> {
     /// Each copy of a message needs a send of its own that was invoked before a poll returned it.
     fn count_early_copies(&self, inspection: &mut Inspection<'_>) {
         let history = self.history;
-        for (&(stream, message), open) in self.open.iter().filter(|it| it.1.copies.len() > 1) {
-            let polled = |&at: &i64| Some((self.stored[&(stream, at)].polled_by?, [at]));
+        for (&(stream, message), open) in self.open.iter().filter(|(_, open)| open.copies.len() > 1)
+        {
+            let polled =
+                |&at: &i64| Some((self.stored[&Address::new(stream, at)].polled_by?, [at]));
             let mut polls = Vec::from_iter(open.copies.iter().filter_map(polled));
-            polls.order_by(|it| row(history, it.0).returned);
+            polls.order_by(|&(poll, _)| row(history, poll).returned);
             let is_early = |at: &usize| {
-                row(history, polls[*at].0).returned < row(history, open.sends[*at]).called
+                let (poll, _) = polls[*at];
+                row(history, poll).returned < row(history, open.sends[*at]).called
             };
             if let Some(at) = (1..polls.len()).find(is_early) {
                 let example = || Some(history.values().get(message));
@@ -333,30 +366,39 @@ impl<'a> StreamContents<'a> {
         shown: &[Shown<'_>],
         positioned: Option<u32>,
     ) -> Excerpt {
-        let (history, name) = (self.history, &self.names[stream as usize]);
-        let (mut answers, mut messages) = (Vec::new(), Vec::new());
+        let history = self.history;
+        let name = &self.names[stream as usize];
+        let mut answers = Vec::new();
+        let mut messages = Vec::new();
         for &(poll, _) in shown
             .iter()
-            .filter(|it| row(history, it.0).action == Action::Poll)
+            .filter(|&&(op, _)| row(history, op).action == Action::Poll)
         {
-            let is_kept = |at: i64| shown.iter().any(|it| it.0 == poll && it.1.contains(&at));
+            let is_kept = |at: i64| {
+                shown
+                    .iter()
+                    .any(|&(op, offsets)| op == poll && offsets.contains(&at))
+            };
             let all = batches(history, poll).unwrap_or_default();
             let pairs = all
                 .iter()
-                .filter(|it| it.0 == *name)
-                .flat_map(|it| items(&it.1));
-            let pairs = pairs.filter(|pair| message(pair).is_some_and(|it| is_kept(it.0)));
+                .filter(|(polled, _)| polled == name)
+                .flat_map(|(_, pairs)| items(pairs));
+            let pairs =
+                pairs.filter(|pair| message(pair).is_some_and(|(offset, _)| is_kept(offset)));
             let pairs = Value::list(pairs.cloned());
             let kept = items(&pairs).iter().filter_map(message);
-            messages.extend(kept.filter_map(|it| history.values().find(it.1)));
+            messages.extend(kept.filter_map(|(_, value)| history.values().find(value)));
             answers.push((poll, pairs));
         }
-        let sends = operations(history).filter(|(op, it)| {
-            it.action == Action::Send
-                && messages.contains(&it.argument)
+        let sends = operations(history).filter(|(op, operation)| {
+            operation.action == Action::Send
+                && messages.contains(&operation.argument)
                 && self.of_operation(*op) == Some(stream)
         });
-        let operations = sends.map(|it| it.0).chain(shown.iter().map(|it| it.0));
+        let operations = sends
+            .map(|(op, _)| op)
+            .chain(shown.iter().map(|&(op, _)| op));
         let mut excerpt = Excerpt::of(history, "stream", &operations.collect::<Vec<_>>());
         excerpt.wording.predicate = |words, op| {
             let is_assign = words.recorded(op).input.f == Function::Assign;
@@ -375,7 +417,7 @@ impl<'a> StreamContents<'a> {
         excerpt
     }
 
-    /// "p1 sent" or "p1 polled".
+    /// The subject and verb for an operation: "p1 sent" or "p1 polled".
     pub(super) fn deed(&self, excerpt: &Excerpt, op: u32) -> String {
         match row(self.history, op).action {
             Action::Send => format!("{} sent", excerpt.process(op)),
@@ -384,49 +426,63 @@ impl<'a> StreamContents<'a> {
     }
 
     fn unsent(&self, poll: u32, at: Address, message: &Value, has_failed: bool) -> Counterexample {
-        let it = self.excerpt(at.0, &[(poll, &[at.1])], None);
-        let why = match has_failed {
-            true => "its send had failed",
-            false => "no process sent it",
+        let excerpt = self.excerpt(at.stream, &[(poll, &[at.offset])], None);
+        let why = if has_failed {
+            "its send had failed"
+        } else {
+            "no process sent it"
         };
-        let (process, stream, when) = (it.process(poll), self.called(at.0), it.began(poll));
-        it.told(format!(
+        let process = excerpt.process(poll);
+        let stream = self.called(at.stream);
+        let when = excerpt.began(poll);
+        excerpt.into_counterexample(format!(
             "{process} polled {} at offset {} of {stream} at {when}, but {why}",
             short(message),
-            at.1
+            at.offset
         ))
     }
 
-    /// The last of these polls returned a copy of a message for which no send had been invoked.
+    /// The counterexample in which the last of `polls` returned a copy of a message before a send
+    /// for it was invoked.
     fn early(&self, stream: u32, polls: &[(u32, [i64; 1])]) -> Counterexample {
-        let shown = Vec::from_iter(polls.iter().map(|it| (it.0, &it.1[..])));
-        let (it, (poll, [at])) = (self.excerpt(stream, &shown, None), polls[polls.len() - 1]);
+        let shown = Vec::from_iter(polls.iter().map(|(poll, offsets)| (*poll, &offsets[..])));
+        let excerpt = self.excerpt(stream, &shown, None);
+        let (poll, [at]) = polls[polls.len() - 1];
         let why = match polls.len() {
             1 => "the send that stored it".to_owned(),
             copies => format!("the last of the sends that stored its {copies} copies"),
         };
         let headline = format!(
             "{} polled {} of {} {}, before {why} was invoked",
-            it.process(poll),
-            self.message_at((stream, at)),
+            excerpt.process(poll),
+            self.message_at(Address::new(stream, at)),
             self.called(stream),
-            it.returned(poll)
+            excerpt.returned(poll)
         );
-        it.told(headline)
+        excerpt.into_counterexample(headline)
     }
 
     fn clash(&self, at: Address, op: u32, message: ValueId) -> Counterexample {
         let first = self.stored[&at];
-        let it = self.excerpt(at.0, &[(first.shown_by, &[at.1]), (op, &[at.1])], None);
+        let excerpt = self.excerpt(
+            at.stream,
+            &[(first.shown_by, &[at.offset]), (op, &[at.offset])],
+            None,
+        );
         let told = |op: u32, message: ValueId| {
             let message = short(&self.history.values().get(message));
-            format!("{} {message} {}", self.deed(&it, op), it.returned(op))
+            format!(
+                "{} {message} {}",
+                self.deed(&excerpt, op),
+                excerpt.returned(op)
+            )
         };
-        let (one, other) = (told(first.shown_by, first.message), told(op, message));
-        it.told(format!(
+        let one = told(first.shown_by, first.message);
+        let other = told(op, message);
+        excerpt.into_counterexample(format!(
             "offset {} of {} holds two messages: {one}, and {other}",
-            at.1,
-            self.called(at.0)
+            at.offset,
+            self.called(at.stream)
         ))
     }
 
@@ -434,16 +490,25 @@ impl<'a> StreamContents<'a> {
         let copies = self
             .stored
             .iter()
-            .filter(|it| it.0.0 == stream && it.1.message == message);
-        let copies: Vec<([i64; 1], u32)> = copies.map(|it| ([it.0.1], it.1.shown_by)).collect();
-        let shown: Vec<Shown<'_>> = copies.iter().map(|it| (it.1, &it.0[..])).collect();
-        let offsets: Vec<String> = copies.iter().map(|it| it.0[0].to_string()).collect();
-        self.excerpt(stream, &shown, None).told(format!(
-            "{} stands at the offsets {} of {}, but was sent only {}",
-            short(&self.history.values().get(message)),
-            offsets.join(" and "),
-            self.called(stream),
-            crate::explain::scene::times(copies.len() - 1)
-        ))
+            .filter(|(at, stored)| at.stream == stream && stored.message == message);
+        let copies: Vec<([i64; 1], u32)> = copies
+            .map(|(at, stored)| ([at.offset], stored.shown_by))
+            .collect();
+        let shown: Vec<Shown<'_>> = copies
+            .iter()
+            .map(|(offsets, op)| (*op, &offsets[..]))
+            .collect();
+        let offsets: Vec<String> = copies
+            .iter()
+            .map(|(offsets, _)| offsets[0].to_string())
+            .collect();
+        self.excerpt(stream, &shown, None)
+            .into_counterexample(format!(
+                "{} stands at the offsets {} of {}, but was sent only {}",
+                short(&self.history.values().get(message)),
+                offsets.join(" and "),
+                self.called(stream),
+                crate::explain::scene::times(copies.len() - 1)
+            ))
     }
 }

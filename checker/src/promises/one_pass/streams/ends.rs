@@ -4,13 +4,13 @@ use rustc_hash::FxHashMap;
 use testimony_history::compact::{Action, Fate, ValueId};
 
 use super::consumers::PollProgress;
-use super::contents::{Shown, StreamContents};
+use super::contents::{Address, Shown, StreamContents};
 use super::polls::batches;
 use super::{NEVER_POLLED, StreamRule};
 use crate::promises::one_pass::census::{EXCUSED, LOST};
 use crate::promises::one_pass::final_reads::FinalStretch;
 use crate::promises::one_pass::inspection::{Inspection, operations, row};
-use crate::promises::one_pass::order::{HighestInvoked, Numbered, in_time_for};
+use crate::promises::one_pass::order::{HighestInvoked, NumberedOp, in_time_for};
 use crate::sorting::Sorting;
 use crate::spec::values::items;
 use crate::spec::verdict::{Counterexample, Reason};
@@ -19,22 +19,23 @@ use crate::spec::verdict::{Counterexample, Reason};
 fn final_ends(
     streams: &StreamContents<'_>,
     inspection: &mut Inspection<'_>,
-) -> Vec<Option<(i64, u32)>> {
+) -> Vec<Option<NumberedOp>> {
     let history = streams.history;
     let finals = FinalStretch::of(inspection).unwrap_or_else(|_| FinalStretch::none());
-    let mut ends: Vec<Option<(i64, u32)>> = vec![None; streams.names.len()];
-    for (op, it) in operations(history) {
-        if (it.action, it.fate) == (Action::Poll, Fate::Completed)
+    let mut ends: Vec<Option<NumberedOp>> = vec![None; streams.names.len()];
+    for (op, operation) in operations(history) {
+        if (operation.action, operation.fate) == (Action::Poll, Fate::Completed)
             && finals.has(history, op)
-            && let Some(asked) = history.values().integer(it.argument)
+            && let Some(asked) = history.values().integer(operation.argument)
             && let Some(stream) = streams.of_operation(op)
             && batches(history, op)
                 .iter()
                 .flatten()
-                .all(|it| items(&it.1).is_empty())
+                .all(|(_, pairs)| items(pairs).is_empty())
         {
+            let empty = NumberedOp::new(asked, op);
             let end = &mut ends[stream as usize];
-            *end = Some(end.map_or((asked, op), |it| it.min((asked, op))));
+            *end = Some(end.map_or(empty, |lowest| lowest.min(empty)));
         }
     }
     ends
@@ -52,40 +53,47 @@ pub(super) fn find_losses(
     // Sends without an offset cannot be told apart, so those of one message take its copies in
     // turn.
     let mut turns: FxHashMap<(u32, ValueId), usize> = FxHashMap::default();
-    for (send, it) in operations(history).filter(|it| it.1.action == Action::Send) {
-        inspection.go_on()?;
-        let (Some(stream), Fate::Completed) = (streams.of_operation(send), it.fate) else {
+    for (send, operation) in operations(history).filter(|(_, row)| row.action == Action::Send) {
+        inspection.check_stop()?;
+        let (Some(stream), Fate::Completed) = (streams.of_operation(send), operation.fate) else {
             continue;
         };
-        let offset = history.values().integer(it.answer);
+        let offset = history.values().integer(operation.answer);
         let (least, is_polled) = match (offset, streams.open_sends(send)) {
-            (Some(at), _) => (Some(at), streams.stored[&(stream, at)].polled_by.is_some()),
+            (Some(at), _) => (
+                Some(at),
+                streams.stored[&Address::new(stream, at)]
+                    .polled_by
+                    .is_some(),
+            ),
             (None, open) => {
                 let open = open.expect("a send without an offset is open");
-                let turn = turns.entry((stream, it.argument)).or_default();
+                let turn = turns.entry((stream, operation.argument)).or_default();
                 let copy = open.copies.iter().nth_back(open.unknown + *turn);
                 *turn += 1;
                 (copy.copied(), *turn <= open.copies.len())
             }
         };
-        let example = || Some(history.values().get(it.argument));
-        if let Some(end) = ends[stream as usize].filter(|end| end.0 <= least.unwrap_or(0)) {
+        let example = || Some(history.values().get(operation.argument));
+        if let Some(end) = ends[stream as usize].filter(|end| end.number <= least.unwrap_or(0)) {
             let rank = StreamRule::Kept as u8;
-            inspection.accuse(rank, &|| cut_off(streams, stream, (send, least), end));
+            inspection.accuse(rank, &|| cut_off(streams, stream, send, least, end));
             inspection.census.count(LOST, &example);
-        } else if let Some(at) = offset.filter(|_| !is_polled) {
-            unpolled[stream as usize].push((at, send));
+        } else if let Some(at) = offset
+            && !is_polled
+        {
+            unpolled[stream as usize].push(NumberedOp::new(at, send));
         } else if !is_polled {
             inspection.census.count(NEVER_POLLED, &example);
         }
     }
     let unknown = unknown_polls(streams);
     for ((stream, sends), progress) in (0..).zip(unpolled).zip(progress) {
-        inspection.go_on()?;
+        inspection.check_stop()?;
         let unknown =
-            [None, Some(stream)].map(|it| unknown.get(&it).map_or(&[][..], Vec::as_slice));
+            [None, Some(stream)].map(|named| unknown.get(&named).map_or(&[][..], Vec::as_slice));
         if !sends.is_empty() {
-            judge_unpolled(streams, (stream, sends), progress, unknown, inspection);
+            judge_unpolled(streams, stream, sends, progress, unknown, inspection);
         }
     }
     Ok(())
@@ -95,15 +103,15 @@ pub(super) fn find_losses(
 /// that names an offset moves only its own consumer, which matters if that goes on from there.
 fn unknown_polls(streams: &StreamContents<'_>) -> FxHashMap<Option<u32>, Vec<u32>> {
     let history = streams.history;
-    let polls = operations(history).filter(|it| it.1.action == Action::Poll);
-    let going_on = polls.clone().filter(|it| it.1.argument == ValueId::ABSENT);
-    let last_going_on = FxHashMap::from_iter(going_on.map(|it| (history.client(it.0), it.0)));
+    let polls = operations(history).filter(|(_, row)| row.action == Action::Poll);
+    let going_on = polls
+        .clone()
+        .filter(|(_, row)| row.argument == ValueId::ABSENT);
+    let last_going_on = FxHashMap::from_iter(going_on.map(|(op, _)| (history.client(op), op)));
     let mut unknown: FxHashMap<Option<u32>, Vec<u32>> = FxHashMap::default();
-    for (op, it) in polls.filter(|it| it.1.fate == Fate::Unknown) {
+    for (op, _) in polls.filter(|(_, row)| row.fate == Fate::Unknown) {
         if last_going_on.get(&history.client(op)) >= Some(&op) {
-            let stream = streams
-                .of_operation(op)
-                .filter(|_| it.key != ValueId::ABSENT);
+            let stream = streams.named_by(op);
             unknown.entry(stream).or_default().push(op);
         }
     }
@@ -114,7 +122,8 @@ fn unknown_polls(streams: &StreamContents<'_>) -> FxHashMap<Option<u32>, Vec<u32
 /// polls may have consumed one run of messages, and committed them.
 fn judge_unpolled(
     streams: &StreamContents<'_>,
-    (stream, mut sends): (u32, Vec<Numbered>),
+    stream: u32,
+    mut sends: Vec<NumberedOp>,
     progress: &mut PollProgress,
     unknown: [&[u32]; 2],
     inspection: &mut Inspection<'_>,
@@ -126,23 +135,29 @@ fn judge_unpolled(
         chosen,
         skipped,
     } = progress;
-    consumed.order_by(|it| row(history, it.1).returned);
-    consumed.dedup_by(|later, kept| later.0 <= kept.0);
-    skipped.sort_unstable();
-    let (mut skipped, mut skipped_until) = (skipped.iter().peekable(), 0);
+    consumed.order_by(|poll| row(history, poll.op).returned);
+    consumed.dedup_by(|later, kept| later.number <= kept.number);
+    skipped.sort_unstable_by_key(|skip| skip.start);
+    let mut skipped = skipped.iter().peekable();
+    let mut skipped_until = 0;
     // How many unknown polls are used up, and the poll that came past the run of the last one.
-    let (mut used, mut excused) = (0, None);
-    for (offset, send) in sends {
-        while let Some(skip) = skipped.next_if(|it| it.0 <= offset) {
-            skipped_until = skip.1.max(skipped_until);
+    let mut used = 0;
+    let mut excused = None;
+    for NumberedOp {
+        number: offset,
+        op: send,
+    } in sends
+    {
+        while let Some(skip) = skipped.next_if(|skip| skip.start <= offset) {
+            skipped_until = skip.end.max(skipped_until);
         }
-        let passed = consumed.get(consumed.partition_point(|it| it.0 <= offset));
-        let had_to_see_it = |it: &&Numbered| {
-            let start = chosen.by_the_end_of(history, it.1);
-            start.is_none_or(|start| start.0 <= offset)
+        let passed = consumed.get(consumed.partition_point(|poll| poll.number <= offset));
+        let had_to_see_it = |poll: &&NumberedOp| {
+            let start = chosen.by_the_end_of(history, poll.op);
+            start.is_none_or(|start| start.number <= offset)
         };
         let in_time = |poll: u32, polls: &[u32]| {
-            let earlier = polls.partition_point(|&it| it < poll);
+            let earlier = polls.partition_point(|&other| other < poll);
             let wanted = (used + 1_usize).saturating_sub(earlier);
             earlier
                 + in_time_for(history, poll, &polls[earlier..])
@@ -150,16 +165,17 @@ fn judge_unpolled(
                     .count()
         };
         let name = match passed.filter(had_to_see_it) {
-            Some(&(_, poll)) if excused == Some(poll) => EXCUSED,
-            Some(&(_, poll)) if in_time(poll, unknown[0]) + in_time(poll, unknown[1]) > used => {
-                (used, excused) = (used + 1, Some(poll));
+            Some(&NumberedOp { op: poll, .. }) if excused == Some(poll) => EXCUSED,
+            Some(&NumberedOp { op: poll, .. })
+                if in_time(poll, unknown[0]) + in_time(poll, unknown[1]) > used =>
+            {
+                used += 1;
+                excused = Some(poll);
                 EXCUSED
             }
             Some(&passed) => {
                 let rank = StreamRule::Kept as u8;
-                inspection.accuse(rank, &|| {
-                    passed_over(streams, stream, (send, offset), passed)
-                });
+                inspection.accuse(rank, &|| passed_over(streams, stream, send, offset, passed));
                 LOST
             }
             None => NEVER_POLLED,
@@ -170,7 +186,7 @@ fn judge_unpolled(
     }
 }
 
-/// "5 at offset 3", of an acknowledged send.
+/// The message of an acknowledged send in words, such as "5 at offset 3".
 fn sent(streams: &StreamContents<'_>, send: u32, offset: Option<i64>) -> String {
     let message = streams
         .history
@@ -186,61 +202,81 @@ fn sent(streams: &StreamContents<'_>, send: u32, offset: Option<i64>) -> String 
 fn cut_off(
     streams: &StreamContents<'_>,
     stream: u32,
-    (send, offset): (u32, Option<i64>),
-    (from, poll): Numbered,
+    send: u32,
+    offset: Option<i64>,
+    empty_poll: NumberedOp,
 ) -> Counterexample {
+    let NumberedOp {
+        number: from,
+        op: poll,
+    } = empty_poll;
     let mut shown = streams.sightings(send);
     shown.extend([(send, &[][..]), (poll, &[])]);
-    let it = streams.excerpt(stream, &shown, Some(poll));
+    let excerpt = streams.excerpt(stream, &shown, Some(poll));
     let headline = format!(
         "{}'s final poll of {} found nothing from offset {from} on at {}, but {} had sent {} {}",
-        it.process(poll),
+        excerpt.process(poll),
         streams.called(stream),
-        it.began(poll),
-        it.process(send),
+        excerpt.began(poll),
+        excerpt.process(send),
         sent(streams, send, offset),
-        it.returned(send)
+        excerpt.returned(send)
     );
-    it.told(headline)
+    excerpt.into_counterexample(headline)
 }
 
 fn passed_over(
     streams: &StreamContents<'_>,
     stream: u32,
-    (send, at): (u32, i64),
-    (offset, poll): Numbered,
+    send: u32,
+    at: i64,
+    passed: NumberedOp,
 ) -> Counterexample {
-    let it = streams.excerpt(stream, &[(send, &[]), (poll, &[offset])], None);
+    let NumberedOp {
+        number: offset,
+        op: poll,
+    } = passed;
+    let excerpt = streams.excerpt(stream, &[(send, &[]), (poll, &[offset])], None);
     let headline = format!(
         "{} sent {} of {} {}, but no poll ever returned it, although {} polled offset {offset}",
-        it.process(send),
+        excerpt.process(send),
         sent(streams, send, Some(at)),
         streams.called(stream),
-        it.returned(send),
-        it.process(poll)
+        excerpt.returned(send),
+        excerpt.process(poll)
     );
-    it.told(headline)
+    excerpt.into_counterexample(headline)
 }
 
 /// A consumer that resumes at a committed offset must not pass a message that no commit covers.
 pub(super) fn check_commits(streams: &StreamContents<'_>, inspection: &mut Inspection<'_>) {
-    let (history, values) = (streams.history, streams.history.values());
+    let history = streams.history;
+    let values = streams.history.values();
     let mut commits = vec![HighestInvoked::default(); streams.names.len()];
-    for (op, it) in operations(history).filter(|it| it.1.action == Action::CommitOffset) {
-        if let Some((stream, offset)) = streams.of_operation(op).zip(values.integer(it.argument)) {
-            commits[stream as usize].push(history, (offset, op));
+    for (op, operation) in operations(history).filter(|(_, row)| row.action == Action::CommitOffset)
+    {
+        if let Some((stream, offset)) = streams
+            .of_operation(op)
+            .zip(values.integer(operation.argument))
+        {
+            commits[stream as usize].push(history, NumberedOp::new(offset, op));
         }
     }
-    for (op, it) in operations(history).filter(|it| it.1.action == Action::CommittedOffset) {
-        let Some((stream, told)) = streams.of_operation(op).zip(values.integer(it.answer)) else {
+    for (op, operation) in
+        operations(history).filter(|(_, row)| row.action == Action::CommittedOffset)
+    {
+        let Some((stream, told)) = streams
+            .of_operation(op)
+            .zip(values.integer(operation.answer))
+        else {
             continue;
         };
         let highest = commits[stream as usize].by_the_end_of(history, op);
-        let uncovered = highest.map_or(0, |it| it.0.saturating_add(1));
-        if let Some(offset) = streams.first_between((stream, uncovered), told) {
-            let commit = highest.map(|it| it.1);
+        let uncovered = highest.map_or(0, |commit| commit.number.saturating_add(1));
+        if let Some(offset) = streams.first_between(Address::new(stream, uncovered), told) {
+            let commit = highest.map(|commit| commit.op);
             inspection.accuse(StreamRule::Committed as u8, &|| {
-                overcommitted(streams, (op, told), commit, (stream, offset))
+                overcommitted(streams, op, told, commit, Address { stream, offset })
             });
         }
     }
@@ -248,22 +284,24 @@ pub(super) fn check_commits(streams: &StreamContents<'_>, inspection: &mut Inspe
 
 fn overcommitted(
     streams: &StreamContents<'_>,
-    (op, told): (u32, i64),
+    op: u32,
+    told: i64,
     commit: Option<u32>,
-    (stream, offset): (u32, i64),
+    uncovered: Address,
 ) -> Counterexample {
+    let Address { stream, offset } = uncovered;
     let kept = [offset];
     let mut shown: Vec<Shown<'_>> = vec![(op, &[])];
-    shown.push((streams.stored[&(stream, offset)].shown_by, &kept));
-    shown.extend(commit.map(|it| (it, &kept[..0])));
-    let it = streams.excerpt(stream, &shown, None);
+    shown.push((streams.stored[&uncovered].shown_by, &kept));
+    shown.extend(commit.map(|commit| (commit, &kept[..0])));
+    let excerpt = streams.excerpt(stream, &shown, None);
     let headline = format!(
         "{} was told at {} that {} was committed up to offset {told}, but no commit covers {}, \
          which a consumer would skip",
-        it.process(op),
-        it.began(op),
+        excerpt.process(op),
+        excerpt.began(op),
         streams.called(stream),
-        streams.message_at((stream, offset))
+        streams.message_at(uncovered)
     );
-    it.told(headline)
+    excerpt.into_counterexample(headline)
 }

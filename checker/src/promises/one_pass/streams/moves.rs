@@ -14,11 +14,12 @@ struct StreamMoves {
     /// The polls of unknown outcome, and whether one of them named no offset.
     polls: usize,
     may_advance: bool,
-    /// The lowest offset that one of them named.
+    /// The lowest offset that a poll of unknown outcome named.
     lowest: Option<i64>,
-    /// The assigns of unknown outcome. Of one stream: those that kept its place.
+    /// The number of assigns of unknown outcome. For a single stream, it counts only those that
+    /// keep the consumer's cursor in it.
     assigns: usize,
-    /// The jumps that were explained.
+    /// How many calls of unknown outcome are used up to explain jumps.
     used: usize,
 }
 
@@ -27,14 +28,14 @@ pub(super) struct ConsumerMoves {
     /// Whether a subscription of unknown outcome may begin at any time.
     pub(super) may_subscribe: bool,
     all: StreamMoves,
-    each: FxHashMap<u32, StreamMoves>,
+    by_stream: FxHashMap<u32, StreamMoves>,
 }
 
 impl ConsumerMoves {
     /// Notes a poll of one stream, or of all.
     pub(super) fn poll(&mut self, stream: Option<u32>, asked: Option<i64>, fate: Fate) {
         let moves = match stream {
-            Some(stream) => self.each.entry(stream).or_default(),
+            Some(stream) => self.by_stream.entry(stream).or_default(),
             None => &mut self.all,
         };
         moves.sought = moves.sought.max(asked);
@@ -49,22 +50,24 @@ impl ConsumerMoves {
     pub(super) fn may_assign(&mut self, kept: &[u32]) {
         self.all.assigns += 1;
         for &stream in kept {
-            self.each.entry(stream).or_default().assigns += 1;
+            self.by_stream.entry(stream).or_default().assigns += 1;
         }
     }
 
     /// The highest offset of a stream that the consumer has asked for.
     pub(super) fn sought(&self, stream: u32) -> Option<i64> {
-        let own = self.each.get(&stream).and_then(|it| it.sought);
+        let own = self.by_stream.get(&stream).and_then(|moves| moves.sought);
         own.max(self.all.sought)
     }
 
-    /// Uses up a call of unknown outcome that can have moved the consumer so, if one is left.
+    /// Uses up a call of unknown outcome that can have moved the consumer from offset `from` to
+    /// `to`. Returns whether one was left.
     pub(super) fn explain(&mut self, stream: u32, from: i64, to: i64) -> bool {
-        let (all, own) = (self.all, self.each.entry(stream).or_default());
+        let all = self.all;
+        let own = self.by_stream.entry(stream).or_default();
         let assigns = all.assigns - own.assigns;
-        let fits = |it: &StreamMoves| {
-            (it.may_advance && to > from) || it.lowest.is_some_and(|lowest| lowest <= to)
+        let fits = |moves: &StreamMoves| {
+            (moves.may_advance && to > from) || moves.lowest.is_some_and(|lowest| lowest <= to)
         };
         let is_explained =
             own.used < all.polls + own.polls + assigns && (assigns > 0 || fits(&all) || fits(own));

@@ -32,8 +32,11 @@ pub(super) fn batches(history: &CompactHistory, poll: u32) -> Option<Vec<(Arc<st
         (key, pairs) => vec![(name(&key.unwrap_or_default()), pairs)],
     };
     let is_batch = |pairs: &Value| match pairs {
-        Value::List(pairs) => pairs.iter().all(|it| message(it).is_some()),
+        Value::List(pairs) => pairs.iter().all(|pair| message(pair).is_some()),
         other => *other == Value::Null,
     };
-    batches.iter().all(|it| is_batch(&it.1)).then_some(batches)
+    batches
+        .iter()
+        .all(|(_, pairs)| is_batch(pairs))
+        .then_some(batches)
 }

@@ -13,11 +13,12 @@ use super::shapes::{KeyChange, Placing, changes_of, named, placing};
 use super::{DUPLICATED, UNEXPLAINED, UNTIMELY, WatchRule};
 use crate::promises::one_pass::census::{ACKNOWLEDGED, DIVERGED, EXCUSED};
 use crate::promises::one_pass::inspection::{Inspection, operations, row};
+use crate::promises::one_pass::order::NumberedOp;
 use crate::sorting::Sorting;
 use crate::spec::verdict::{Counterexample, Reason};
 
 const NO_WATCH: u32 = u32::MAX;
-/// A change is first looked for within so many places of the one before.
+/// A change is first looked for within this distance of the last one that was looked up.
 const NEAR: usize = 256;
 
 /// One key's change at one revision.
@@ -25,9 +26,9 @@ const NEAR: usize = 256;
 pub(super) struct Revised {
     pub(super) revision: i64,
     pub(super) change: KeyChange,
-    /// The update that was acknowledged with it, or the first watch or read that shows it.
+    /// The acknowledged update that made the change, or else the first watch or read that shows it.
     pub(super) shown_by: u32,
-    /// The last watch that delivered it.
+    /// The last watch that delivered the change.
     watched_by: u32,
 }
 
@@ -39,6 +40,20 @@ impl Revised {
             shown_by,
             watched_by: NO_WATCH,
         }
+    }
+
+    pub(super) fn key(&self) -> &Arc<str> {
+        let (key, _) = &self.change;
+        key
+    }
+
+    pub(super) fn is_removal(&self) -> bool {
+        matches!(self.change, (_, Value::Null))
+    }
+
+    /// The revision of the change, with the operation that shows it.
+    pub(super) fn sighting(&self) -> NumberedOp {
+        NumberedOp::new(self.revision, self.shown_by)
     }
 
     pub(super) fn is_acknowledged(&self, history: &CompactHistory) -> bool {
@@ -53,17 +68,25 @@ impl Revised {
     }
 }
 
+/// An update whose revision is not known.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct OpenUpdate {
+    /// The first revision that the update can have got.
+    pub(super) earliest: i64,
+    pub(super) op: u32,
+}
+
 pub(super) struct StoreChanges<'a> {
     pub(super) history: &'a CompactHistory,
-    /// By revision, update and key. [`explain`](Self::explain) adds the unacknowledged ones.
+    /// The changes, sorted by revision, update and key. [`explain`](Self::explain) adds the
+    /// unacknowledged ones.
     pub(super) all: Vec<Revised>,
     /// The place of the change that was last shown.
     recent: usize,
     unacknowledged: BTreeMap<i64, BTreeMap<Arc<str>, Revised>>,
-    /// The updates without a known revision that may have made a change. Each has the first
-    /// revision at which it can stand, and they are in the order of those revisions.
-    pub(super) open: FxHashMap<KeyChange, Vec<(i64, u32)>>,
-    /// Those of them that alone can have made a change that was shown, with its revision.
+    /// For each change, the updates without a known revision that may have made it, earliest first.
+    pub(super) open: FxHashMap<KeyChange, Vec<OpenUpdate>>,
+    /// The revision of each open update that alone can have made a change that was shown.
     pub(super) placed: FxHashMap<u32, i64>,
 }
 
@@ -74,30 +97,35 @@ impl<'a> StoreChanges<'a> {
         inspection: &mut Inspection<'a>,
     ) -> Result<Self, Reason> {
         let history = inspection.history;
-        let (mut all, mut open) = (Vec::new(), FxHashMap::<_, Vec<_>>::default());
+        let mut all = Vec::new();
+        let mut open = FxHashMap::<_, Vec<_>>::default();
         for (op, _) in operations(history) {
             inspection.reserve(all.len() + open.len(), 2 * size_of::<Revised>())?;
             let placing = placing(history, op);
-            let changes = (placing != Placing::Never).then(|| changes_of(history, op));
-            for change in changes.flatten().iter().flat_map(|it| it.iter().cloned()) {
+            if placing == Placing::Never {
+                continue;
+            }
+            let changes = changes_of(history, op);
+            for change in changes.iter().flat_map(|changes| changes.iter().cloned()) {
                 match placing {
                     Placing::At(revision) => all.push(Revised::new(revision, change, op)),
-                    _ => open
-                        .entry(change)
-                        .or_default()
-                        .push((progress.first_for(history, op), op)),
+                    _ => open.entry(change).or_default().push(OpenUpdate {
+                        earliest: progress.first_for(history, op),
+                        op,
+                    }),
                 }
             }
         }
-        open.values_mut().for_each(|it| it.sort_unstable());
+        open.values_mut()
+            .for_each(|updates| updates.sort_unstable());
         sort(&mut all);
         for _ in &all {
             inspection.census.count(ACKNOWLEDGED, &|| None);
         }
-        all.dedup_by(|it, kept| {
-            let is_second = it.revision == kept.revision && it.shown_by != kept.shown_by;
+        all.dedup_by(|next, kept| {
+            let is_second = next.revision == kept.revision && next.shown_by != kept.shown_by;
             if is_second {
-                clash(kept, it, inspection);
+                clash(kept, next, inspection);
             }
             is_second
         });
@@ -114,15 +142,21 @@ impl<'a> StoreChanges<'a> {
     /// Notes a change that a watch or a read shows. Returns whether that watch had it before.
     pub(super) fn take(
         &mut self,
-        (revision, change): (i64, KeyChange),
-        (op, is_watch): (u32, bool),
+        revision: i64,
+        change: KeyChange,
+        op: u32,
+        is_watch: bool,
         inspection: &mut Inspection<'_>,
     ) -> bool {
         let shown = Revised::new(revision, change, op);
-        let key = &shown.change.0;
+        let key = shown.key();
         let at = self.place(revision, key);
         let mut near = [at, at.wrapping_sub(1)].into_iter();
-        let near = near.find(|&at| self.all.get(at).is_some_and(|it| it.revision == revision));
+        let near = near.find(|&at| {
+            self.all
+                .get(at)
+                .is_some_and(|revised| revised.revision == revision)
+        });
         let known = match near {
             Some(at) => &mut self.all[at],
             None => {
@@ -140,7 +174,7 @@ impl<'a> StoreChanges<'a> {
     /// Where a change stands, or would stand. Most watches are near the present, and a search of
     /// all changes would miss the cache at nearly every step.
     fn place(&mut self, revision: i64, key: &Arc<str>) -> usize {
-        let is_before = |it: &Revised| (it.revision, &it.change.0) < (revision, key);
+        let is_before = |revised: &Revised| (revised.revision, revised.key()) < (revision, key);
         let start = self.recent.saturating_sub(NEAR);
         let near = &self.all[start..self.all.len().min(self.recent + NEAR)];
         self.recent = match near.partition_point(is_before) {
@@ -151,7 +185,7 @@ impl<'a> StoreChanges<'a> {
     }
 
     /// The updates without a known revision that may have made this change.
-    pub(super) fn makers(&self, change: &KeyChange) -> &[(i64, u32)] {
+    pub(super) fn makers(&self, change: &KeyChange) -> &[OpenUpdate] {
         self.open.get(change).map_or(&[], Vec::as_slice)
     }
 
@@ -164,19 +198,20 @@ impl<'a> StoreChanges<'a> {
     ) -> Result<(), Reason> {
         let mut found = Vec::new();
         for (_, mut keys) in std::mem::take(&mut self.unacknowledged) {
-            inspection.go_on()?;
+            inspection.check_stop()?;
             self.complete(&mut keys, inspection);
             found.extend(keys.into_values());
         }
         let mut copies: FxHashMap<&KeyChange, Vec<&Revised>> = FxHashMap::default();
-        for it in &found {
-            let copies = copies.entry(&it.change).or_default();
-            copies.push(it);
-            if let &[(_, only)] = self.makers(&it.change) {
-                self.placed.insert(only, it.revision);
+        for revised in &found {
+            let copies = copies.entry(&revised.change).or_default();
+            copies.push(revised);
+            if let [only] = self.makers(&revised.change) {
+                self.placed.insert(only.op, revised.revision);
             }
-            let maker = self.makers(&it.change).get(copies.len() - 1);
-            let past = maker.map(|maker| progress.past(self.history, maker.1, it.revision - 1));
+            let maker = self.makers(&revised.change).get(copies.len() - 1);
+            let past =
+                maker.map(|maker| progress.past(self.history, maker.op, revised.revision - 1));
             let (name, rule) = match past {
                 Some(None) => (EXCUSED, None),
                 Some(Some(_)) => (UNTIMELY, Some(WatchRule::RealTime)),
@@ -185,14 +220,14 @@ impl<'a> StoreChanges<'a> {
             };
             inspection
                 .census
-                .count(name, &|| rule.map(|_| it.revision.into()));
+                .count(name, &|| rule.map(|_| revised.revision.into()));
             if let Some(rule) = rule
                 && inspection.accuse(rule as u8, &|| self.unmade(copies, past.flatten()))
             {
                 let is_early = self
                     .all
                     .first()
-                    .is_none_or(|first| it.revision < first.revision);
+                    .is_none_or(|first| revised.revision < first.revision);
                 inspection.census.may_have_started_filled = is_early;
             }
         }
@@ -201,35 +236,55 @@ impl<'a> StoreChanges<'a> {
         Ok(())
     }
 
-    /// If only one update can have made a change of a revision, that revision is all its own.
+    /// Completes the changes of one revision. If only one update can have made one of them, that
+    /// update made the whole revision: its other writes are added, and any foreign change is
+    /// accused.
     fn complete(&self, keys: &mut BTreeMap<Arc<str>, Revised>, inspection: &mut Inspection<'_>) {
-        let Some(telling) = keys.values().find(|it| self.makers(&it.change).len() == 1) else {
+        let Some(unique) = keys
+            .values()
+            .find(|revised| self.makers(&revised.change).len() == 1)
+        else {
             return;
         };
-        let (telling, maker) = (telling.clone(), self.makers(&telling.change)[0]);
-        let is_foreign = |it: &&Revised| self.makers(&it.change).binary_search(&maker).is_err();
+        let unique = unique.clone();
+        let maker = self.makers(&unique.change)[0];
+        let is_foreign =
+            |revised: &&Revised| self.makers(&revised.change).binary_search(&maker).is_err();
         if let Some(foreign) = keys.values().find(is_foreign) {
-            clash(&telling, foreign, inspection);
+            clash(&unique, foreign, inspection);
         }
-        let changes = changes_of(self.history, maker.1).unwrap_or_default();
-        for change in changes.iter().filter(|it| it.1 != Value::Null) {
-            let implied = || Revised::new(telling.revision, change.clone(), telling.shown_by);
-            keys.entry(Arc::clone(&change.0)).or_insert_with(implied);
+        let changes = changes_of(self.history, maker.op).unwrap_or_default();
+        for change in changes.iter().filter(|(_, value)| *value != Value::Null) {
+            let implied = || Revised::new(unique.revision, change.clone(), unique.shown_by);
+            let (key, _) = change;
+            keys.entry(Arc::clone(key)).or_insert_with(implied);
         }
     }
 
-    /// The last of these `copies` of a change has no update left, or none that came in time.
-    fn unmade(&self, copies: &[&Revised], past: Option<(i64, u32)>) -> Counterexample {
-        let (history, last) = (self.history, copies[copies.len() - 1]);
-        let mut revisions = Vec::from_iter(copies.iter().map(|it| it.revision));
-        let mut shown = Vec::from_iter(copies.iter().map(|it| it.shown_by));
-        let has_it = |op: u32| changes_of(history, op).is_some_and(|it| it.contains(&last.change));
+    /// The counterexample in which no update is left, or none came in time, to make the last of
+    /// these `copies` of a change.
+    fn unmade(&self, copies: &[&Revised], past: Option<NumberedOp>) -> Counterexample {
+        let history = self.history;
+        let last = copies[copies.len() - 1];
+        let mut revisions = Vec::from_iter(copies.iter().map(|copy| copy.revision));
+        let mut shown = Vec::from_iter(copies.iter().map(|copy| copy.shown_by));
+        let has_it =
+            |op: u32| changes_of(history, op).is_some_and(|changes| changes.contains(&last.change));
         let mut failed = (0..)
             .zip(history.rows())
-            .filter(|it| it.1.fate == Fate::Failed);
-        let mut acknowledged = self.all.iter().filter(|it| it.change.1 != Value::Null);
-        let why = match (past, acknowledged.find(|it| it.change == last.change)) {
-            (Some((reached, earlier)), _) => {
+            .filter(|(_, row)| row.fate == Fate::Failed);
+        let mut acknowledged = self.all.iter().filter(|revised| !revised.is_removal());
+        let why = match (
+            past,
+            acknowledged.find(|revised| revised.change == last.change),
+        ) {
+            (
+                Some(NumberedOp {
+                    number: reached,
+                    op: earlier,
+                }),
+                _,
+            ) => {
                 revisions.push(reached);
                 shown.push(earlier);
                 format!("its update was invoked only after revision {reached} had been seen")
@@ -244,15 +299,13 @@ impl<'a> StoreChanges<'a> {
                 shown.push(other.shown_by);
                 format!("its update was acknowledged at revision {}", other.revision)
             }
-            _ if failed.any(|it| has_it(it.0)) => "its update had failed".to_owned(),
+            _ if failed.any(|(op, _)| has_it(op)) => "its update had failed".to_owned(),
             _ => "no update can have made that change".to_owned(),
         };
-        let it = excerpt(history, &shown, &revisions, None);
-        let (did, when) = (
-            deed(history, &it, last.shown_by),
-            it.returned(last.shown_by),
-        );
-        it.told(format!(
+        let excerpt = excerpt(history, &shown, &revisions, None);
+        let did = deed(history, &excerpt, last.shown_by);
+        let when = excerpt.returned(last.shown_by);
+        excerpt.into_counterexample(format!(
             "{did} revision {} with {} {when}, but {why}",
             last.revision,
             named(&last.change)
@@ -260,29 +313,33 @@ impl<'a> StoreChanges<'a> {
     }
 }
 
-/// In place, because the changes are most of what this check keeps in memory.
+/// Sorts in place, because the changes are most of what this check keeps in memory.
 fn sort(changes: &mut [Revised]) {
     changes.sort_unstable_by(|a, b| {
-        (a.revision, a.shown_by, &a.change.0).cmp(&(b.revision, b.shown_by, &b.change.0))
+        (a.revision, a.shown_by, a.key()).cmp(&(b.revision, b.shown_by, b.key()))
     });
 }
 
 /// Accuses two changes of one revision that no single update has made.
 fn clash(one: &Revised, other: &Revised, inspection: &mut Inspection<'_>) {
-    let (history, revision) = (inspection.history, one.revision);
+    let history = inspection.history;
+    let revision = one.revision;
     inspection.census.count(DIVERGED, &|| Some(revision.into()));
     inspection.accuse(WatchRule::OneUpdate as u8, &|| {
         let mut both = [one, other];
-        both.order_by(|it| row(history, it.shown_by).returned);
-        let it = excerpt(history, &both.map(|it| it.shown_by), &[revision], None);
+        both.order_by(|shown| row(history, shown.shown_by).returned);
+        let excerpt = excerpt(
+            history,
+            &both.map(|shown| shown.shown_by),
+            &[revision],
+            None,
+        );
         let [one, other] = both.map(|shown| {
-            let (did, when) = (
-                deed(history, &it, shown.shown_by),
-                it.returned(shown.shown_by),
-            );
+            let did = deed(history, &excerpt, shown.shown_by);
+            let when = excerpt.returned(shown.shown_by);
             format!("{did} it with {} {when}", named(&shown.change))
         });
-        it.told(format!(
+        excerpt.into_counterexample(format!(
             "revision {revision} holds two different updates: {one}, and {other}"
         ))
     });

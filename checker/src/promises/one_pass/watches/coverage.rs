@@ -9,7 +9,7 @@ use testimony_history::CompactHistory;
 use super::changes::Revised;
 use super::evidence::{deed, excerpt};
 use super::keys::KeyOrder;
-use super::shapes::{KeyRange, asked_revision, listed, named, told};
+use super::shapes::{KeyRange, answer_of, asked_revision, listed, named};
 use super::{GAPS, NEVER_WATCHED, WatchRule};
 use crate::promises::one_pass::inspection::Inspection;
 use crate::sorting::Sorting;
@@ -22,7 +22,7 @@ pub(super) struct WatchSpan {
     pub(super) events: u32,
     pub(super) first: i64,
     pub(super) last: i64,
-    /// The numbers of its keys, once the keys have some.
+    /// The numbers of the watched keys, which [`number_keys`] fills in.
     pub(super) keys: Range<u32>,
 }
 
@@ -46,8 +46,10 @@ impl ChangeCounts {
         }
     }
 
+    /// How many changes the keys below `key` have had.
     fn below(&self, key: u32) -> u32 {
-        let (mut end, mut sum) = (key as usize, 0);
+        let mut end = key as usize;
+        let mut sum = 0;
         while end > 0 {
             sum += self.0[end - 1];
             end &= end - 1;
@@ -58,15 +60,18 @@ impl ChangeCounts {
 
 /// The places of the changes, of any key, at the revisions of a watch.
 fn places(changes: &[Revised], watch: &WatchSpan) -> Range<usize> {
-    let start = changes.partition_point(|it| it.revision < watch.first);
+    let start = changes.partition_point(|change| change.revision < watch.first);
     let later = &changes[start..];
     // Most watches are short, and a search of all later changes would miss the cache.
     let mut reach = 1;
-    while later.get(reach).is_some_and(|it| it.revision <= watch.last) {
+    while later
+        .get(reach)
+        .is_some_and(|change| change.revision <= watch.last)
+    {
         reach *= 2;
     }
     let near = &later[..reach.min(later.len())];
-    start..start + near.partition_point(|it| it.revision <= watch.last)
+    start..start + near.partition_point(|change| change.revision <= watch.last)
 }
 
 /// Accuses the watches that have fewer events than their keys had changes. One pass over the
@@ -82,29 +87,37 @@ pub(super) fn find_gaps(
     for (number, watch) in (0..).zip(watches) {
         let places = places(changes, watch);
         if places.len() > watch.events as usize {
-            ends.extend([places.start, places.end].map(|it| (narrow(it), number)));
+            ends.extend([places.start, places.end].map(|place| (narrow(place), number)));
         }
     }
     ends.sort_unstable();
-    let (mut counts, mut counted) = (ChangeCounts(vec![0; keys.names.len()]), 0);
+    let mut counts = ChangeCounts(vec![0; keys.names.len()]);
+    let mut counted = 0;
     let mut due = vec![0; watches.len()];
     for (place, number) in ends {
         for &key in &keys.of_change[counted..place as usize] {
             counts.add(key);
         }
         counted = place as usize;
-        let (range, due) = (&watches[number as usize].keys, &mut due[number as usize]);
+        let range = &watches[number as usize].keys;
+        let due = &mut due[number as usize];
+        // The watch's start stores the count so far, and its end turns that into the difference.
         *due = counts.below(range.end) - counts.below(range.start) - *due;
     }
-    for (watch, _) in watches.iter().zip(due).filter(|it| it.1 > it.0.events) {
-        inspection.go_on()?;
+    for (watch, _) in watches
+        .iter()
+        .zip(due)
+        .filter(|&(watch, due)| due > watch.events)
+    {
+        inspection.check_stop()?;
         let missed = || {
-            let answer = told(history, watch.op);
-            let events = listed(&answer).filter_map(|it| Some((it.revision, it.event?.0)));
+            let answer = answer_of(history, watch.op);
+            let events =
+                listed(&answer).filter_map(|notice| Some((notice.revision, notice.key()?)));
             let events = FxHashSet::from_iter(events);
             let due = places(changes, watch).filter(|&at| watch.keys.contains(&keys.of_change[at]));
             let mut due = due.map(|at| &changes[at]);
-            let missed = due.find(|it| !events.contains(&(it.revision, &it.change.0)));
+            let missed = due.find(|change| !events.contains(&(change.revision, change.key())));
             missed.expect("the watch has fewer events than were due")
         };
         inspection
@@ -116,12 +129,13 @@ pub(super) fn find_gaps(
 }
 
 fn gap(history: &CompactHistory, watch: &WatchSpan, missed: &Revised) -> Counterexample {
-    let (op, revision) = (watch.op, missed.revision);
+    let op = watch.op;
+    let revision = missed.revision;
     let mut revisions = spanning(history, op, revision);
     revisions.push(revision);
-    let it = excerpt(history, &[op, missed.shown_by], &revisions, None);
-    let answer = told(history, op);
-    let next = listed(&answer).find(|it| it.revision >= revision);
+    let excerpt = excerpt(history, &[op, missed.shown_by], &revisions, None);
+    let answer = answer_of(history, op);
+    let next = listed(&answer).find(|notice| notice.revision >= revision);
     let next = next.expect("the watch came to its last revision");
     let how = match next.change() {
         Some(other) if next.revision == revision => {
@@ -129,9 +143,11 @@ fn gap(history: &CompactHistory, watch: &WatchSpan, missed: &Revised) -> Counter
         }
         _ => format!("came to revision {}", next.revision),
     };
-    let (process, shown) = (it.process(op), deed(history, &it, missed.shown_by));
-    let (when, shown_at) = (it.returned(op), it.returned(missed.shown_by));
-    it.told(format!(
+    let process = excerpt.process(op);
+    let shown = deed(history, &excerpt, missed.shown_by);
+    let when = excerpt.returned(op);
+    let shown_at = excerpt.returned(missed.shown_by);
+    excerpt.into_counterexample(format!(
         "{process} watched from revision {} and {how} {when}, but missed {}; {shown} revision \
          {revision} {shown_at}",
         watch.first,
@@ -142,11 +158,17 @@ fn gap(history: &CompactHistory, watch: &WatchSpan, missed: &Revised) -> Counter
 /// The revisions that a watch has to keep in a counterexample, so that it still reaches from its
 /// beginning to this one.
 pub(super) fn spanning(history: &CompactHistory, op: u32, revision: i64) -> Vec<i64> {
-    let answer = told(history, op);
-    let first = listed(&answer).next();
-    let first = first.filter(|_| asked_revision(history, op).is_none());
-    let next = listed(&answer).find(|it| it.revision >= revision);
-    first.iter().chain(&next).map(|it| it.revision).collect()
+    let answer = answer_of(history, op);
+    let first = match asked_revision(history, op) {
+        Some(_) => None,
+        None => listed(&answer).next(),
+    };
+    let next = listed(&answer).find(|notice| notice.revision >= revision);
+    first
+        .iter()
+        .chain(&next)
+        .map(|notice| notice.revision)
+        .collect()
 }
 
 /// Counts the acknowledged changes that no watch delivered. Returns the first revision of one whose
@@ -157,30 +179,31 @@ pub(super) fn awaited(
     watches: &[WatchSpan],
     inspection: &mut Inspection<'_>,
 ) -> Option<i64> {
-    let mut ranges: FxHashMap<(u32, u32), i64> = FxHashMap::default();
+    let mut ranges: FxHashMap<Range<u32>, i64> = FxHashMap::default();
     for watch in watches {
-        let reached = ranges
-            .entry((watch.keys.start, watch.keys.end))
-            .or_insert(-1);
+        let reached = ranges.entry(watch.keys.clone()).or_insert(-1);
         *reached = watch.last.max(*reached);
     }
     let mut ranges = Vec::from_iter(ranges);
-    ranges.order_by(|it| u32::MAX - it.0.0);
+    ranges.order_by(|(range, _)| u32::MAX - range.start);
+    // A sweep over the keys finds the highest revision that a watch of each key reached. The heap
+    // has the last revision and the end of each range that has begun.
     let mut begun: BinaryHeap<(i64, u32)> = BinaryHeap::new();
     let reached = Vec::from_iter((0..narrow(keys.names.len())).map(|key| {
-        while let Some(((_, end), last)) = ranges.pop_if(|it| it.0.0 <= key) {
-            begun.push((last, end));
+        while let Some((range, last)) = ranges.pop_if(|(range, _)| range.start <= key) {
+            begun.push((last, range.end));
         }
-        while begun.peek().is_some_and(|it| it.1 <= key) {
+        while begun.peek().is_some_and(|&(_, end)| end <= key) {
             begun.pop();
         }
-        begun.peek().map_or(i64::MAX, |it| it.0)
+        begun.peek().map_or(i64::MAX, |&(last, _)| last)
     }));
     let mut awaited = None;
-    for (it, &key) in changes.iter().zip(&keys.of_change) {
-        if !it.is_watched() && it.is_acknowledged(inspection.history) {
+    for (change, &key) in changes.iter().zip(&keys.of_change) {
+        if !change.is_watched() && change.is_acknowledged(inspection.history) {
             inspection.census.count(NEVER_WATCHED, &|| None);
-            awaited = awaited.or((it.revision > reached[key as usize]).then_some(it.revision));
+            awaited =
+                awaited.or((change.revision > reached[key as usize]).then_some(change.revision));
         }
     }
     awaited
@@ -195,27 +218,28 @@ pub(super) struct WatchIndex<'a> {
 
 impl<'a> WatchIndex<'a> {
     pub(super) fn of(watches: &'a [WatchSpan]) -> Self {
-        let mut by_first = Vec::from_iter(watches.iter().filter(|it| it.first <= it.last));
-        by_first.order_by(|it| it.first.cast_unsigned());
+        let mut by_first = Vec::from_iter(watches.iter().filter(|watch| watch.first <= watch.last));
+        by_first.order_by(|watch| watch.first.cast_unsigned());
         let reach = vec![0; by_first.len()];
         let mut index = WatchIndex { by_first, reach };
         index.measure(0..index.reach.len());
         index
     }
 
+    /// Fills in `reach` for a part of the list, and returns the highest last revision in it.
     fn measure(&mut self, part: Range<usize>) -> i64 {
         if part.is_empty() {
             return -1;
         }
         let middle = part.start.midpoint(part.end);
-        let halves = [part.start..middle, middle + 1..part.end].map(|it| self.measure(it));
+        let halves = [part.start..middle, middle + 1..part.end].map(|half| self.measure(half));
         self.reach[middle] = halves
             .into_iter()
             .fold(self.by_first[middle].last, i64::max);
         self.reach[middle]
     }
 
-    /// The one that begins first.
+    /// The earliest watch that covers `key` at `revision`.
     pub(super) fn covering(&self, key: u32, revision: i64) -> Option<&'a WatchSpan> {
         self.search(0..self.reach.len(), key, revision)
     }
@@ -226,10 +250,14 @@ impl<'a> WatchIndex<'a> {
             return None;
         }
         self.search(part.start..middle, key, revision).or_else(|| {
-            let it = Some(self.by_first[middle]).filter(|it| it.first <= revision)?;
-            match revision <= it.last && it.keys.contains(&key) {
-                true => Some(it),
-                false => self.search(middle + 1..part.end, key, revision),
+            let watch = self.by_first[middle];
+            if watch.first > revision {
+                return None;
+            }
+            if revision <= watch.last && watch.keys.contains(&key) {
+                Some(watch)
+            } else {
+                self.search(middle + 1..part.end, key, revision)
             }
         })
     }

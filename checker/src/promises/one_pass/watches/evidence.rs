@@ -10,7 +10,7 @@ use testimony_history::compact::Action;
 use testimony_history::{CompactHistory, Function, Value};
 
 use super::shapes::{
-    KeyChange, KeyRange, Notice, Placing, changes_of, listed, named, placing, told,
+    KeyChange, KeyRange, Notice, Placing, answer_of, changes_of, listed, named, placing,
 };
 use crate::explain::words::Words;
 use crate::explain::words::values::{plain, short, with_gaps};
@@ -20,9 +20,29 @@ use crate::sorting::sorted_once;
 use crate::spec::operations::{Recorded, answer};
 use crate::spec::values::items;
 
-/// The key that a violation is about, and whether a read is the witness against itself, as one that
-/// shows a part of an unacknowledged batch is.
-type AccusedKey<'a> = Option<(&'a Arc<str>, bool)>;
+/// The key that a violation is about.
+#[derive(Clone, Copy)]
+pub(super) struct AccusedKey<'a> {
+    pub(super) key: &'a Arc<str>,
+    /// Whether the accused read itself shows the change that it contradicts, as a read of a part
+    /// of an unacknowledged batch does.
+    pub(super) is_own_witness: bool,
+}
+
+/// The part of a watch's or a read's answer that a counterexample keeps.
+struct KeptAnswer {
+    op: u32,
+    notices: Value,
+    /// The narrower range of keys that a read then asks for.
+    range: Option<Value>,
+}
+
+/// The removal of a key.
+struct KeyRemoval {
+    revision: i64,
+    /// The revision of the key's last acknowledged write before the removal.
+    last_write: Option<i64>,
+}
 
 /// The `shown` operations with what they tell of these `revisions`, and every update that may
 /// explain that. Each read keeps only the keys of those revisions, or the `accused` key.
@@ -30,7 +50,7 @@ pub(super) fn excerpt(
     history: &CompactHistory,
     shown: &[u32],
     revisions: &[i64],
-    accused: AccusedKey<'_>,
+    accused: Option<AccusedKey<'_>>,
 ) -> Excerpt {
     let shown = sorted_once(shown.iter().copied());
     let of = |action| {
@@ -39,8 +59,8 @@ pub(super) fn excerpt(
             .copied()
             .filter(move |&op| row(history, op).action == action)
     };
-    let (mut revisions, mut answers) =
-        (FxHashSet::from_iter(revisions.iter().copied()), Vec::new());
+    let mut revisions = FxHashSet::from_iter(revisions.iter().copied());
+    let mut answers = Vec::new();
     // The revisions whose updates are kept.
     let mut made = FxHashSet::default();
     for &op in &shown {
@@ -50,39 +70,41 @@ pub(super) fn excerpt(
     }
     revisions.extend(&made);
     for op in of(Action::Read) {
-        let (kept, range) = narrowed(history, op, &revisions, accused);
-        revisions.extend(listed(&kept).filter_map(|it| it.event.and(Some(it.revision))));
-        answers.push((op, kept, range));
+        let kept = narrowed(history, op, &revisions, accused);
+        revisions.extend(
+            listed(&kept.notices).filter_map(|notice| notice.event.and(Some(notice.revision))),
+        );
+        answers.push(kept);
     }
-    let watched = Vec::from_iter(of(Action::Watch).map(|op| told(history, op)));
+    let watched = Vec::from_iter(of(Action::Watch).map(|op| answer_of(history, op)));
     let writes = writes_before_removals(history, &watched, &revisions);
     revisions.extend(&writes);
     made.extend(writes);
     for (op, answer) in of(Action::Watch).zip(&watched) {
-        answers.push((
+        let notices = kept(answer, &|notice| revisions.contains(&notice.revision));
+        answers.push(KeptAnswer {
             op,
-            kept(answer, &|it| revisions.contains(&it.revision)),
-            None,
-        ));
+            notices,
+            range: None,
+        });
     }
     let mut changes: FxHashSet<KeyChange> = FxHashSet::default();
-    for it in answers.iter().flat_map(|it| listed(&it.1)) {
-        made.extend(it.event.and(Some(it.revision)));
-        changes.extend(it.change());
+    for notice in answers.iter().flat_map(|answer| listed(&answer.notices)) {
+        made.extend(notice.event.and(Some(notice.revision)));
+        changes.extend(notice.change());
     }
     let may_explain = |op: &u32| match placing(history, *op) {
         Placing::Never => false,
         Placing::At(revision) => made.contains(&revision),
-        Placing::Open => {
-            changes_of(history, *op).is_some_and(|made| made.iter().any(|it| changes.contains(it)))
-        }
+        Placing::Open => changes_of(history, *op)
+            .is_some_and(|made| made.iter().any(|change| changes.contains(change))),
     };
     let updates = (0..).take(history.len()).filter(may_explain);
     let operations = Vec::from_iter(updates.chain(shown.iter().copied()));
     let mut excerpt = Excerpt::of(history, "store", &operations);
     excerpt.wording.predicate = predicate;
-    for (op, kept, range) in answers {
-        excerpt.answer_with(op, kept);
+    for KeptAnswer { op, notices, range } in answers {
+        excerpt.answer_with(op, notices);
         let key = &mut excerpt.kept(op).input.key;
         *key = range.or(key.take());
     }
@@ -95,28 +117,37 @@ fn narrowed(
     history: &CompactHistory,
     op: u32,
     revisions: &FxHashSet<i64>,
-    accused: AccusedKey<'_>,
-) -> (Value, Option<Value>) {
-    let answer = told(history, op);
+    accused: Option<AccusedKey<'_>>,
+) -> KeptAnswer {
+    let answer = answer_of(history, op);
     let asked = KeyRange::of(history, op).expect("the shapes were checked");
-    let keys = listed(&answer).filter(|it| revisions.contains(&it.revision));
-    let mut keys = Vec::from_iter(keys.filter_map(|it| Some(it.event?.0)));
-    if let Some((key, is_own_witness)) = accused.filter(|it| asked.contains(it.0)) {
-        keys.retain(|_| is_own_witness);
+    let keys = listed(&answer).filter(|notice| revisions.contains(&notice.revision));
+    let mut keys = Vec::from_iter(keys.filter_map(Notice::key));
+    if let Some(AccusedKey {
+        key,
+        is_own_witness,
+    }) = accused
+        && asked.contains(key)
+    {
+        if !is_own_witness {
+            keys.clear();
+        }
         keys.push(key);
     }
-    let (start, end) = (keys.iter().min(), keys.iter().max());
+    let start = keys.iter().min();
+    let end = keys.iter().max();
     let is_within = |key| start <= Some(&key) && Some(&key) <= end;
-    let kept = kept(&answer, &|it| it.event.is_none_or(|it| is_within(it.0)));
+    let kept = kept(&answer, &|notice| notice.key().is_none_or(is_within));
     let range = [
-        start.map(|it| it.to_string()),
-        end.map(|it| format!("{it}\0")),
+        start.map(|key| key.to_string()),
+        end.map(|key| format!("{key}\0")),
     ];
-    let range = Value::list(range.map(|it| Value::str(&it.unwrap_or_default())));
-    (
-        kept,
-        keys.iter().all(|it| asked.contains(it)).then_some(range),
-    )
+    let range = Value::list(range.map(|bound| Value::str(&bound.unwrap_or_default())));
+    KeptAnswer {
+        op,
+        notices: kept,
+        range: keys.iter().all(|key| asked.contains(key)).then_some(range),
+    }
 }
 
 /// The revision of the last acknowledged write before each removal at one of these revisions.
@@ -129,42 +160,54 @@ fn writes_before_removals(
         Placing::At(revision) => Some((revision, op)),
         _ => None,
     });
-    let mut removals: FxHashMap<Arc<str>, Vec<(i64, Option<i64>)>> = FxHashMap::default();
+    let mut removals: FxHashMap<Arc<str>, Vec<KeyRemoval>> = FxHashMap::default();
     let mut note = |revision: i64, (key, value): KeyChange| {
         if value == Value::Null {
-            removals.entry(key).or_default().push((revision, None));
+            removals.entry(key).or_default().push(KeyRemoval {
+                revision,
+                last_write: None,
+            });
         }
     };
-    for it in watched
+    for notice in watched
         .iter()
         .flat_map(listed)
-        .filter(|it| revisions.contains(&it.revision))
+        .filter(|notice| revisions.contains(&notice.revision))
     {
-        it.change()
-            .into_iter()
-            .for_each(|change| note(it.revision, change));
+        if let Some(change) = notice.change() {
+            note(notice.revision, change);
+        }
     }
-    for (revision, op) in acknowledged.clone().filter(|it| revisions.contains(&it.0)) {
+    for (revision, op) in acknowledged
+        .clone()
+        .filter(|(revision, _)| revisions.contains(revision))
+    {
         let changes = changes_of(history, op).unwrap_or_default();
-        changes.iter().for_each(|it| note(revision, it.clone()));
+        changes
+            .iter()
+            .for_each(|change| note(revision, change.clone()));
     }
     for (revision, op) in acknowledged {
         let changes = changes_of(history, op).unwrap_or_default();
-        for (key, _) in changes.iter().filter(|it| it.1 != Value::Null) {
+        for (key, _) in changes.iter().filter(|(_, value)| *value != Value::Null) {
             let later = removals.get_mut(key).into_iter().flatten();
-            for (_, write) in later.filter(|it| revision < it.0) {
-                *write = (*write).max(Some(revision));
+            for removal in later.filter(|removal| revision < removal.revision) {
+                removal.last_write = removal.last_write.max(Some(revision));
             }
         }
     }
-    removals.values().flatten().filter_map(|it| it.1).collect()
+    removals
+        .values()
+        .flatten()
+        .filter_map(|removal| removal.last_write)
+        .collect()
 }
 
 fn kept<'a>(answer: &'a Value, keeps: &dyn Fn(Notice<'a>) -> bool) -> Value {
     let items = items(answer).iter();
     Value::list(
         items
-            .filter(|it| Notice::of(it).is_some_and(keeps))
+            .filter(|entry| Notice::of(entry).is_some_and(keeps))
             .cloned(),
     )
 }
@@ -181,11 +224,13 @@ pub(super) fn deed(history: &CompactHistory, excerpt: &Excerpt, op: u32) -> Stri
 
 fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
     let told = |op: &Recorded| {
-        let told = answer(op).and_then(|it| it.result.clone().or_else(|| it.value.clone()));
+        let told =
+            answer(op).and_then(|answer| answer.result.clone().or_else(|| answer.value.clone()));
         told.unwrap_or_default()
     };
-    let (call, [whole, kept]) = (&words.versions(op)[0].input, words.versions(op).map(told));
-    let keys = call.key.as_ref().map(plain).filter(|it| !it.is_empty());
+    let call = &words.versions(op)[0].input;
+    let [whole, kept] = words.versions(op).map(told);
+    let keys = call.key.as_ref().map(plain).filter(|keys| !keys.is_empty());
     let keys = keys.unwrap_or_else(|| "all keys".to_owned());
     let argument = call.value.clone().unwrap_or_default();
     let at = |word: &str, revision: &Value| match revision {

@@ -19,34 +19,36 @@ pub(super) struct KeyOrder {
 
 impl KeyOrder {
     pub(super) fn of(changes: &[Revised]) -> Self {
-        let (mut seen, mut names) = (FxHashMap::<&str, u32>::default(), Vec::new());
-        let mut of_change = Vec::from_iter(changes.iter().map(|it| {
-            *seen.entry(&it.change.0).or_insert_with(|| {
-                names.push((&it.change.0, names.len()));
+        // Keys are first numbered as they appear, so that only distinct keys have to be sorted.
+        let mut seen = FxHashMap::<&str, u32>::default();
+        let mut names = Vec::new();
+        let mut of_change = Vec::from_iter(changes.iter().map(|change| {
+            *seen.entry(change.key()).or_insert_with(|| {
+                names.push((change.key(), names.len()));
                 narrow(names.len() - 1)
             })
         }));
         drop(seen);
-        names.order_by_key(|it| it.0);
+        names.order_by_key(|&(name, _)| name);
         let mut numbers = vec![0; names.len()];
-        for (number, name) in (0..).zip(&names) {
-            numbers[name.1] = number;
+        for (number, &(_, provisional)) in (0..).zip(&names) {
+            numbers[provisional] = number;
         }
         for key in &mut of_change {
             *key = numbers[*key as usize];
         }
-        let names = names.iter().map(|it| Arc::clone(it.0)).collect();
+        let names = names.iter().map(|&(name, _)| Arc::clone(name)).collect();
         KeyOrder { names, of_change }
     }
 
     pub(super) fn number(&self, key: &str) -> Option<u32> {
-        let found = self.names.binary_search_by(|it| (**it).cmp(key));
+        let found = self.names.binary_search_by(|name| (**name).cmp(key));
         found.ok().map(narrow)
     }
 
     pub(super) fn within(&self, range: &KeyRange) -> Range<u32> {
-        let start = self.names.partition_point(|it| it < range.start());
-        let inside = self.names[start..].partition_point(|it| range.contains(it));
+        let start = self.names.partition_point(|name| name < range.start());
+        let inside = self.names[start..].partition_point(|name| range.contains(name));
         narrow(start)..narrow(start + inside)
     }
 }

@@ -5,10 +5,10 @@ use testimony_history::compact::{Action, Fate};
 use testimony_history::{CompactHistory, Value};
 
 use super::evidence::{deed, excerpt};
-use super::shapes::{Placing, is_reader, listed, placing, read_revision, told};
+use super::shapes::{Placing, answer_of, is_reader, listed, placing, read_revision};
 use super::{UNTIMELY, WatchRule};
 use crate::promises::one_pass::inspection::{Inspection, operations, row};
-use crate::promises::one_pass::order::{HighestBefore, LowestAfter, Numbered};
+use crate::promises::one_pass::order::{HighestBefore, LowestAfter, NumberedOp};
 
 /// The revisions that answers have shown to exist.
 pub(super) struct RevisionProgress(HighestBefore);
@@ -17,27 +17,27 @@ pub(super) struct RevisionProgress(HighestBefore);
 #[derive(Clone, Copy, Default)]
 pub(super) struct RevisionBounds {
     /// The highest revision that was shown before the call.
-    pub(super) past: Option<Numbered>,
+    pub(super) past: Option<NumberedOp>,
     /// The lowest revision that a later call found the store at.
-    pub(super) next: Option<Numbered>,
+    pub(super) next: Option<NumberedOp>,
 }
 
 impl RevisionBounds {
     pub(super) fn revisions(self) -> [i64; 2] {
         [
-            self.past.map_or(-1, |it| it.0),
-            self.next.map_or(i64::MAX, |it| it.0),
+            self.past.map_or(-1, |past| past.number),
+            self.next.map_or(i64::MAX, |next| next.number),
         ]
     }
 }
 
 /// The revision that an update made, or that a read of the present state found.
 fn own_revision(history: &CompactHistory, op: u32) -> Option<i64> {
-    let it = row(history, op);
+    let operation = row(history, op);
     match placing(history, op) {
         Placing::At(revision) => Some(revision),
-        _ if it.action != Action::Read || !is_reader(it) => None,
-        _ if history.values().integer(it.argument).is_some() => None,
+        _ if operation.action != Action::Read || !is_reader(operation) => None,
+        _ if history.values().integer(operation.argument).is_some() => None,
         _ => read_revision(history, op),
     }
 }
@@ -51,33 +51,42 @@ impl RevisionProgress {
     /// Accuses the updates and reads whose revision was past when they were invoked.
     pub(super) fn of(inspection: &mut Inspection<'_>) -> Self {
         let history = inspection.history;
-        let mut shown = operations(history).filter_map(|(op, it)| {
+        let mut shown = operations(history).filter_map(|(op, operation)| {
             // A bookmark promises that no more events come, and not that its revision exists.
             let shown = || {
-                let answer = Some(told(history, op)).filter(|_| is_reader(it))?;
+                if !is_reader(operation) {
+                    return None;
+                }
+                let answer = answer_of(history, op);
                 listed(&answer)
-                    .filter_map(|it| it.event.and(Some(it.revision)))
+                    .filter_map(|notice| notice.event.and(Some(notice.revision)))
                     .max()
             };
-            let revision = match it.action {
-                Action::Read if is_reader(it) => read_revision(history, op),
+            let revision = match operation.action {
+                Action::Read if is_reader(operation) => read_revision(history, op),
                 _ => own_revision(history, op).or_else(shown),
             };
-            Some((revision?, op))
+            Some(NumberedOp::new(revision?, op))
         });
         let progress = RevisionProgress(HighestBefore::of(history, &mut shown));
-        for (op, it) in operations(history) {
+        for (op, operation) in operations(history) {
             let Some(before) = found_revision(history, op) else {
                 continue;
             };
-            let revision = before + i64::from(it.action != Action::Read);
-            if let Some((reached, earlier)) = progress.past(history, op, before) {
+            let revision = before + i64::from(operation.action != Action::Read);
+            if let Some(NumberedOp {
+                number: reached,
+                op: earlier,
+            }) = progress.past(history, op, before)
+            {
                 inspection.census.count(UNTIMELY, &|| Some(revision.into()));
                 inspection.accuse(WatchRule::RealTime as u8, &|| {
-                    let it = excerpt(history, &[earlier, op], &[reached], None);
-                    let (late, when) = (deed(history, &it, op), it.began(op));
-                    let (early, returned) = (deed(history, &it, earlier), it.returned(earlier));
-                    it.told(format!(
+                    let excerpt = excerpt(history, &[earlier, op], &[reached], None);
+                    let late = deed(history, &excerpt, op);
+                    let when = excerpt.began(op);
+                    let early = deed(history, &excerpt, earlier);
+                    let returned = excerpt.returned(earlier);
+                    excerpt.into_counterexample(format!(
                         "{late} revision {revision} with a call at {when}, but before that {early} \
                          revision {reached} {returned}"
                     ))
@@ -93,40 +102,46 @@ impl RevisionProgress {
         history: &CompactHistory,
         op: u32,
         revision: i64,
-    ) -> Option<(i64, u32)> {
-        self.0.before(history, op).filter(|it| it.0 > revision)
+    ) -> Option<NumberedOp> {
+        self.0
+            .before(history, op)
+            .filter(|past| past.number > revision)
     }
 
     /// The first revision that an update can have got.
     pub(super) fn first_for(&self, history: &CompactHistory, op: u32) -> i64 {
         let past = self.0.before(history, op);
-        past.map_or(0, |it| it.0.saturating_add(1))
+        past.map_or(0, |past| past.number.saturating_add(1))
     }
 
     /// The removes that found nothing, which name no revision, each with its bounds. `placed` has
     /// the revisions of updates that did not report theirs.
-    pub(super) fn of_vain_removes(
+    pub(super) fn of_removes_of_absent_keys(
         &self,
         history: &CompactHistory,
         placed: &FxHashMap<u32, i64>,
     ) -> Vec<(u32, RevisionBounds)> {
-        let no = history.values().find(&Value::Bool(false));
-        let vain = operations(history).filter(|(_, it)| {
-            (it.action, it.fate, Some(it.answer)) == (Action::Remove, Fate::Completed, no)
+        let false_id = history.values().find(&Value::Bool(false));
+        let removes = operations(history).filter(|(_, row)| {
+            (row.action, row.fate, Some(row.answer)) == (Action::Remove, Fate::Completed, false_id)
         });
         let found = |op| {
             let shown = || Some(placed.get(&op)? - 1);
-            Some((found_revision(history, op).or_else(shown)?, op))
+            Some(NumberedOp::new(
+                found_revision(history, op).or_else(shown)?,
+                op,
+            ))
         };
         let mut later = None;
-        let bounded = vain.map(|(op, _)| {
+        let bounded = removes.map(|(op, _)| {
             let later = later.get_or_insert_with(|| {
                 LowestAfter::of(
                     history,
-                    &mut operations(history).filter_map(|it| found(it.0)),
+                    &mut operations(history).filter_map(|(op, _)| found(op)),
                 )
             });
-            let (past, next) = (self.0.before(history, op), later.after(history, op));
+            let past = self.0.before(history, op);
+            let next = later.after(history, op);
             (op, RevisionBounds { past, next })
         });
         bounded.collect()

@@ -5,73 +5,88 @@ use testimony_history::compact::Action;
 use super::changes::StoreChanges;
 use super::coverage::WatchSpan;
 use super::evidence::{deed, excerpt};
-use super::shapes::{KeyRange, Notice, asked_revision, compacted, is_reader, listed, named, told};
+use super::shapes::{
+    KeyRange, Notice, answer_of, asked_revision, compacted, is_reader, listed, named,
+};
 use super::{COMPACTED, DELIVERED, DISORDERED, UNWANTED, WatchRule};
 use crate::promises::one_pass::inspection::{Inspection, operations};
 use crate::spec::verdict::Reason;
 
-/// Tells the store of every event, and accuses those that a watch should not have where they are.
+/// Enters every event into `store`, and accuses those that are unwanted, repeated or out of order.
+/// Returns the revisions that each watch covers.
 pub(super) fn follow(
     store: &mut StoreChanges<'_>,
     inspection: &mut Inspection<'_>,
 ) -> Result<Vec<WatchSpan>, Reason> {
-    let (history, mut watches) = (inspection.history, Vec::new());
-    for (op, it) in operations(history).filter(|it| is_reader(it.1)) {
-        inspection.go_on()?;
-        let (answer, is_watch) = (told(history, op), it.action == Action::Watch);
+    let history = inspection.history;
+    let mut watches = Vec::new();
+    for (op, row) in operations(history).filter(|(_, row)| is_reader(row)) {
+        inspection.check_stop()?;
+        let answer = answer_of(history, op);
+        let is_watch = row.action == Action::Watch;
         let keys = KeyRange::of(history, op).expect("the shapes were checked");
-        let from = asked_revision(history, op).filter(|_| is_watch);
-        let (mut before, mut events, mut last) = (None, 0, -1);
-        for it in listed(&answer) {
-            let take = |change| store.take((it.revision, change), (op, is_watch), inspection);
-            let is_repeated = it.change().is_some_and(take);
-            let fault = match it.event {
+        let from = if is_watch {
+            asked_revision(history, op)
+        } else {
+            None
+        };
+        let mut before = None;
+        let mut events = 0;
+        let mut last = -1;
+        for notice in listed(&answer) {
+            let take = |change| store.take(notice.revision, change, op, is_watch, inspection);
+            let is_repeated = notice.change().is_some_and(take);
+            let fault = match notice.event {
                 Some((key, _)) if !keys.contains(key) => {
                     Some((UNWANTED, "it had asked for other keys".to_owned()))
                 }
-                Some(_) if let Some(from) = from.filter(|from| it.revision < *from) => {
+                Some(_) if let Some(from) = from.filter(|from| notice.revision < *from) => {
                     Some((UNWANTED, format!("its watch began at revision {from}")))
                 }
                 _ if is_repeated => Some((DISORDERED, "it had that event already".to_owned())),
-                _ => before
-                    .filter(|_| is_watch)
-                    .and_then(|before| disorder(before, it)),
+                _ if is_watch => before.and_then(|before| disorder(before, notice)),
+                _ => None,
             };
-            if let Some(fault) = fault {
-                misplaced(op, [before.unwrap_or(it), it], fault, inspection);
+            if let Some((name, why)) = fault {
+                misplaced(op, before.unwrap_or(notice), notice, name, &why, inspection);
             }
-            if is_watch && it.event.is_some() {
+            if is_watch && notice.event.is_some() {
                 inspection.census.count(DELIVERED, &|| None);
                 events += 1;
             }
-            (before, last) = (Some(it), last.max(it.revision));
+            before = Some(notice);
+            last = last.max(notice.revision);
         }
-        // A watch from now on begins with what it is told first.
-        let begin = |it: Notice<'_>| it.revision + i64::from(it.event.is_none());
+        // A watch that names no revision begins at its first event, or after its first bookmark.
+        let begin = |notice: Notice<'_>| notice.revision + i64::from(notice.event.is_none());
         let mut first = from.or_else(|| listed(&answer).next().map(begin));
         if let Some(oldest) = compacted(&answer) {
             inspection.census.count(COMPACTED, &|| None);
-            (first, last) = (None, oldest - 1);
+            first = None;
+            last = oldest - 1;
         }
         let first = first.unwrap_or(i64::MAX);
-        watches.extend(is_watch.then_some(WatchSpan {
-            op,
-            events,
-            first,
-            last,
-            keys: 0..0,
-        }));
+        if is_watch {
+            watches.push(WatchSpan {
+                op,
+                events,
+                first,
+                last,
+                keys: 0..0,
+            });
+        }
     }
     Ok(watches)
 }
 
-fn disorder(before: Notice<'_>, it: Notice<'_>) -> Option<(&'static str, String)> {
+/// If `notice` may not follow `before` in a watch: the count that it belongs to, and the reason.
+fn disorder(before: Notice<'_>, notice: Notice<'_>) -> Option<(&'static str, String)> {
     let reached = before.revision;
     let why = match before.event {
-        Some(_) if it.revision < reached => {
+        Some(_) if notice.revision < reached => {
             format!("it had an event of revision {reached} already")
         }
-        None if it.revision < reached + i64::from(it.event.is_some()) => {
+        None if notice.revision < reached + i64::from(notice.event.is_some()) => {
             format!("its events up to revision {reached} were said to be complete")
         }
         _ => return None,
@@ -81,11 +96,14 @@ fn disorder(before: Notice<'_>, it: Notice<'_>) -> Option<(&'static str, String)
 
 fn misplaced(
     op: u32,
-    [before, it]: [Notice<'_>; 2],
-    (name, why): (&str, String),
+    before: Notice<'_>,
+    notice: Notice<'_>,
+    name: &str,
+    why: &str,
     inspection: &mut Inspection<'_>,
 ) {
-    let (history, revision) = (inspection.history, it.revision);
+    let history = inspection.history;
+    let revision = notice.revision;
     inspection.census.count(name, &|| Some(revision.into()));
     inspection.accuse(WatchRule::InOrder as u8, &|| {
         let other = if name == DISORDERED {
@@ -93,13 +111,14 @@ fn misplaced(
         } else {
             revision
         };
-        let what = it
+        let what = notice
             .change()
             .as_ref()
             .map_or_else(|| "a bookmark".to_owned(), named);
-        let it = excerpt(history, &[op], &[other, revision], None);
-        let (did, when) = (deed(history, &it, op), it.returned(op));
-        it.told(format!(
+        let excerpt = excerpt(history, &[op], &[other, revision], None);
+        let did = deed(history, &excerpt, op);
+        let when = excerpt.returned(op);
+        excerpt.into_counterexample(format!(
             "{did} revision {revision} with {what} {when}, but {why}"
         ))
     });

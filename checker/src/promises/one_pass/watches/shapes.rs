@@ -13,8 +13,9 @@ use crate::spec::verdict::Reason;
 /// A key and its new value, which is null if the key is removed.
 pub(super) type KeyChange = (Arc<str>, Value);
 
-/// "x=1" or "the removal of x".
-pub(super) fn named((key, value): &KeyChange) -> String {
+/// A change in words: "x=1" or "the removal of x".
+pub(super) fn named(change: &KeyChange) -> String {
+    let (key, value) = change;
     match value {
         Value::Null => format!("the removal of {key}"),
         value => format!("{key}={}", short(value)),
@@ -29,7 +30,7 @@ fn value(history: &CompactHistory, id: ValueId) -> Value {
 }
 
 /// The answer of an operation; null if it has none.
-pub(super) fn told(history: &CompactHistory, op: u32) -> Value {
+pub(super) fn answer_of(history: &CompactHistory, op: u32) -> Value {
     value(history, row(history, op).answer)
 }
 
@@ -43,27 +44,30 @@ pub(super) fn is_reader(row: &Row) -> bool {
 pub(super) enum Placing {
     Never,
     At(i64),
-    /// Once at some revision, or never. Of its removals, any may have found nothing.
+    /// The update took effect once at an unknown revision, or never. Any of its removals may have
+    /// found nothing.
     Open,
 }
 
 pub(super) fn placing(history: &CompactHistory, op: u32) -> Placing {
-    let it = row(history, op);
-    match (it.action, history.values().integer(it.answer)) {
+    let operation = row(history, op);
+    match (operation.action, history.values().integer(operation.answer)) {
         (Action::Watch | Action::Read, _) => Placing::Never,
         (_, Some(revision)) => Placing::At(revision),
-        _ if it.fate == Fate::Failed || told(history, op) == Value::Bool(false) => Placing::Never,
+        _ if operation.fate == Fate::Failed || answer_of(history, op) == Value::Bool(false) => {
+            Placing::Never
+        }
         _ => Placing::Open,
     }
 }
 
 /// The changes of an update; `None` if its call has another shape.
 pub(super) fn changes_of(history: &CompactHistory, op: u32) -> Option<Arc<[KeyChange]>> {
-    let it = row(history, op);
+    let operation = row(history, op);
     match (
-        it.action,
-        value(history, it.key),
-        value(history, it.argument),
+        operation.action,
+        value(history, operation.key),
+        value(history, operation.argument),
     ) {
         (Action::Batch, Value::Null, Value::Map(changes)) => Some(changes),
         (Action::Write | Action::Remove, Value::Str(key), value) => Some([(key, value)].into()),
@@ -90,8 +94,14 @@ impl<'a> Notice<'a> {
             .then_some(Notice { revision, event })
     }
 
+    /// The key of an event; `None` for a bookmark.
+    pub(super) fn key(self) -> Option<&'a Arc<str>> {
+        self.event.map(|(key, _)| key)
+    }
+
     pub(super) fn change(self) -> Option<KeyChange> {
-        self.event.map(|it| (Arc::clone(it.0), it.1.clone()))
+        self.event
+            .map(|(key, value)| (Arc::clone(key), value.clone()))
     }
 }
 
@@ -117,15 +127,17 @@ pub(super) fn asked_revision(history: &CompactHistory, op: u32) -> Option<i64> {
 
 /// The revision whose state a read shows: the one that it asked for, or else its bookmark's.
 pub(super) fn read_revision(history: &CompactHistory, op: u32) -> Option<i64> {
-    let answer = told(history, op);
-    let bookmark = listed(&answer).next_back().filter(|it| it.event.is_none());
-    asked_revision(history, op).or(bookmark.map(|it| it.revision))
+    let answer = answer_of(history, op);
+    let bookmark = listed(&answer)
+        .next_back()
+        .filter(|notice| notice.event.is_none());
+    asked_revision(history, op).or(bookmark.map(|notice| notice.revision))
 }
 
 /// The keys of a watch or a read.
 pub(super) enum KeyRange {
     Prefix(Arc<str>),
-    /// From the first on, and below the second.
+    /// The keys from an inclusive start to an exclusive end, if there is an end.
     Between(Arc<str>, Option<Arc<str>>),
 }
 
@@ -161,20 +173,20 @@ impl KeyRange {
 /// Refuses a history in which a call or an answer has another shape. Passing over it would accuse
 /// the system of the recorder's mistake.
 pub(super) fn check(history: &CompactHistory) -> Result<(), Reason> {
-    for (op, it) in operations(history) {
-        let answer = told(history, op);
+    for (op, operation) in operations(history) {
+        let answer = answer_of(history, op);
         let is_list =
             || matches!(answer, Value::List(_)) && listed(&answer).count() == items(&answer).len();
-        let problem = match it.action {
+        let problem = match operation.action {
             Action::Watch | Action::Read if KeyRange::of(history, op).is_none() => {
                 "the `key` of a watch or a read is a prefix, or a pair [start, end] of strings"
             }
-            Action::Watch if is_reader(it) && !is_list() && compacted(&answer).is_none() => {
+            Action::Watch if is_reader(operation) && !is_list() && compacted(&answer).is_none() => {
                 "the `result` of a watch is a list of events [revision, key, value] and bookmarks \
                  [revision], or else {\"compacted\": revision}"
             }
             Action::Read
-                if is_reader(it) && !(is_list() && read_revision(history, op).is_some()) =>
+                if is_reader(operation) && !(is_list() && read_revision(history, op).is_some()) =>
             {
                 "a read returns a list of [revision, key, value], which ends with the store's \
                  [revision] unless the read names one"

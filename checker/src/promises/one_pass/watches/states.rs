@@ -1,4 +1,9 @@
 //! Replays the changes of the store, and holds each read and each removal against its state.
+//!
+//! The replay visits the known changes and the answers in the order of their revisions. Where an
+//! answer disagrees with the state, only a change that no operation shows can explain it. The
+//! replay assumes that change if an update without a known revision is left to make it, and if
+//! there is a revision for it (see [`super::unseen`]). Otherwise it accuses the answer.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -8,15 +13,15 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::Value;
 use testimony_history::compact::Action;
 
-use super::changes::Revised;
-use super::evidence::{deed, excerpt};
+use super::changes::{OpenUpdate, Revised};
+use super::evidence::{AccusedKey, deed, excerpt};
 use super::progress::RevisionBounds;
-use super::shapes::{KeyRange, Notice, is_reader, listed, named, read_revision, told};
+use super::shapes::{KeyRange, Notice, answer_of, is_reader, listed, named, read_revision};
 use super::unseen::{ChangeKind, KeptChanges, UnseenChanges};
 use super::{MISREAD, MISREMOVED, WatchRule};
 use crate::promises::one_pass::census::EXCUSED;
 use crate::promises::one_pass::inspection::{Inspection, key, operations, row};
-use crate::promises::one_pass::order::Numbered;
+use crate::promises::one_pass::order::NumberedOp;
 use crate::sorting::Sorting;
 use crate::spec::partition::narrow;
 use crate::spec::verdict::{Counterexample, Reason};
@@ -24,11 +29,11 @@ use crate::spec::verdict::{Counterexample, Reason};
 /// The state of a key at the current revision of the replay.
 #[derive(Clone, Copy, Default)]
 struct KeyState {
-    /// The place of its last change.
+    /// The index of the key's last change.
     last: Option<u32>,
-    /// The last read that has shown it so.
+    /// The last read that has shown the key in this state.
     confirmed: Option<u32>,
-    /// How many open updates have written it, and how many have removed it.
+    /// How many updates without a known revision are used up to write the key, and to remove it.
     used: [u32; 2],
 }
 
@@ -36,10 +41,12 @@ struct KeyState {
 #[derive(Clone, Copy)]
 struct NeededChange {
     kind: ChangeKind,
-    /// The state that it has to follow.
+    /// The state of the key that the change has to follow.
     after: KeyState,
-    /// The revision by which it has to be made, and the operation that needs it.
-    by: Numbered,
+    /// The last revision at which the change can be made.
+    deadline: i64,
+    /// The operation whose answer needs the change.
+    op: u32,
     /// For a remove that found nothing: what shows the revisions between which it took effect.
     bounds: RevisionBounds,
 }
@@ -71,29 +78,39 @@ pub(super) fn replay<'a>(
         reads: Vec::new(),
         assumed: FxHashMap::default(),
     };
-    let vain = replay.vain_removes(inspection)?;
-    let reads = operations(history).filter(|it| it.1.action == Action::Read && is_reader(it.1));
-    let reads = reads.filter_map(|(op, _)| Some((read_revision(history, op)?, op)));
-    let mut questions = Vec::from_iter(reads.chain(vain.values().map(|it| it.by)));
-    questions.sort_unstable();
-    let mut places = (0..).zip(replay.changes).peekable();
-    for question in questions.into_iter().map(Some).chain([None]) {
-        let is_due = |it: &(u32, &Revised)| question.is_none_or(|at| it.1.revision <= at.0);
-        while let Some((place, change)) = places.next_if(is_due) {
-            inspection.go_on()?;
+    let removes = replay.removes_of_absent_keys(inspection)?;
+    let reads = operations(history).filter(|(_, row)| row.action == Action::Read && is_reader(row));
+    let reads = reads.filter_map(|(op, _)| Some(NumberedOp::new(read_revision(history, op)?, op)));
+    let of_removes = removes
+        .values()
+        .map(|need| NumberedOp::new(need.deadline, need.op));
+    let mut answers = Vec::from_iter(reads.chain(of_removes));
+    answers.sort_unstable();
+    let mut changes = (0..).zip(replay.changes).peekable();
+    for NumberedOp {
+        number: revision,
+        op,
+    } in answers
+    {
+        while let Some((place, change)) = changes.next_if(|(_, next)| next.revision <= revision) {
+            inspection.check_stop()?;
             replay.apply(place, change, inspection);
         }
-        inspection.go_on()?;
-        match question.map(|it| (it, vain.get(&it.1))) {
-            Some((read, None)) => replay.check_read(read, inspection),
-            Some((_, Some(&need))) if replay.present.contains(&need.kind.0) => {
-                let after = replay.states[need.kind.0 as usize];
+        inspection.check_stop()?;
+        match removes.get(&op) {
+            None => replay.check_read(revision, op, inspection),
+            Some(&need) if replay.present.contains(&need.kind.key) => {
+                let after = replay.states[need.kind.key as usize];
                 replay.assume(NeededChange { after, ..need }, inspection);
             }
-            _ => {}
+            Some(_) => {}
         }
     }
-    Ok(())
+    for (place, change) in changes {
+        inspection.check_stop()?;
+        replay.apply(place, change, inspection);
+    }
+    inspection.check_stop()
 }
 
 impl StoreReplay<'_> {
@@ -106,85 +123,93 @@ impl StoreReplay<'_> {
         let read = state
             .confirmed
             .and_then(|op| read_revision(self.unseen.history, op));
-        let known = read.or(self.change(state).map(|it| it.revision));
-        known.map_or(0, |it| it.saturating_add(1))
+        let known = read.or(self.change(state).map(|change| change.revision));
+        known.map_or(0, |revision| revision.saturating_add(1))
     }
 
-    fn need(&self, kind: ChangeKind, by: Numbered) -> NeededChange {
-        let mut after = self.states[kind.0 as usize];
+    /// The change of this `kind` that `op` needs between the key's present state and `deadline`.
+    fn need(&self, kind: ChangeKind, deadline: i64, op: u32) -> NeededChange {
+        let mut after = self.states[kind.key as usize];
         // Reads do not visit the keys that are absent, so the last one that lacked it is looked up.
-        if !kind.1 && !self.unseen.makers(kind).is_empty() {
+        if !kind.removes && !self.unseen.makers(kind).is_empty() {
             let since = Some(self.free_from(after));
-            let is_later = |it: &&(u32, _)| read_revision(self.unseen.history, it.0) >= since;
+            let is_later =
+                |&&(read, _): &&(u32, _)| read_revision(self.unseen.history, read) >= since;
             let mut later = self.reads.iter().rev().take_while(is_later);
-            let read = later.find(|it| it.1.contains(&kind.0));
-            after.confirmed = read.map(|it| it.0).or(after.confirmed);
+            let read = later.find(|(_, keys)| keys.contains(&kind.key));
+            after.confirmed = read.map(|&(op, _)| op).or(after.confirmed);
         }
         NeededChange {
             kind,
             after,
-            by,
+            deadline,
+            op,
             bounds: RevisionBounds::default(),
         }
     }
 
-    fn apply(&mut self, place: u32, it: &Revised, inspection: &mut Inspection<'_>) {
-        let (history, key) = (
-            inspection.history,
-            self.unseen.keys.of_change[place as usize],
-        );
-        let (kind, is_acknowledged) = (
-            (key, it.change.1 == Value::Null),
-            it.is_acknowledged(history),
-        );
+    /// Applies a known change to the state of its key.
+    fn apply(&mut self, place: u32, revised: &Revised, inspection: &mut Inspection<'_>) {
+        let history = inspection.history;
+        let key = self.unseen.keys.of_change[place as usize];
+        let kind = ChangeKind {
+            key,
+            removes: revised.is_removal(),
+        };
+        let is_acknowledged = revised.is_acknowledged(history);
         // A write of null looks like a removal, and needs no key to exist.
         let is_write = |op: u32| row(history, op).action == Action::Write;
-        if kind.1
-            && !self.present.contains(&key)
-            && !is_write(it.shown_by)
-            && (is_acknowledged
-                || !self
-                    .unseen
-                    .store
-                    .makers(&it.change)
-                    .iter()
-                    .any(|it| is_write(it.1)))
-        {
-            self.assume(
-                self.need((key, false), (it.revision - 1, it.shown_by)),
-                inspection,
+        let may_be_null_write = || {
+            let makers = || self.unseen.store.makers(&revised.change).iter();
+            is_write(revised.shown_by)
+                || (!is_acknowledged && makers().any(|maker| is_write(maker.op)))
+        };
+        if kind.removes && !self.present.contains(&key) && !may_be_null_write() {
+            // The removal of an absent key needs an unseen write before it.
+            let need = self.need(
+                ChangeKind::write(key),
+                revised.revision - 1,
+                revised.shown_by,
             );
+            self.assume(need, inspection);
         }
-        let used = self.states[key as usize].used[usize::from(kind.1)];
+        let used = self.states[key as usize].used[usize::from(kind.removes)];
+        // An assumption was wrong if it used up the open update that this change needs.
         if !is_acknowledged
-            && let Some(&need) = self.assumed.get(&kind).and_then(|it| it.last())
+            && let Some(&need) = self.assumed.get(&kind).and_then(|needs| needs.last())
             && self
                 .unseen
                 .makers(kind)
                 .get(used as usize)
-                .is_none_or(|maker| maker.0 > it.revision)
+                .is_none_or(|maker| maker.earliest > revised.revision)
         {
             self.accuse(need, inspection);
         }
         let state = &mut self.states[key as usize];
-        (state.last, state.confirmed) = (Some(place), None);
-        state.used[usize::from(kind.1)] += u32::from(!is_acknowledged);
-        match kind.1 {
-            true => self.present.remove(&key),
-            false => self.present.insert(key),
+        state.last = Some(place);
+        state.confirmed = None;
+        state.used[usize::from(kind.removes)] += u32::from(!is_acknowledged);
+        if kind.removes {
+            self.present.remove(&key)
+        } else {
+            self.present.insert(key)
         };
     }
 
-    /// Has the next open update make a change, or else accuses the answer that needs it. The
-    /// update that was invoked first can stand at most revisions, so the earliest change takes it.
+    /// Assumes that the next open update made a needed change, and returns true. If it cannot have,
+    /// accuses the answer that needs the change. The update that was invoked first fits the most
+    /// revisions, so the earliest change takes it.
     fn assume(&mut self, need: NeededChange, inspection: &mut Inspection<'_>) -> bool {
-        let (history, (key, removes)) = (inspection.history, need.kind);
+        let history = inspection.history;
+        let ChangeKind { key, removes } = need.kind;
         let used = &self.states[key as usize].used[usize::from(removes)];
         let makers = self.unseen.makers(need.kind);
         let is_possible = makers.get(*used as usize).is_some_and(|maker| {
-            let from = maker.0.max(self.free_from(need.after));
-            makers.iter().any(|it| !history.precedes(need.by.1, it.1))
-                && self.unseen.has_room(key, from..=need.by.0, None)
+            let from = maker.earliest.max(self.free_from(need.after));
+            makers
+                .iter()
+                .any(|maker| !history.precedes(need.op, maker.op))
+                && self.unseen.has_room(key, from..=need.deadline, None)
         });
         if !is_possible {
             self.accuse(need, inspection);
@@ -198,29 +223,32 @@ impl StoreReplay<'_> {
     }
 
     /// A read has to list the last change of each key that exists, and nothing else.
-    fn check_read(&mut self, (revision, op): Numbered, inspection: &mut Inspection<'_>) {
-        let (history, keys) = (inspection.history, self.unseen.keys);
-        let (answer, mut found) = (told(history, op), FxHashSet::default());
-        for it in listed(&answer) {
-            let Some((name, value)) = it.event else {
+    fn check_read(&mut self, revision: i64, op: u32, inspection: &mut Inspection<'_>) {
+        let history = inspection.history;
+        let keys = self.unseen.keys;
+        let answer = answer_of(history, op);
+        let mut found = FxHashSet::default();
+        for notice in listed(&answer) {
+            let Some((name, value)) = notice.event else {
                 continue;
             };
             let key = keys.number(name);
             let state = key.map(|key| self.states[key as usize]).unwrap_or_default();
             let last = self.change(state);
-            let is_last = last.is_some_and(|last| last.revision == it.revision);
+            let is_last = last.is_some_and(|last| last.revision == notice.revision);
             let is_right = |key: &u32| is_last && *value != Value::Null && !found.contains(key);
             let Some(key) = key.filter(is_right) else {
                 inspection.census.count(MISREAD, &|| Some(Value::str(name)));
                 inspection.accuse(WatchRule::Read as u8, &|| {
-                    self.wrong_entry((revision, op), (name, it), last)
+                    self.wrong_entry(revision, op, name, notice, last)
                 });
                 return;
             };
             found.insert(key);
             self.states[key as usize].confirmed = Some(op);
-            let removals = self.assumed.get(&(key, true));
-            if let Some(&need) = removals.and_then(|it| it.last())
+            // If the key was assumed to be removed, this read refutes that.
+            let removals = self.assumed.get(&ChangeKind::removal(key));
+            if let Some(&need) = removals.and_then(|needs| needs.last())
                 && self.present.insert(key)
             {
                 let after = self.states[key as usize];
@@ -230,11 +258,15 @@ impl StoreReplay<'_> {
         let range = keys.within(&KeyRange::of(history, op).expect("the shapes were checked"));
         let mut from = range.start;
         self.reads.push((op, range.clone()));
+        // Each key that exists and is not listed needs an unseen removal.
         while let Some(&key) = self
             .present
             .range(from..range.end)
-            .find(|it| !found.contains(it))
-            && self.assume(self.need((key, true), (revision, op)), inspection)
+            .find(|key| !found.contains(key))
+            && self.assume(
+                self.need(ChangeKind::removal(key), revision, op),
+                inspection,
+            )
         {
             from = key + 1;
         }
@@ -242,13 +274,17 @@ impl StoreReplay<'_> {
 
     /// Judges the removes that found nothing, if their key changed while they were under way. Of
     /// the others it returns those whose key existed by the changes that are shown.
-    fn vain_removes(
+    fn removes_of_absent_keys(
         &self,
         inspection: &mut Inspection<'_>,
     ) -> Result<FxHashMap<u32, NeededChange>, Reason> {
-        let (history, keys) = (inspection.history, self.unseen.keys);
+        let history = inspection.history;
+        let keys = self.unseen.keys;
         let placed = &self.unseen.store.placed;
-        let bounded = self.unseen.progress.of_vain_removes(history, placed);
+        let bounded = self
+            .unseen
+            .progress
+            .of_removes_of_absent_keys(history, placed);
         let mut needs = FxHashMap::default();
         if bounded.is_empty() {
             return Ok(needs);
@@ -256,7 +292,7 @@ impl StoreReplay<'_> {
         let mut by_key = Vec::from_iter(0..narrow(self.changes.len()));
         by_key.order_by(|&at: &u32| keys.of_change[at as usize]);
         for (op, bounds) in bounded {
-            inspection.go_on()?;
+            inspection.check_stop()?;
             let Some(Value::Str(name)) = key(history, op) else {
                 continue;
             };
@@ -274,27 +310,26 @@ impl StoreReplay<'_> {
                 ..KeyState::default()
             };
             let in_time =
-                |makers: &[(i64, u32)]| makers.iter().any(|it| !history.precedes(op, it.1));
-            let removes = |it: &Revised| {
-                it.change.1 == Value::Null
-                    && (it.is_acknowledged(history)
-                        || in_time(self.unseen.store.makers(&it.change)))
+                |makers: &[OpenUpdate]| makers.iter().any(|maker| !history.precedes(op, maker.op));
+            let removes = |change: &Revised| {
+                change.is_removal()
+                    && (change.is_acknowledged(history)
+                        || in_time(self.unseen.store.makers(&change.change)))
             };
             let mut meanwhile = by_key[from..until.max(from)]
                 .iter()
                 .map(|&at| &self.changes[at as usize]);
-            if self
-                .change(after)
-                .is_none_or(|it| it.change.1 == Value::Null)
-                || meanwhile.any(removes)
+            if self.change(after).is_none_or(|change| change.is_removal()) || meanwhile.any(removes)
             {
                 continue;
             }
-            let (kind, by) = ((key, true), (bounds.revisions()[1], op));
+            let kind = ChangeKind::removal(key);
+            let [_, deadline] = bounds.revisions();
             let need = NeededChange {
                 kind,
                 after,
-                by,
+                deadline,
+                op,
                 bounds,
             };
             if from >= until {
@@ -302,7 +337,7 @@ impl StoreReplay<'_> {
             } else if in_time(self.unseen.makers(kind))
                 && self
                     .unseen
-                    .has_room(key, self.free_from(after)..=by.0, None)
+                    .has_room(key, self.free_from(after)..=deadline, None)
             {
                 inspection.census.count(EXCUSED, &|| None);
             } else {
@@ -313,12 +348,13 @@ impl StoreReplay<'_> {
     }
 
     fn accuse(&self, need: NeededChange, inspection: &mut Inspection<'_>) {
-        let is_read = need.kind.1 && row(inspection.history, need.by.1).action == Action::Read;
-        let (name, rule) = match is_read {
-            true => (MISREAD, WatchRule::Read),
-            false => (MISREMOVED, WatchRule::Removal),
+        let is_read = need.kind.removes && row(inspection.history, need.op).action == Action::Read;
+        let (name, rule) = if is_read {
+            (MISREAD, WatchRule::Read)
+        } else {
+            (MISREMOVED, WatchRule::Removal)
         };
-        let key = &self.unseen.keys.names[need.kind.0 as usize];
+        let key = &self.unseen.keys.names[need.kind.key as usize];
         inspection.census.count(name, &|| Some(Value::str(key)));
         if inspection.accuse(rule as u8, &|| self.unexplained(need, key)) {
             inspection.census.may_have_started_filled = need.after.last.is_none();
@@ -327,52 +363,63 @@ impl StoreReplay<'_> {
 
     /// Keeps the operations that need a change and those that exclude it. Returns whether room for
     /// the change remains.
-    fn witness(&self, need: NeededChange, kept: &mut KeptChanges) -> bool {
-        let last = self.change(need.after).map(|it| (it.revision, it.shown_by));
+    fn keep_evidence(&self, need: NeededChange, kept: &mut KeptChanges) -> bool {
+        let last = self.change(need.after).map(Revised::sighting);
         let RevisionBounds { past, next } = need.bounds;
-        for it in [last, past, next].into_iter().flatten() {
-            kept.keep(it);
+        for sighting in [last, past, next].into_iter().flatten() {
+            kept.keep(sighting);
         }
-        if let Some(&revision) = next.and_then(|it| self.unseen.store.placed.get(&it.1)) {
-            let from = self.changes.partition_point(|it| it.revision < revision);
+        if let Some(&revision) = next.and_then(|next| self.unseen.store.placed.get(&next.op)) {
+            let from = self
+                .changes
+                .partition_point(|change| change.revision < revision);
             let made = self.changes[from..]
                 .iter()
-                .take_while(|it| it.revision == revision);
-            made.for_each(|it| kept.keep((revision, it.shown_by)));
+                .take_while(|change| change.revision == revision);
+            made.for_each(|change| kept.keep(change.sighting()));
         }
         kept.operations
-            .extend(need.after.confirmed.iter().chain([&need.by.1]));
-        kept.revisions.extend((!need.kind.1).then(|| need.by.0 + 1));
-        let revisions = self.free_from(need.after)..=need.by.0;
+            .extend(need.after.confirmed.iter().chain([&need.op]));
+        if !need.kind.removes {
+            kept.revisions.push(need.deadline + 1);
+        }
+        let revisions = self.free_from(need.after)..=need.deadline;
         !self.unseen.makers(need.kind).is_empty()
-            && self.unseen.has_room(need.kind.0, revisions, Some(kept))
+            && self.unseen.has_room(need.kind.key, revisions, Some(kept))
     }
 
     fn unexplained(&self, need: NeededChange, key: &Arc<str>) -> Counterexample {
-        let (history, (revision, op)) = (self.unseen.history, need.by);
+        let history = self.unseen.history;
+        let revision = need.deadline;
+        let op = need.op;
         let mut kept = KeptChanges::default();
-        if self.witness(need, &mut kept) {
+        if self.keep_evidence(need, &mut kept) {
             self.unseen.keep_makers(need.kind, &mut kept);
             for &other in self.assumed.get(&need.kind).into_iter().flatten() {
-                self.witness(other, &mut kept);
+                self.keep_evidence(other, &mut kept);
             }
         }
         let last = self.change(need.after);
-        let is_own_witness = last.is_some_and(|it| it.shown_by == op);
+        let is_own_witness = last.is_some_and(|change| change.shown_by == op);
         let KeptChanges {
             operations,
             revisions,
         } = kept;
-        let it = excerpt(
+        let excerpt = excerpt(
             history,
             &operations,
             &revisions,
-            Some((key, is_own_witness)),
+            Some(AccusedKey {
+                key,
+                is_own_witness,
+            }),
         );
-        let (process, when) = (it.process(op), it.began(op));
+        let process = excerpt.process(op);
+        let when = excerpt.began(op);
         let (claim, update) = match row(history, op).action {
-            _ if !need.kind.1 => {
-                let (did, when) = (deed(history, &it, op), it.returned(op));
+            _ if !need.kind.removes => {
+                let did = deed(history, &excerpt, op);
+                let when = excerpt.returned(op);
                 (
                     format!(
                         "{did} revision {} with the removal of {key} {when}",
@@ -396,7 +443,7 @@ impl StoreReplay<'_> {
                 named(&last.change),
                 last.revision
             ),
-            (_, Some(last)) if !need.kind.1 && last.change.1 != Value::Null => {
+            (_, Some(last)) if !need.kind.removes && !last.is_removal() => {
                 "an earlier answer had found it absent".to_owned()
             }
             _ => last_change(last),
@@ -405,34 +452,42 @@ impl StoreReplay<'_> {
             [] => String::new(),
             _ => format!(", and no {update} of unknown outcome can have come in between"),
         };
-        it.told(format!("{claim}, but {why}{others}"))
+        excerpt.into_counterexample(format!("{claim}, but {why}{others}"))
     }
 
     fn wrong_entry(
         &self,
-        (revision, op): Numbered,
-        (key, entry): (&Arc<str>, Notice<'_>),
+        revision: i64,
+        op: u32,
+        key: &Arc<str>,
+        entry: Notice<'_>,
         last: Option<&Revised>,
     ) -> Counterexample {
-        let (revisions, mut shown): (Vec<i64>, Vec<u32>) =
-            last.iter().map(|it| (it.revision, it.shown_by)).unzip();
+        let (revisions, mut shown): (Vec<i64>, Vec<u32>) = last
+            .iter()
+            .map(|change| (change.revision, change.shown_by))
+            .unzip();
         let is_own_witness = shown.contains(&op);
         shown.push(op);
-        let it = excerpt(
+        let excerpt = excerpt(
             self.unseen.history,
             &shown,
             &revisions,
-            Some((key, is_own_witness)),
+            Some(AccusedKey {
+                key,
+                is_own_witness,
+            }),
         );
         let why = match last.filter(|last| last.revision == entry.revision) {
-            Some(last) if last.change.1 == Value::Null => {
+            Some(last) if last.is_removal() => {
                 "that revision removed it, and a read lists only the keys that exist".to_owned()
             }
             Some(_) => "it had listed that key already".to_owned(),
             None => last_change(last),
         };
-        let (process, when) = (it.process(op), it.began(op));
-        it.told(format!(
+        let process = excerpt.process(op);
+        let when = excerpt.began(op);
+        excerpt.into_counterexample(format!(
             "{process} read revision {revision} at {when} and found {key} as of revision {}, but \
              {why}",
             entry.revision
@@ -443,7 +498,8 @@ impl StoreReplay<'_> {
 fn last_change(last: Option<&Revised>) -> String {
     match last {
         Some(last) => {
-            let (change, revision) = (named(&last.change), last.revision);
+            let change = named(&last.change);
+            let revision = last.revision;
             format!("{change} at revision {revision} was its last change")
         }
         None => "it had not been written by then".to_owned(),

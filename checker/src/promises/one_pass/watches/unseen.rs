@@ -11,15 +11,33 @@ use rustc_hash::FxHashMap;
 use testimony_history::compact::Action;
 use testimony_history::{CompactHistory, Value};
 
-use super::changes::{Revised, StoreChanges};
+use super::changes::{OpenUpdate, Revised, StoreChanges};
 use super::coverage::{WatchIndex, WatchSpan, spanning};
 use super::keys::KeyOrder;
 use super::progress::RevisionProgress;
 use crate::promises::one_pass::inspection::row;
+use crate::promises::one_pass::order::NumberedOp;
 use crate::sorting::Sorting;
 
 /// The number of a key, and whether it is removed or written.
-pub(super) type ChangeKind = (u32, bool);
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct ChangeKind {
+    pub(super) key: u32,
+    pub(super) removes: bool,
+}
+
+impl ChangeKind {
+    pub(super) fn write(key: u32) -> Self {
+        ChangeKind {
+            key,
+            removes: false,
+        }
+    }
+
+    pub(super) fn removal(key: u32) -> Self {
+        ChangeKind { key, removes: true }
+    }
+}
 
 /// The operations and the revisions that a counterexample has to keep.
 #[derive(Default)]
@@ -29,9 +47,9 @@ pub(super) struct KeptChanges {
 }
 
 impl KeptChanges {
-    pub(super) fn keep(&mut self, (revision, op): (i64, u32)) {
-        self.operations.push(op);
-        self.revisions.push(revision);
+    pub(super) fn keep(&mut self, sighting: NumberedOp) {
+        self.operations.push(sighting.op);
+        self.revisions.push(sighting.number);
     }
 }
 
@@ -43,10 +61,10 @@ pub(super) struct UnseenChanges<'a> {
     pub(super) keys: &'a KeyOrder,
     pub(super) progress: &'a RevisionProgress,
     watches: &'a [WatchSpan],
-    /// Each with the first revision at which it can stand, in the order of those revisions.
-    makers: OnceCell<FxHashMap<ChangeKind, Vec<(i64, u32)>>>,
+    /// The updates without a known revision that may make each kind of change, earliest first.
+    makers: OnceCell<FxHashMap<ChangeKind, Vec<OpenUpdate>>>,
     /// The revisions that are full, each with the operation that shows it.
-    taken: OnceCell<Vec<(i64, u32)>>,
+    taken: OnceCell<Vec<NumberedOp>>,
     index: OnceCell<WatchIndex<'a>>,
 }
 
@@ -69,34 +87,40 @@ impl<'a> UnseenChanges<'a> {
         }
     }
 
-    pub(super) fn makers(&self, kind: ChangeKind) -> &[(i64, u32)] {
+    pub(super) fn makers(&self, kind: ChangeKind) -> &[OpenUpdate] {
         let makers = self.makers.get_or_init(|| {
-            let mut makers = FxHashMap::<_, Vec<(i64, u32)>>::default();
+            let mut makers = FxHashMap::<_, Vec<OpenUpdate>>::default();
             for ((key, value), ops) in &self.store.open {
                 if let Some(key) = self.keys.number(key) {
                     makers
-                        .entry((key, *value == Value::Null))
+                        .entry(ChangeKind {
+                            key,
+                            removes: *value == Value::Null,
+                        })
                         .or_default()
                         .extend(ops);
                 }
             }
-            makers.values_mut().for_each(|it| it.sort_unstable());
+            makers
+                .values_mut()
+                .for_each(|updates| updates.sort_unstable());
             makers
         });
         makers.get(&kind).map_or(&[], Vec::as_slice)
     }
 
-    /// A batch of unknown outcome may have done more at its revision than is shown.
-    fn taken(&self) -> &[(i64, u32)] {
+    /// The revisions that have no room for an unseen change. Those that a batch of unknown outcome
+    /// may have made are left out, since it may have done more than is shown.
+    fn taken(&self) -> &[NumberedOp] {
         self.taken.get_or_init(|| {
-            let is_batch = |it: &(i64, u32)| row(self.history, it.1).action == Action::Batch;
-            let is_full = |it: &&Revised| {
-                it.is_acknowledged(self.history)
-                    || !self.store.makers(&it.change).iter().any(is_batch)
+            let is_batch = |maker: &OpenUpdate| row(self.history, maker.op).action == Action::Batch;
+            let is_full = |revised: &&Revised| {
+                revised.is_acknowledged(self.history)
+                    || !self.store.makers(&revised.change).iter().any(is_batch)
             };
             let full = self.store.all.iter().filter(is_full);
-            let mut taken = Vec::from_iter(full.map(|it| (it.revision, it.shown_by)));
-            taken.dedup_by_key(|it| it.0);
+            let mut taken = Vec::from_iter(full.map(Revised::sighting));
+            taken.dedup_by_key(|full| full.number);
             taken
         })
     }
@@ -109,10 +133,8 @@ impl<'a> UnseenChanges<'a> {
         revisions: RangeInclusive<i64>,
         mut kept: Option<&mut KeptChanges>,
     ) -> bool {
-        let (index, taken) = (
-            self.index.get_or_init(|| WatchIndex::of(self.watches)),
-            self.taken(),
-        );
+        let index = self.index.get_or_init(|| WatchIndex::of(self.watches));
+        let taken = self.taken();
         let (least, mut revision) = revisions.into_inner();
         while revision >= least {
             if let Some(watch) = index.covering(key, revision) {
@@ -122,13 +144,13 @@ impl<'a> UnseenChanges<'a> {
                         .extend(spanning(self.history, watch.op, revision));
                 }
                 revision = watch.first - 1;
-            } else if let Ok(end) = taken.binary_search_by_key(&revision, |it| it.0) {
+            } else if let Ok(end) = taken.binary_search_by_key(&revision, |full| full.number) {
                 let run = &taken[run_start(taken, end)..=end];
                 if let Some(kept) = &mut kept {
-                    let needed = run.iter().rev().take_while(|it| it.0 >= least);
-                    needed.for_each(|it| kept.keep(*it));
+                    let needed = run.iter().rev().take_while(|full| full.number >= least);
+                    needed.for_each(|full| kept.keep(*full));
                 }
-                revision = run[0].0 - 1;
+                revision = run[0].number - 1;
             } else {
                 return true;
             }
@@ -140,29 +162,34 @@ impl<'a> UnseenChanges<'a> {
     /// changes of that kind that they have to explain besides.
     pub(super) fn keep_makers(&self, kind: ChangeKind, kept: &mut KeptChanges) {
         let mut makers = self.makers(kind).to_vec();
-        makers.order_by(|it| it.1);
-        for (_, op) in makers {
+        makers.order_by(|maker| maker.op);
+        for OpenUpdate { op, .. } in makers {
             kept.operations.push(op);
             if let Some(past) = self.progress.past(self.history, op, -1) {
                 kept.keep(past);
             }
         }
-        for (it, &key) in self.store.all.iter().zip(&self.keys.of_change) {
-            if (key, it.change.1 == Value::Null) == kind && !it.is_acknowledged(self.history) {
-                kept.keep((it.revision, it.shown_by));
+        for (revised, &key) in self.store.all.iter().zip(&self.keys.of_change) {
+            if key == kind.key
+                && revised.is_removal() == kind.removes
+                && !revised.is_acknowledged(self.history)
+            {
+                kept.keep(revised.sighting());
             }
         }
     }
 }
 
 /// Where the run of consecutive revisions begins that ends at this place.
-fn run_start(taken: &[(i64, u32)], end: usize) -> usize {
-    let (mut low, mut high) = (0, end);
+fn run_start(taken: &[NumberedOp], end: usize) -> usize {
+    let mut low = 0;
+    let mut high = end;
     while low < high {
         let middle = low.midpoint(high);
-        match taken[end].0.abs_diff(taken[middle].0) == (end - middle) as u64 {
-            true => high = middle,
-            false => low = middle + 1,
+        if taken[end].number.abs_diff(taken[middle].number) == (end - middle) as u64 {
+            high = middle;
+        } else {
+            low = middle + 1;
         }
     }
     low
