@@ -36,13 +36,19 @@ impl Question {
             },
             allows_debts: header.get("negative-balances") == Some(&Value::Bool(true)),
         };
-        let Some(refused) = question.levels.iter().find(|it| !question.admits(**it)) else {
+        let Some(refused) = question
+            .levels
+            .iter()
+            .find(|level| !question.admits(**level))
+        else {
             return Ok(question);
         };
-        let forms = Level::all().iter().filter(|it| it.rule() == refused.rule());
+        let forms = Level::all()
+            .iter()
+            .filter(|level| level.rule() == refused.rule());
         let forms: Vec<&str> = forms
-            .filter(|it| question.admits(**it))
-            .map(|it| it.name())
+            .filter(|level| question.admits(**level))
+            .map(|level| level.name())
             .collect();
         Err(format!(
             "{refused} needs real time, and this history has no times of calls and returns; ask \
@@ -57,7 +63,7 @@ impl Question {
     }
 }
 
-/// Every level of a history.
+/// Which isolation levels a history keeps and breaks, with the evidence.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Assessment {
@@ -82,19 +88,19 @@ pub struct Assessment {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Contradiction {
-    /// The levels that it stands for; never empty.
+    /// The levels that these transactions are shown to break; never empty.
     pub levels: Vec<Level>,
     /// The name that people know, such as "write skew".
     pub name: &'static str,
     /// Elle's names for it, such as `G2-item`.
     pub anomalies: Vec<String>,
-    /// Its cycle; or, if it has none, the reads that it is about.
+    /// The edges of the contradiction's cycle; or, if it has none, the reads that it is about.
     pub dependencies: Vec<Dependency>,
     /// The erased history, and its words. They call its transactions T1, T2, ... in their order.
     pub evidence: Counterexample,
     /// The initial values of the erased history's keys, where null does not stand for them.
     pub first_values: FirstValues,
-    /// Whether it may keep its level if keys are deleted as in SQL.
+    /// Whether these transactions may keep the level after all, if keys are deleted as in SQL.
     pub(super) rests_on_deletes: bool,
 }
 
@@ -102,12 +108,12 @@ pub struct Contradiction {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Dependency {
-    /// The earlier one, by its place in the erased history.
+    /// The earlier transaction, by its place in the erased history.
     pub from: u32,
-    /// The later one.
+    /// The later transaction.
     pub to: u32,
-    /// Why.
+    /// The kind of dependency.
     pub why: Why,
-    /// The key that shows it.
+    /// The key on which the dependency shows.
     pub key: Option<Value>,
 }

@@ -13,10 +13,11 @@ const WEAKEST: [Level; 2] = [Level::ConsistentView, Level::RepeatableRead];
 
 type Audit = Operation<Call, Answer>;
 
-/// Judges the reads among so many operations.
+/// Judges the reads of all balances, `audits`, in a history of `count` operations.
 pub(super) fn assess(audits: &[Audit], count: usize, question: &Question) -> (Verdict, Assessment) {
     let found = contradiction(audits, count, question);
-    let is_broken = |level: &Level| found.is_some() && WEAKEST.iter().any(|it| level.implies(*it));
+    let is_broken =
+        |level: &Level| found.is_some() && WEAKEST.iter().any(|weakest| level.implies(*weakest));
     let asked = question
         .levels
         .iter()
@@ -29,25 +30,25 @@ pub(super) fn assess(audits: &[Audit], count: usize, question: &Question) -> (Ve
         }
         _ => Verdict::Linearizable(Witness::default()),
     };
-    let standing = |it: &Level| {
-        (
-            *it,
-            if is_broken(it) {
-                Standing::Broken
-            } else {
-                Standing::Undecided
-            },
-        )
+    let standing = |level: &Level| {
+        if is_broken(level) {
+            (*level, Standing::Broken)
+        } else {
+            (*level, Standing::Undecided)
+        }
     };
     let assessment = Assessment {
         asked,
         levels: Level::all()
             .iter()
-            .filter(|it| question.admits(**it))
+            .filter(|level| question.admits(**level))
             .map(standing)
             .collect(),
         broken_at: WEAKEST.into_iter().filter(is_broken).collect(),
-        anomalies: found.iter().flat_map(|it| it.anomalies.clone()).collect(),
+        anomalies: found
+            .iter()
+            .flat_map(|contradiction| contradiction.anomalies.clone())
+            .collect(),
         contradictions: found.into_iter().collect(),
         ..Assessment::default()
     };
@@ -61,10 +62,10 @@ fn balances(audit: &Audit) -> Vec<(String, &Value)> {
     match &answer.value {
         Some(Value::Map(accounts)) => accounts
             .iter()
-            .map(|it| (it.0.to_string(), &it.1))
+            .map(|(account, balance)| (account.to_string(), balance))
             .collect(),
         Some(Value::List(balances)) => (0..)
-            .map(|it: u32| it.to_string())
+            .map(|account: u32| account.to_string())
             .zip(&**balances)
             .collect(),
         _ => Vec::new(),
@@ -72,7 +73,7 @@ fn balances(audit: &Audit) -> Vec<(String, &Value)> {
 }
 
 /// The balances in full, so that a reader can add them up.
-fn listed((number, audit): (u32, &Audit)) -> String {
+fn listed(number: u32, audit: &Audit) -> String {
     let all = balances(audit)
         .into_iter()
         .map(|(account, balance)| format!("{account}: {balance}"));
@@ -112,7 +113,8 @@ fn contradiction(audits: &[Audit], count: usize, question: &Question) -> Option<
     let first = audits.first()?;
     let total = question.total.map_or_else(|| sum(first), i128::from);
     let (name, gist, shown) = audits.iter().find_map(|audit| {
-        let (sum, alone) = (sum(audit), vec![audit.clone()]);
+        let sum = sum(audit);
+        let alone = vec![audit.clone()];
         Some(match (wrong_account(audit, question), question.total) {
             (Some((name, gist)), _) => (name, gist, alone),
             _ if sum == total => return None,
@@ -130,8 +132,11 @@ fn contradiction(audits: &[Audit], count: usize, question: &Question) -> Option<
     })?;
     let explanation = Explanation {
         headline: format!("{name}: {gist}."),
-        sentences: (1..).zip(&shown).map(listed).collect(),
-        marked: shown.iter().map(|it| it.call.index).collect(),
+        sentences: (1..)
+            .zip(&shown)
+            .map(|(number, audit)| listed(number, audit))
+            .collect(),
+        marked: shown.iter().map(|audit| audit.call.index).collect(),
         ..Explanation::default()
     };
     Some(Contradiction {

@@ -9,8 +9,9 @@ use super::{explain, oracle};
 use crate::spec::budget::Budget;
 use crate::spec::verdict::{Exhausted, PartitionWitness, Reason, Standing, Verdict, Witness};
 
-/// A contradiction of more transactions stands for no second level, which may have a smaller one.
-const FEW: usize = 4;
+/// A contradiction of more transactions than this is not reused for a second level, which may have
+/// a smaller one.
+const SHARED_MAX: usize = 4;
 
 /// The verdict and, if `surveys`, a contradiction for each of the weakest broken levels.
 pub(super) fn conclude(
@@ -18,22 +19,19 @@ pub(super) fn conclude(
     surveys: bool,
     budget: &Budget,
 ) -> (Verdict, Assessment) {
+    let first_asked = |standing: Standing| {
+        let mut asked = ladder.question.levels.iter().copied();
+        asked.find(|&level| ladder.standing(level) == standing)
+    };
     let worst = [Standing::Broken, Standing::Undecided, Standing::Holds]
         .into_iter()
-        .find_map(|it| {
-            ladder
-                .question
-                .levels
-                .iter()
-                .copied()
-                .find(|&level| ladder.standing(level) == it)
-        });
+        .find_map(first_asked);
     let mut assessment = Assessment {
         asked: worst,
         levels: ladder
             .levels()
             .into_iter()
-            .map(|it| (it, ladder.standing(it)))
+            .map(|level| (level, ladder.standing(level)))
             .collect(),
         strongest: ladder.edge(Standing::Holds),
         broken_at: ladder.edge(Standing::Broken),
@@ -43,31 +41,29 @@ pub(super) fn conclude(
     let refuted = Some(worst.unwrap_or(Level::ReadUncommitted)).filter(is_broken);
     let weakest = refuted.map(|refuted| {
         let mut edge = assessment.broken_at.iter().copied();
-        edge.find(|&it| ladder.implies(refuted, it))
+        edge.find(|&level| ladder.implies(refuted, level))
             .unwrap_or(refuted)
     });
     let others = assessment
         .broken_at
         .iter()
         .copied()
-        .filter(|&it| surveys && Some(it) != weakest);
+        .filter(|&level| surveys && Some(level) != weakest);
     let shown: Vec<Level> = weakest.into_iter().chain(others).collect();
     match contradictions(ladder, &shown, budget) {
         Ok(found) => assessment.contradictions = found,
         Err(problem) => return withdrawn(Reason::EvidenceFailed(problem), worst),
     }
     let first = assessment.contradictions.first();
-    if let Some(doubt) = refuted.zip(first).and_then(|it| doubt(ladder, it)) {
+    if let Some((asked, found)) = refuted.zip(first)
+        && let Some(doubt) = doubt(ladder, asked, found)
+    {
         return withdrawn(doubt, worst);
     }
     assessment.anomalies = anomalies(ladder, &assessment.contradictions);
-    let verdict = match assessment
-        .contradictions
-        .first()
-        .filter(|_| refuted.is_some())
-    {
-        Some(first) => Verdict::Illegal(Box::new(first.evidence.clone())),
-        None => unrefuted(ladder, &mut assessment),
+    let verdict = match assessment.contradictions.first() {
+        Some(first) if refuted.is_some() => Verdict::Illegal(Box::new(first.evidence.clone())),
+        _ => unrefuted(ladder, &mut assessment),
     };
     (verdict, assessment)
 }
@@ -77,10 +73,10 @@ fn undecided(reason: Reason) -> Verdict {
 }
 
 /// Why a contradiction proves nothing about the levels that were asked for, if it does not.
-fn doubt(ladder: &Ladder<'_>, (asked, found): (Level, &Contradiction)) -> Option<Reason> {
+fn doubt(ladder: &Ladder<'_>, asked: Level, found: &Contradiction) -> Option<Reason> {
     let levels = ladder.question.levels.iter();
-    let mut broken = levels.filter(|it| ladder.standing(**it) == Standing::Broken);
-    (found.rests_on_deletes && broken.all(|it| oracle::minds_deletes(*it))).then(|| {
+    let mut broken = levels.filter(|level| ladder.standing(**level) == Standing::Broken);
+    (found.rests_on_deletes && broken.all(|level| oracle::minds_deletes(*level))).then(|| {
         Reason::Reading(format!(
             "{asked} is violated ({}) if each delete conflicts with all other writes of its key. In \
              SQL it need not: a delete that finds no row writes nothing, and a row that is \
@@ -99,6 +95,8 @@ fn withdrawn(reason: Reason, asked: Option<Level>) -> (Verdict, Assessment) {
     (undecided(reason), nothing)
 }
 
+/// The verdict if no level that was asked for is broken: a witness, or the reason why there is
+/// none.
 fn unrefuted(ladder: &Ladder<'_>, assessment: &mut Assessment) -> Verdict {
     let level = assessment.asked.unwrap_or(Level::StrictSerializable);
     if let (Standing::Holds, Some((found_for, order))) =
@@ -107,7 +105,7 @@ fn unrefuted(ladder: &Ladder<'_>, assessment: &mut Assessment) -> Verdict {
         assessment.witnessed = Some(found_for);
         let order = order
             .iter()
-            .map(|&it| ladder.decider.history.index(it))
+            .map(|&transaction| ladder.decider.history.index(transaction))
             .collect();
         let partitions = vec![PartitionWitness { key: None, order }];
         return Verdict::Linearizable(Witness { partitions });
@@ -128,7 +126,8 @@ fn unrefuted(ladder: &Ladder<'_>, assessment: &mut Assessment) -> Verdict {
     )
 }
 
-/// One for each level, unless brute force finds that an earlier one breaks that level too.
+/// A contradiction for each level, unless brute force finds that an earlier one breaks that level
+/// too.
 fn contradictions(
     ladder: &Ladder<'_>,
     levels: &[Level],
@@ -136,10 +135,11 @@ fn contradictions(
 ) -> Result<Vec<Contradiction>, String> {
     let mut found: Vec<(Contradiction, Vec<Transaction>)> = Vec::new();
     for &level in levels {
-        if let Some(earlier) = found.iter_mut().find(|(found, part)| {
-            part.len() <= FEW && oracle::holds_from(&found.first_values, part, level) == Some(false)
+        if let Some((earlier, _)) = found.iter_mut().find(|(found, part)| {
+            part.len() <= SHARED_MAX
+                && oracle::holds_from(&found.first_values, part, level) == Some(false)
         }) {
-            earlier.0.levels.push(level);
+            earlier.levels.push(level);
         } else if let Some(suspects) = ladder.refutation(level) {
             found.push(explain::contradiction(
                 &ladder.decider,
@@ -149,7 +149,10 @@ fn contradictions(
             )?);
         }
     }
-    Ok(found.into_iter().map(|it| it.0).collect())
+    Ok(found
+        .into_iter()
+        .map(|(contradiction, _)| contradiction)
+        .collect())
 }
 
 fn anomalies(ladder: &Ladder<'_>, contradictions: &[Contradiction]) -> Vec<String> {
@@ -164,9 +167,13 @@ fn anomalies(ladder: &Ladder<'_>, contradictions: &[Contradiction]) -> Vec<Strin
         .against(Rule::Serializable);
     let shown = contradictions
         .iter()
-        .flat_map(|it| &it.anomalies)
+        .flat_map(|contradiction| &contradiction.anomalies)
         .map(String::as_str);
-    for name in shown.chain(flaws.flat_map(|it| it.kind.anomalies()).map(|it| &**it)) {
+    for name in shown.chain(
+        flaws
+            .flat_map(|flaw| flaw.kind.anomalies())
+            .map(|name| &**name),
+    ) {
         if !anomalies.iter().any(|known| known == name) {
             anomalies.push(name.to_owned());
         }

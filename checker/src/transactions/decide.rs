@@ -25,7 +25,8 @@ use versions::Versions;
 /// Decides the levels of one history, and shares between them what it has recovered.
 pub(super) struct LevelDecider<'a> {
     pub(super) history: &'a Transactions,
-    /// With the rows that predicates missed, and without.
+    /// The recovered versions: first counting the rows that predicates missed, then allowing
+    /// phantoms.
     versions: [OnceCell<Versions<'a>>; 2],
     /// Whether rows that predicates left out have no steps, so that no order can be searched for.
     defers_rows: bool,
@@ -75,9 +76,10 @@ impl<'a> LevelDecider<'a> {
         attribution::order(self.history, level, &order, &decide, meter)
     }
 
-    /// The same without the open reads.
+    /// Like [`decide`](Self::decide), but ignores the open reads.
     fn decide_steps(&self, level: Level, meter: &mut Meter<'_>) -> Result<Vec<u32>, Setback> {
-        let (rule, precedence) = (level.rule(), level.precedence());
+        let rule = level.rule();
+        let precedence = level.precedence();
         meter.check()?;
         meter.spend(self.history.spans().len());
         if rule == Rule::Serializable && precedence != Precedence::PerKey {
@@ -107,6 +109,8 @@ impl<'a> LevelDecider<'a> {
             _ => order = search::order(versions, rule, &mut graph, &order, meter)?,
         }
         let owners = order.into_iter().filter_map(|node| graph.owner(node));
-        Ok(owners.filter(|&it| versions.takes_part(it, rule)).collect())
+        Ok(owners
+            .filter(|&transaction| versions.takes_part(transaction, rule))
+            .collect())
     }
 }

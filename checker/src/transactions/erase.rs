@@ -14,7 +14,8 @@ pub(super) struct Eraser {
     /// A key, and a value that no transaction of the whole history wrote to it. It stays.
     pub(super) garbage: Option<(Value, Value)>,
     pub(super) first_values: FirstValues,
-    /// By the index of a transaction, and the key or predicate of a read that found nothing.
+    /// The possible causes of each read that found nothing, by the index of its transaction and by
+    /// its key or predicate.
     pub(super) needs: FxHashMap<(u64, Value), Vec<CauseNeeded>>,
 }
 
@@ -24,7 +25,7 @@ pub(super) struct CauseNeeded {
     pub(super) writer: Option<u64>,
     pub(super) key: Value,
     pub(super) value: Value,
-    /// How often its transaction makes it.
+    /// How often that transaction writes this value to the key.
     pub(super) times: usize,
 }
 
@@ -34,19 +35,21 @@ type PartWrites<'a> = FxHashMap<&'a Value, Vec<(u64, &'a Value)>>;
 impl CauseNeeded {
     fn is_among(&self, writes: &PartWrites<'_>) -> bool {
         let writes = writes.get(&self.key).into_iter().flatten();
-        let same = writes.filter(|it| Some(it.0) == self.writer && *it.1 == self.value);
+        let same =
+            writes.filter(|&&(writer, value)| Some(writer) == self.writer && *value == self.value);
         same.count() >= self.times
     }
 }
 
 impl Eraser {
-    /// A list loses the elements that no transaction here appends, a predicate such rows, and a
-    /// read of such a register's value goes altogether. So does a read that found nothing, if the
-    /// part lacks a write that may be the cause.
+    /// Erases from the answers of `part` what no transaction of `part` wrote. A list loses such
+    /// elements, a predicate read loses such rows, and a read of such a register value is dropped.
+    /// So is a read that found nothing, if the part lacks a write that may be the cause.
     pub(super) fn erase(&self, part: &[Transaction]) -> Vec<Transaction> {
-        let (mut writes, mut kept) = (PartWrites::default(), FxHashSet::default());
+        let mut writes = PartWrites::default();
+        let mut kept = FxHashSet::default();
         for transaction in part {
-            for write in transaction.input.iter().filter(|it| !it.verb.reads()) {
+            for write in transaction.input.iter().filter(|micro| !micro.verb.reads()) {
                 kept.insert((&write.key, &write.value));
                 let of_key = writes.entry(&write.key).or_default();
                 of_key.push((transaction.call.index, &write.value));
@@ -60,29 +63,36 @@ impl Eraser {
                 value if micro.verb != Verb::Read || first == Some(value) => value.clone(),
                 Value::Null => {
                     let mut needs = self.needs_of(reader, micro);
-                    needs
-                        .all(|it| it.is_among(&writes))
-                        .then_some(Value::Null)?
+                    if !needs.all(|cause| cause.is_among(&writes)) {
+                        return None;
+                    }
+                    Value::Null
                 }
                 Value::List(elements) if !self.registers.contains(&micro.key) => {
-                    let is_first = |it| matches!(first, Some(Value::List(all)) if all.contains(it));
-                    let elements = elements.iter().filter(|it| is_kept(it) || is_first(it));
+                    let is_first =
+                        |element| matches!(first, Some(Value::List(all)) if all.contains(element));
+                    let elements = elements
+                        .iter()
+                        .filter(|element| is_kept(element) || is_first(element));
                     Value::list(elements.cloned())
                 }
                 value => Some(value).filter(is_kept)?.clone(),
             };
             Some(Micro::new(micro.verb, micro.key.clone(), value))
         };
-        let of = |it: &Transaction| {
-            let micros = it.input.iter().filter_map(|micro| erased(it, micro));
-            it.with(micros.collect(), it.outcome.clone())
+        let of = |transaction: &Transaction| {
+            let micros = transaction
+                .input
+                .iter()
+                .filter_map(|micro| erased(transaction, micro));
+            transaction.with(micros.collect(), transaction.outcome.clone())
         };
         let mut erased: Vec<Transaction> = part.iter().map(of).collect();
         let first = self.first_values_of(&erased, false);
         kept.extend(&first);
         for (reader, erased) in part.iter().zip(&mut erased) {
-            erased.input.retain_mut(|it| {
-                it.verb != Verb::Select || self.erase_rows(reader, it, &kept, (&writes, &first))
+            erased.input.retain_mut(|micro| {
+                micro.verb != Verb::Select || self.erase_rows(reader, micro, &kept, &writes, &first)
             });
         }
         erased
@@ -95,20 +105,26 @@ impl Eraser {
         reader: &Transaction,
         select: &mut Micro,
         kept: &FxHashSet<(&Value, &Value)>,
-        (writes, first): (&PartWrites<'_>, &FirstValues),
+        writes: &PartWrites<'_>,
+        first: &FirstValues,
     ) -> bool {
         let rows = select.rows().unwrap_or_default().into_iter();
-        let (rows, gone): (Vec<_>, Vec<_>) = rows.partition(|it| kept.contains(&(&it.0, &it.1)));
+        let (rows, gone): (Vec<_>, Vec<_>) =
+            rows.partition(|(key, value)| kept.contains(&(key, value)));
         let unexplained = self.needs_of(reader, select);
-        let unexplained = unexplained.filter(|it| !it.is_among(writes));
+        let unexplained = unexplained.filter(|cause| !cause.is_among(writes));
         let mut lacking = unexplained
-            .map(|it| &it.key)
-            .chain(gone.iter().map(|it| &it.0));
+            .map(|cause| &cause.key)
+            .chain(gone.iter().map(|(key, _)| key));
         let is_true = !lacking.any(|key| {
-            let values = writes.get(key).into_iter().flatten().map(|it| it.1);
+            let values = writes
+                .get(key)
+                .into_iter()
+                .flatten()
+                .map(|&(_, value)| value);
             values
                 .chain(first.get(key))
-                .any(|it| select.selects(key, it))
+                .any(|value| select.selects(key, value))
         });
         if !gone.is_empty() {
             *select = select.with_rows(rows);
@@ -127,12 +143,12 @@ impl Eraser {
         if self.first_values.is_empty() {
             return FirstValues::new();
         }
-        let mut keys = Vec::from_iter(self.garbage.as_ref().map(|it| it.0.clone()));
-        for micro in part.iter().flat_map(|it| &it.input) {
+        let mut keys = Vec::from_iter(self.garbage.as_ref().map(|(key, _)| key.clone()));
+        for micro in part.iter().flat_map(|transaction| &transaction.input) {
             if micro.verb != Verb::Select {
                 keys.push(micro.key.clone());
             } else if with_rows {
-                keys.extend(micro.rows().into_iter().flatten().map(|it| it.0));
+                keys.extend(micro.rows().into_iter().flatten().map(|(key, _)| key));
             }
         }
         let first = |key: Value| Some((key.clone(), self.first_values.get(&key)?.clone()));

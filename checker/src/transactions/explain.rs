@@ -23,7 +23,8 @@ const STEPS_MAX: usize = 200;
 const AS_IN_SQL: &str = "This takes each delete for a write that conflicts with all other writes of \
                          its key. In SQL that need not be so.";
 
-/// The contradiction, and its transactions.
+/// Shrinks, confirms and explains a violation of `level`. Returns it with the transactions that
+/// remain.
 ///
 /// # Errors
 /// Says that the evidence did not hold.
@@ -40,7 +41,8 @@ pub(super) fn contradiction(
         Some(false) => ConfirmedBy::Oracle,
         None => ConfirmedBy::Finder,
     };
-    let columns = Transactions::starting_as(&first_values, &part).map_err(|it| it.to_string())?;
+    let columns =
+        Transactions::starting_as(&first_values, &part).map_err(|error| error.to_string())?;
     let Account {
         name,
         anomalies,
@@ -51,18 +53,22 @@ pub(super) fn contradiction(
     sentences.extend(words::circumstances(&columns));
     let rests_on_deletes =
         oracle::minds_deletes(level) && oracle::holds_as_in_sql(&first_values, &part, level);
-    sentences.extend(rests_on_deletes.then(|| AS_IN_SQL.to_owned()));
+    if rests_on_deletes {
+        sentences.push(AS_IN_SQL.to_owned());
+    }
     let mut others = anomalies.clone();
-    others.retain(|it| it.replace('-', " ").trim_end_matches('s') != name.trim_end_matches('s'));
+    others.retain(|other| {
+        other.replace('-', " ").trim_end_matches('s') != name.trim_end_matches('s')
+    });
     let known_as = if others.is_empty() {
         String::new()
     } else {
         format!(" ({})", others.join(", "))
     };
-    let edge = |it: &Dependency| CycleEdge {
-        from: columns.index(it.from),
-        to: columns.index(it.to),
-        why: it.why,
+    let edge = |dependency: &Dependency| CycleEdge {
+        from: columns.index(dependency.from),
+        to: columns.index(dependency.to),
+        why: dependency.why,
     };
     let mut joints = dependencies.iter().zip(dependencies.iter().cycle().skip(1));
     let is_cycle = !dependencies.is_empty() && joints.all(|(a, b)| a.to == b.from);
@@ -74,7 +80,10 @@ pub(super) fn contradiction(
         explanation: Explanation {
             headline: format!("{name}{known_as}: {gist}."),
             sentences,
-            marked: part.iter().map(|it| it.call.index).collect(),
+            marked: part
+                .iter()
+                .map(|transaction| transaction.call.index)
+                .collect(),
             cycle: is_cycle.then(|| dependencies.iter().map(edge).collect()),
             accusations: Vec::new(),
         },
@@ -111,24 +120,30 @@ fn plain_account(history: &Transactions, level: Level) -> Option<Account> {
     let decider = LevelDecider::new(history);
     let versions = decider.versions(level.rule());
     let flaw = versions.flaws.against(level.rule()).next();
-    let is_cycle = flaw.is_none_or(|it| it.kind.is_cycle());
+    let is_cycle = flaw.is_none_or(|flaw| flaw.kind.is_cycle());
     let is_short = history.all_steps().len() <= STEPS_MAX;
-    let cycle = (is_cycle && is_short)
-        .then(|| circle::account(versions, level))
-        .flatten();
-    cycle.or_else(|| flaw.map(|flaw| flaws::account(history, flaw)))
+    if is_cycle
+        && is_short
+        && let Some(cycle) = circle::account(versions, level)
+    {
+        return Some(cycle);
+    }
+    flaw.map(|flaw| flaws::account(history, flaw))
 }
 
 fn as_recorded(part: &[Transaction]) -> RecordedHistory {
     let mut last = rustc_hash::FxHashMap::default();
-    let operations = (0..).zip(part).map(|(number, it): (u32, &Transaction)| {
-        let mut operation = it.as_recorded();
-        let before = match it.returned {
-            Some(_) => last.insert(it.process, number),
-            None => last.get(&it.process).copied(),
-        };
-        operation.after = before.filter(|&before| part[before as usize].returned > Some(it.called));
-        operation
-    });
+    let operations = (0..)
+        .zip(part)
+        .map(|(number, transaction): (u32, &Transaction)| {
+            let mut operation = transaction.as_recorded();
+            let before = match transaction.returned {
+                Some(_) => last.insert(transaction.process, number),
+                None => last.get(&transaction.process).copied(),
+            };
+            operation.after =
+                before.filter(|&before| part[before as usize].returned > Some(transaction.called));
+            operation
+        });
     History::from_operations(operations.collect())
 }

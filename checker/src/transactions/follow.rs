@@ -23,7 +23,7 @@ use crate::spec::budget::Budget;
 use crate::spec::verdict::{Exhausted, Reason};
 use settled::SettledDatabase;
 
-/// So many events stay in the window: time for reads to show the order of their writes.
+/// How many events stay in the window, so that reads have time to show the order of their writes.
 const LAG: Position = 2_000;
 
 /// The steps of a search in one window.
@@ -39,7 +39,7 @@ pub struct Follower {
     open: FxHashMap<u64, Position>,
     now: Position,
     judged_at: Position,
-    /// `None` once the window slides.
+    /// The state after the settled transactions; `None` once the window slides.
     settled: Option<SettledDatabase>,
     /// Whether the settled value of a register may be a guess.
     has_blind_writes: bool,
@@ -82,7 +82,7 @@ impl Follower {
         }
     }
 
-    /// Keeps the transactions of so many events at least, instead of 2,000.
+    /// Keeps the transactions of at least the last `events` events, instead of 2,000.
     #[must_use]
     pub fn keeping(self, events: u32) -> Self {
         Follower {
@@ -93,10 +93,13 @@ impl Follower {
 
     /// Leaves everything to a full check, for a history without real time or with initial values.
     pub fn give_up(&mut self) {
-        (self.has_given_up, self.settled, self.window) = (true, None, Vec::new());
+        self.has_given_up = true;
+        self.settled = None;
+        self.window = Vec::new();
     }
 
-    /// Takes what was paired; how many transactions completed.
+    /// Drains the calls and outcomes in `paired` into the window, and returns how many transactions
+    /// completed.
     pub fn tell(&mut self, paired: &mut Vec<Paired>) -> u64 {
         let mut completed = 0;
         for event in paired.drain(..) {
@@ -111,7 +114,7 @@ impl Follower {
                 self.give_up();
             }
         }
-        // Each look is paid for by more new events than the window has transactions.
+        // Judging only after more new events than the window has transactions amortises its cost.
         if (self.now - self.judged_at) as usize > self.window.len() + self.lag as usize {
             self.catch_up();
         }
@@ -128,7 +131,9 @@ impl Follower {
                 origin,
                 ..
             } => {
-                let input = micros_of(&call, None).ok().filter(|it| !it.is_empty())?;
+                let input = micros_of(&call, None)
+                    .ok()
+                    .filter(|micros| !micros.is_empty())?;
                 self.note_kinds(&input)?;
                 self.open.insert(operation, self.now);
                 self.window.push(Transaction {
@@ -149,7 +154,9 @@ impl Follower {
                 origin,
             } => {
                 let called = self.open.remove(&operation)?;
-                let at = self.window.partition_point(|it| it.called < called);
+                let at = self
+                    .window
+                    .partition_point(|transaction| transaction.called < called);
                 let ended = &mut self.window[at];
                 ended.end = Some(origin);
                 ended.returned = (outcome != Outcome::Unknown).then_some(self.now);
@@ -157,14 +164,17 @@ impl Follower {
                     Outcome::Completed(answer) => {
                         let told = micros_of(&call, Some(&answer)).ok();
                         // Writes that no call announces look like garbage while they are open.
-                        ended.input = told.filter(|it| it.len() <= ended.input.len())?;
-                        (!ended.input.iter().any(Micro::deletes)).then_some(())?;
+                        ended.input = told.filter(|micros| micros.len() <= ended.input.len())?;
+                        if ended.input.iter().any(Micro::deletes) {
+                            return None;
+                        }
                         Outcome::Completed(())
                     }
                     Outcome::Failed => Outcome::Failed,
                     Outcome::Unknown => {
                         // Its reads have no answers, so nothing says which values it replaced.
-                        let overwrites = |it: &Micro| matches!(it.verb, Verb::Write | Verb::Insert);
+                        let overwrites =
+                            |micro: &Micro| matches!(micro.verb, Verb::Write | Verb::Insert);
                         self.has_blind_writes |= ended.input.iter().any(overwrites);
                         Outcome::Unknown
                     }
@@ -174,7 +184,8 @@ impl Follower {
         Some(())
     }
 
-    /// `None` if a read that finds nothing may have a cause that has left the window.
+    /// Notes which kinds of micro-operations occur. Returns `None` if the follower must give up,
+    /// because a read that finds nothing may have a cause that has left the window.
     fn note_kinds(&mut self, micros: &[Micro]) -> Option<()> {
         for (at, micro) in micros.iter().enumerate() {
             match (micro.verb, &mut self.rows) {
@@ -195,14 +206,17 @@ impl Follower {
                 }
                 _ if self.has_blind_writes => {}
                 _ => {
-                    self.has_blind_writes = micros[..at].iter().rev().all(|it| it.key != micro.key);
+                    self.has_blind_writes = micros[..at]
+                        .iter()
+                        .rev()
+                        .all(|earlier| earlier.key != micro.key);
                 }
             }
         }
         (!self.has_queries || self.rows.is_some()).then_some(())
     }
 
-    /// Judges what it has been told.
+    /// Judges the window now, if it has new events.
     pub fn catch_up(&mut self) {
         if std::mem::replace(&mut self.judged_at, self.now) == self.now || self.has_given_up {
             return;
@@ -219,7 +233,7 @@ impl Follower {
                 self.settled = None;
                 let oldest = self.now.saturating_sub(self.lag);
                 self.window
-                    .retain(|it| it.called > oldest || it.end.is_none());
+                    .retain(|transaction| transaction.called > oldest || transaction.end.is_none());
             }
         }
     }
@@ -227,10 +241,16 @@ impl Follower {
     /// Judges the window as it was at a position.
     fn judge(&self, then: Position) -> WindowFinding {
         let as_it_was = || {
-            let mut part =
-                self.window[..self.window.partition_point(|it| it.called <= then)].to_vec();
-            for open in part.iter_mut().filter(|it| it.returned > Some(then)) {
-                (open.outcome, open.returned) = (Outcome::Unknown, None);
+            let mut part = self.window[..self
+                .window
+                .partition_point(|transaction| transaction.called <= then)]
+                .to_vec();
+            for open in part
+                .iter_mut()
+                .filter(|transaction| transaction.returned > Some(then))
+            {
+                open.outcome = Outcome::Unknown;
+                open.returned = None;
             }
             part
         };
@@ -238,10 +258,10 @@ impl Follower {
             let mut part = as_it_was();
             let answered = part
                 .iter_mut()
-                .filter(|it| it.outcome == Outcome::Completed(()));
+                .filter(|transaction| transaction.outcome == Outcome::Completed(()));
             let mut reads = answered
-                .flat_map(|it| &mut it.input)
-                .filter(|it| it.verb.reads());
+                .flat_map(|transaction| &mut transaction.input)
+                .filter(|micro| micro.verb.reads());
             let is_certain = match reads.try_for_each(|read| settled.rebase(read)) {
                 Err(mismatch) => !mismatch.rests_on_a_guess,
                 Ok(()) => match decide(&part, Level::StrictSerializable) {
@@ -263,18 +283,24 @@ impl Follower {
     }
 
     fn first_illegal(&self) -> Origin {
-        let mut ends: Vec<Position> = self.window.iter().filter_map(|it| it.returned).collect();
+        let mut ends: Vec<Position> = self
+            .window
+            .iter()
+            .filter_map(|transaction| transaction.returned)
+            .collect();
         ends.sort_unstable();
         let legal =
             ends.partition_point(|&end| !matches!(self.judge(end), WindowFinding::Violation));
         let end = ends.get(legal).or(ends.last()).copied();
         self.window
             .iter()
-            .find(|it| it.returned == end)
-            .and_then(|it| it.end)
+            .find(|transaction| transaction.returned == end)
+            .and_then(|transaction| transaction.end)
             .unwrap_or_default()
     }
 
+    /// Moves the prefix of `order` that no later transaction can precede from the window into the
+    /// settled state.
     fn settle(&mut self, columns: &Transactions, order: &[u32]) {
         let Some(settled) = &mut self.settled else {
             return;
@@ -287,33 +313,36 @@ impl Follower {
         let mut is_over: Vec<bool> = columns
             .spans()
             .iter()
-            .map(|it| it.returned <= horizon)
+            .map(|span| span.returned <= horizon)
             .collect();
         // An unknown outcome has taken effect when a reader of it has returned.
         if order
             .iter()
-            .any(|&it| self.window[it as usize].returned.is_none())
+            .any(|&at| self.window[at as usize].returned.is_none())
         {
             let is_old = |reader: u32| columns.spans()[reader as usize].returned <= horizon;
-            for (_, read) in reads(columns).filter(|it| is_old(it.0)) {
+            for (_, read) in reads(columns).filter(|&(reader, _)| is_old(reader)) {
                 for writer in columns
                     .elements(read)
                     .into_iter()
-                    .map(|it| columns.writer(it))
+                    .map(|version| columns.writer(version))
                 {
                     is_over[writer as usize] |= self.window[writer as usize].end.is_some();
                 }
             }
         }
-        let is_idle = |it: &Transaction| match it.outcome {
-            Outcome::Failed => it.called <= horizon,
-            Outcome::Unknown => it.end.is_some() && it.input.iter().all(|it| it.verb.reads()),
+        let is_idle = |transaction: &Transaction| match transaction.outcome {
+            Outcome::Failed => transaction.called <= horizon,
+            Outcome::Unknown => {
+                transaction.end.is_some()
+                    && transaction.input.iter().all(|micro| micro.verb.reads())
+            }
             Outcome::Completed(()) => false,
         };
         let mut is_gone: Vec<bool> = self.window.iter().map(is_idle).collect();
         for at in order
             .iter()
-            .map(|&it| it as usize)
+            .map(|&at| at as usize)
             .take_while(|&at| is_over[at])
         {
             self.window[at]
@@ -331,12 +360,12 @@ impl Follower {
         self.violation.as_ref()
     }
 
-    /// How many transactions it holds.
+    /// How many transactions are in the window.
     pub fn window(&self) -> usize {
         self.window.len()
     }
 
-    /// The verdict on all that it was told.
+    /// The verdict on all events that the follower has received.
     pub fn finish(mut self) -> StreamVerdict {
         self.catch_up();
         match (self.violation, self.settled) {

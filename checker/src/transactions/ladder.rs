@@ -9,24 +9,31 @@ use super::verify::verify;
 use crate::spec::budget::Budget;
 use crate::spec::verdict::{Algorithm, Standing};
 
-/// A level that was not asked for gets so many steps, and so many more for each step of the
-/// history and for each of its absences: it must not hold the verdict up.
-const GLANCE: (u64, u64, u64) = (30_000_000, 200, 2_000);
+const GLANCE_BASE: u64 = 30_000_000;
+const GLANCE_PER_STEP: u64 = 200;
+const GLANCE_PER_ABSENCE: u64 = 2_000;
 
+/// The budget of a brief attempt at a level. A level that was not asked for gets no more, so that
+/// it cannot hold up the verdict.
 fn glance(history: &Transactions) -> u64 {
-    GLANCE.0
-        + GLANCE.1 * history.all_steps().len() as u64
-        + GLANCE.2 * history.absences().len() as u64
+    GLANCE_BASE
+        + GLANCE_PER_STEP * history.all_steps().len() as u64
+        + GLANCE_PER_ABSENCE * history.absences().len() as u64
 }
 
 /// The results so far for each level.
 pub(super) struct Ladder<'a> {
     pub(super) decider: LevelDecider<'a>,
     pub(super) question: &'a Question,
-    /// The levels that were tried, each with its verified order or what stands against one.
-    tried: Vec<(Level, Result<Vec<u32>, Setback>)>,
+    tried: Vec<TriedLevel>,
     pub(super) steps: u64,
     pub(super) algorithms: Vec<Algorithm>,
+}
+
+struct TriedLevel {
+    level: Level,
+    /// A verified order, or why none was found.
+    result: Result<Vec<u32>, Setback>,
 }
 
 /// The groups of levels of which a summary names the strongest and the weakest.
@@ -69,11 +76,12 @@ impl<'a> Ladder<'a> {
         Level::all()
             .iter()
             .copied()
-            .filter(|it| self.question.admits(*it))
+            .filter(|level| self.question.admits(*level))
             .collect()
     }
 
-    /// Decides the levels that were asked for, and if `surveys` glances at all others.
+    /// Decides the levels that were asked for. If `surveys`, it also makes a brief attempt at all
+    /// others.
     pub(super) fn climb(&mut self, surveys: bool, budget: &Budget) {
         let levels = self.levels();
         let asked = match &self.question.levels[..] {
@@ -83,7 +91,7 @@ impl<'a> Ladder<'a> {
         let history = self.decider.history;
         if history.deferred_rows() > 0 {
             self.attempt(levels[levels.len() - 1], glance(history), budget);
-            let is_kept = |it: &Level| self.standing(*it) == Standing::Holds;
+            let is_kept = |level: &Level| self.standing(*level) == Standing::Holds;
             let has_room = bytes_to_search(history) as u64 <= budget.bytes;
             if !levels.iter().all(is_kept) && has_room && !budget.stopped() {
                 self.decider = LevelDecider::new(history.with_deferred_rows());
@@ -92,14 +100,14 @@ impl<'a> Ladder<'a> {
         }
         let glance = glance(self.decider.history);
         // Sessions and real time narrow a search, so a stronger form is often the easier one.
-        let helps = |it: &&Level| {
-            let is_form = |of: &Level| it.rule() == of.rule() && it.implies(*of);
-            levels.last() == Some(it) || asked.iter().any(is_form)
+        let helps = |level: &&Level| {
+            let is_form = |of: &Level| level.rule() == of.rule() && level.implies(*of);
+            levels.last() == Some(level) || asked.iter().any(is_form)
         };
         let is_settled = |ladder: &Self| {
             asked
                 .iter()
-                .all(|it| ladder.standing(*it) != Standing::Undecided)
+                .all(|level| ladder.standing(*level) != Standing::Undecided)
         };
         for &level in levels.iter().rev().filter(helps) {
             if !is_settled(self) {
@@ -116,7 +124,7 @@ impl<'a> Ladder<'a> {
         }
     }
 
-    /// Glances at the levels that have not been tried.
+    /// Makes a brief attempt at each level that has not been tried.
     pub(super) fn glance_at_others(&mut self, budget: &Budget) {
         for level in self.levels().into_iter().rev() {
             if self.result(level).is_none() && !budget.stopped() {
@@ -131,26 +139,32 @@ impl<'a> Ladder<'a> {
         }
         let history = self.decider.history;
         // Without predicates, repeatable read is serializability.
-        let is_twin = |it: Level| {
-            (level.rule(), it.rule()) == (Rule::RepeatableRead, Rule::Serializable)
-                && it.precedence() == level.precedence()
+        let is_twin = |other: Level| {
+            (level.rule(), other.rule()) == (Rule::RepeatableRead, Rule::Serializable)
+                && other.precedence() == level.precedence()
         };
-        let twin = self.tried.iter().find(|it| is_twin(it.0));
-        let twin = twin.filter(|_| !history.has_predicates() && steps < u64::MAX);
+        let twin = if !history.has_predicates() && steps < u64::MAX {
+            self.tried.iter().find(|tried| is_twin(tried.level))
+        } else {
+            None
+        };
         let mut meter = Meter::new(budget, steps);
-        let result = twin.map(|it| it.1.clone()).unwrap_or_else(|| {
+        let result = twin.map(|tried| tried.result.clone()).unwrap_or_else(|| {
             let order = self.decider.decide(level, &mut meter)?;
             verify(history, level, &order, budget)?;
             Ok(order)
         });
         self.steps += meter.spent;
         self.algorithms.extend(meter.algorithms);
-        self.tried.retain(|it| it.0 != level);
-        self.tried.push((level, result));
+        self.tried.retain(|tried| tried.level != level);
+        self.tried.push(TriedLevel { level, result });
     }
 
     pub(super) fn result(&self, level: Level) -> Option<&Result<Vec<u32>, Setback>> {
-        self.tried.iter().find(|it| it.0 == level).map(|it| &it.1)
+        self.tried
+            .iter()
+            .find(|tried| tried.level == level)
+            .map(|tried| &tried.result)
     }
 
     /// Whether one level implies another in this history.
@@ -163,8 +177,11 @@ impl<'a> Ladder<'a> {
 
     /// An order that shows that a level holds, and the level that it was found for.
     pub(super) fn witness(&self, level: Level) -> Option<(Level, &[u32])> {
-        let mut stronger = self.tried.iter().filter(|it| self.implies(it.0, level));
-        stronger.find_map(|(level, result)| Some((*level, &result.as_ref().ok()?[..])))
+        let mut stronger = self
+            .tried
+            .iter()
+            .filter(|tried| self.implies(tried.level, level));
+        stronger.find_map(|TriedLevel { level, result }| Some((*level, &result.as_ref().ok()?[..])))
     }
 
     /// The suspects that show that a level is broken.
@@ -172,7 +189,7 @@ impl<'a> Ladder<'a> {
         let mut weaker = Level::all()
             .iter()
             .rev()
-            .filter(|it| self.implies(level, **it));
+            .filter(|other| self.implies(level, **other));
         weaker.find_map(|&level| match self.result(level)? {
             Err(Setback::Broken(suspects)) => Some(&suspects[..]),
             _ => None,
@@ -191,7 +208,7 @@ impl<'a> Ladder<'a> {
     /// family adds what they leave open.
     pub(super) fn edge(&self, standing: Standing) -> Vec<Level> {
         let mut alike = self.levels();
-        alike.retain(|&it| self.standing(it) == standing);
+        alike.retain(|&level| self.standing(level) == standing);
         if standing == Standing::Holds {
             alike.reverse();
         }
@@ -201,7 +218,7 @@ impl<'a> Ladder<'a> {
         };
         let mut edge: Vec<Level> = Vec::new();
         for wanted in [Family::Cycles, Family::Visibility, Family::PerKey] {
-            for &level in alike.iter().filter(|it| family(**it) == wanted) {
+            for &level in alike.iter().filter(|level| family(**level) == wanted) {
                 if !edge.iter().any(|&known| settles(known, level)) {
                     edge.push(level);
                 }

@@ -54,9 +54,8 @@ pub fn check_recording(recording: &Recording, budget: &Budget) -> Result<Judgeme
 
 /// Judges the levels that are asked for, and no others.
 pub fn check(history: &Transactions, question: &Question, budget: &Budget) -> Judgement {
-    Survey::of_asked(history, question, budget)
-        .conclude(budget)
-        .0
+    let (judgement, _) = Survey::of_asked(history, question, budget).conclude(budget);
+    judgement
 }
 
 /// Every level of a history, decided but not yet explained.

@@ -14,10 +14,12 @@ use crate::sorting::sorted_once;
 /// A set of transactions, a bit for each.
 type Subset = u64;
 
-/// So often a transaction is put behind others before the oracle gives up: enough for any eight.
+/// How many times the oracle may extend an order by a transaction before it gives up. That is
+/// enough for any eight transactions.
 const TRIES: u32 = 120_000;
 
-/// More transactions get only a short try: either they are nearly in one order, or it is hopeless.
+/// A history of more transactions than this gets fewer tries: either they are nearly in one order,
+/// or the search is hopeless.
 const FEW: usize = 12;
 
 /// With more deletes, it is taken for granted that some way to read them keeps the level.
@@ -29,7 +31,7 @@ pub fn holds(transactions: &[Transaction], level: Level) -> Option<bool> {
     holds_from(&FirstValues::new(), transactions, level)
 }
 
-/// The same for keys with first values.
+/// Like [`holds`], for keys that start with the values `first`.
 pub fn holds_from(first: &FirstValues, transactions: &[Transaction], level: Level) -> Option<bool> {
     search(first, transactions, level, &[])
 }
@@ -45,14 +47,16 @@ pub(super) fn minds_deletes(level: Level) -> bool {
 /// Whether the transactions keep a level if keys are deleted as in SQL: a delete that finds no row
 /// only reads, and a row that is inserted again is another row, so its writers need not conflict.
 pub(super) fn holds_as_in_sql(first: &FirstValues, all: &[Transaction], level: Level) -> bool {
-    let micros = all.iter().flat_map(|it| &it.input);
-    let deletes = micros.filter(|it| it.verb == Verb::Delete);
-    let keys: Vec<&Value> = deletes.map(|it| &it.key).collect();
+    let micros = all.iter().flat_map(|transaction| &transaction.input);
+    let deletes = micros.filter(|micro| micro.verb == Verb::Delete);
+    let keys: Vec<&Value> = deletes.map(|micro| &micro.key).collect();
     let holds = |idle: u32| {
         let mut all = all.to_vec();
-        let micros = all.iter_mut().flat_map(|it| &mut it.input);
-        let deletes = micros.filter(|it| it.verb == Verb::Delete).zip(0..);
-        for (delete, _) in deletes.filter(|it| idle >> it.1 & 1 == 1) {
+        let micros = all
+            .iter_mut()
+            .flat_map(|transaction| &mut transaction.input);
+        let deletes = micros.filter(|micro| micro.verb == Verb::Delete).zip(0..);
+        for (delete, _) in deletes.filter(|&(_, bit)| idle >> bit & 1 == 1) {
             delete.verb = Verb::Read;
         }
         search(first, &all, level, &keys) != Some(false)
@@ -63,7 +67,8 @@ pub(super) fn holds_as_in_sql(first: &FirstValues, all: &[Transaction], level: L
     }
 }
 
-/// Writers of the keys in `free` may overlap at any level.
+/// Tries every order of commits; `None` if there are too many. Writers of the keys in `free` may
+/// overlap at any level.
 fn search(
     first: &FirstValues,
     transactions: &[Transaction],
@@ -75,8 +80,8 @@ fn search(
     }
     let by_rows = transactions
         .iter()
-        .map(|it| by_rows(it, transactions, first));
-    let (micros, statements) = by_rows.map(|it| it.into_iter().unzip()).unzip();
+        .map(|transaction| by_rows(transaction, transactions, first));
+    let (micros, statements) = by_rows.map(|micros| micros.into_iter().unzip()).unzip();
     let mut oracle = Oracle {
         all: transactions,
         first,
@@ -94,7 +99,7 @@ fn search(
     };
     let is_garbage = |of: usize| {
         let mut reads = oracle.micros[of].iter().enumerate();
-        reads.any(|(at, it)| it.verb.reads() && !oracle.is_made_of_writes(of, at))
+        reads.any(|(at, micro)| micro.verb.reads() && !oracle.is_made_of_writes(of, at))
     };
     if (0..transactions.len()).any(is_garbage) {
         return Some(false);
@@ -113,24 +118,30 @@ fn by_rows(of: &Transaction, all: &[Transaction], first: &FirstValues) -> Vec<(M
             Outcome::Failed => micro.verb.reads() || (micro.verb == Verb::Write && micro.deletes()),
         };
         if is_void || micro.verb != Verb::Select {
-            micros.extend((!is_void).then(|| (micro.clone(), at)));
+            if !is_void {
+                micros.push((micro.clone(), at));
+            }
             continue;
         }
         let mut rows = micro.rows().unwrap_or_default();
-        let possible = all.iter().filter(|it| it.outcome != Outcome::Failed);
-        let writes = possible.flat_map(|it| &it.input);
-        let writes = writes.filter(|it| matches!(it.verb, Verb::Insert | Verb::Write));
+        let possible = all
+            .iter()
+            .filter(|transaction| transaction.outcome != Outcome::Failed);
+        let writes = possible.flat_map(|transaction| &transaction.input);
+        let writes = writes.filter(|micro| matches!(micro.verb, Verb::Insert | Verb::Write));
         let is_row = |(key, value): &(&Value, &Value)| {
-            let mut micros = all.iter().flat_map(|it| &it.input);
+            let mut micros = all.iter().flat_map(|transaction| &transaction.input);
             !matches!(value, Value::List(_))
-                || micros.any(|it| it.key == **key && !it.verb.reads() && it.verb != Verb::Append)
+                || micros.any(|micro| {
+                    micro.key == **key && !micro.verb.reads() && micro.verb != Verb::Append
+                })
         };
         for (key, value) in writes
-            .map(|it| (&it.key, &it.value))
+            .map(|micro| (&micro.key, &micro.value))
             .chain(first)
             .filter(is_row)
         {
-            if micro.selects(key, value) && rows.iter().all(|it| it.0 != *key) {
+            if micro.selects(key, value) && rows.iter().all(|(found, _)| found != key) {
                 rows.push((key.clone(), Value::Null));
             }
         }
@@ -164,22 +175,25 @@ struct View {
 fn written<'a>(micros: &'a [Micro], key: &Value) -> Vec<&'a Value> {
     let writes = micros
         .iter()
-        .filter(|it| !it.verb.reads() && it.key == *key);
-    writes.map(|it| &it.value).collect()
+        .filter(|micro| !micro.verb.reads() && micro.key == *key);
+    writes.map(|micro| &micro.value).collect()
 }
 
 impl Oracle<'_> {
     fn reads(&self) -> impl Iterator<Item = &Micro> {
-        self.micros.iter().flatten().filter(|it| it.verb.reads())
+        self.micros
+            .iter()
+            .flatten()
+            .filter(|micro| micro.verb.reads())
     }
 
     fn is_register(&self, key: &Value) -> bool {
         let mut micros = self.micros.iter().flatten();
-        micros.any(|it| !it.verb.reads() && it.verb != Verb::Append && it.key == *key)
+        micros.any(|micro| !micro.verb.reads() && micro.verb != Verb::Append && micro.key == *key)
             || self
                 .first
                 .get(key)
-                .is_some_and(|it| !matches!(it, Value::List(_)))
+                .is_some_and(|value| !matches!(value, Value::List(_)))
     }
 
     /// The elements of a list, or the value of a register.
@@ -198,12 +212,13 @@ impl Oracle<'_> {
     fn first_state(&self, key: &Value) -> Vec<&Value> {
         self.first
             .get(key)
-            .map_or(Vec::new(), |it| self.state(key, it))
+            .map_or(Vec::new(), |value| self.state(key, value))
     }
 
     /// Whether a read that is answered with null finds nothing in a register with this value.
     fn hides(&self, of: usize, at: usize, value: &Value) -> bool {
-        let (read, statement) = (&self.micros[of][at], self.statements[of][at]);
+        let read = &self.micros[of][at];
+        let statement = self.statements[of][at];
         *value == Value::Null
             || (read.verb == Verb::Select
                 && !self.all[of].input[statement].selects(&read.key, value))
@@ -212,39 +227,45 @@ impl Oracle<'_> {
     /// Whether some writes, committed or not, could make an answer of the first state.
     fn is_made_of_writes(&self, of: usize, at: usize) -> bool {
         let read = &self.micros[of][at];
-        let (shown, first) = (self.shown(read), self.first_state(&read.key));
+        let shown = self.shown(read);
+        let first = self.first_state(&read.key);
         let writes = |writer: usize| written(&self.micros[writer], &read.key);
-        let is_written = |it| (0..self.all.len()).any(|writer| writes(writer).contains(it));
+        let is_written = |value| (0..self.all.len()).any(|writer| writes(writer).contains(value));
         let is_register = self.is_register(&read.key);
         if is_register && shown.is_empty() {
-            let others = (0..self.all.len()).filter(|&it| it != of).flat_map(writes);
+            let others = (0..self.all.len())
+                .filter(|&writer| writer != of)
+                .flat_map(writes);
             let mut values = others.chain(written(&self.micros[of][..at], &read.key));
-            return first.iter().all(|it| self.hides(of, at, it))
-                || values.any(|it| self.hides(of, at, it));
+            return first.iter().all(|value| self.hides(of, at, value))
+                || values.any(|value| self.hides(of, at, value));
         }
         let is_new = |at: usize| is_written(&shown[at]) && !shown[..at].contains(&shown[at]);
-        match shown.starts_with(&first) {
-            true => (first.len()..shown.len()).all(is_new),
-            false => is_register && is_new(0),
+        if shown.starts_with(&first) {
+            (first.len()..shown.len()).all(is_new)
+        } else {
+            is_register && is_new(0)
         }
     }
 
+    /// Whether the order so far can be completed so that it keeps the level; `None` if the tries
+    /// run out.
     fn extend(&mut self) -> Option<bool> {
         let rest: Vec<usize> = (0..self.all.len())
-            .filter(|it| !self.order.contains(it))
+            .filter(|transaction| !self.order.contains(transaction))
             .collect();
         let all = self.all;
         let owed = || {
             rest.iter()
                 .copied()
-                .filter(|&it| all[it].outcome == Outcome::Completed(()))
+                .filter(|&transaction| all[transaction].outcome == Outcome::Completed(()))
         };
         if owed().next().is_none() {
             return Some(true);
         }
         for &next in rest
             .iter()
-            .filter(|&&it| all[it].outcome != Outcome::Failed)
+            .filter(|&&transaction| all[transaction].outcome != Outcome::Failed)
         {
             self.tries = self.tries.checked_sub(1)?;
             if owed().any(|other| self.precedes(other, next)) {
@@ -263,10 +284,11 @@ impl Oracle<'_> {
     }
 
     fn precedes(&self, one: usize, other: usize) -> bool {
-        let (a, b) = (&self.all[one], &self.all[other]);
+        let a = &self.all[one];
+        let b = &self.all[other];
         let in_session = one < other && a.process == b.process && a.outcome != Outcome::Unknown;
         let in_time = a.returned.is_some_and(|returned| returned < b.called);
-        let is_shared = |it: &Micro| self.micros[other].iter().any(|too| too.key == it.key);
+        let is_shared = |micro: &Micro| self.micros[other].iter().any(|too| too.key == micro.key);
         match self.level.precedence() {
             Precedence::Free => false,
             Precedence::Session => in_session,
@@ -278,28 +300,34 @@ impl Oracle<'_> {
     fn earlier(&self, is_member: &dyn Fn(usize) -> bool) -> Subset {
         self.order
             .iter()
-            .filter(|&&it| is_member(it))
-            .map(|it| 1 << it)
+            .filter(|&&member| is_member(member))
+            .map(|member| 1 << member)
             .sum()
     }
 
     /// The pasts with which a transaction can commit next; `None` if there are too many choices.
     fn admit(&mut self, next: usize) -> Option<Vec<Subset>> {
-        let (rule, micros) = (self.level.rule(), &self.micros[next]);
+        let rule = self.level.rule();
+        let micros = &self.micros[next];
         if rule == Rule::ReadUncommitted {
-            let is_first = self.earlier(&|it| self.appends_before(next, it)) == 0;
+            let is_first = self.earlier(&|other| self.appends_before(next, other)) == 0;
             return Some(Vec::from_iter(is_first.then_some(0)));
         }
         // Each choice holds the commits seen by earlier statements, seen by all reads, and missed.
-        let (mut choices, mut statement) = (vec![(0, 0, 0)], None);
-        for (at, read) in micros.iter().enumerate().filter(|it| it.1.verb.reads()) {
+        let mut choices = vec![(0, 0, 0)];
+        let mut statement = None;
+        for (at, read) in micros
+            .iter()
+            .enumerate()
+            .filter(|(_, micro)| micro.verb.reads())
+        {
             let is_new = statement.replace(self.statements[next][at]) != statement;
             let is_phantom = rule == Rule::RepeatableRead
                 && read.verb == Verb::Select
                 && read.value == Value::Null;
             let may_miss_own = matches!(rule, Rule::ReadCommitted | Rule::ConsistentView);
             let mut views = self.views(next, at);
-            views.retain(|it| it.has_own_writes || may_miss_own || is_phantom);
+            views.retain(|view| view.has_own_writes || may_miss_own || is_phantom);
             let mut longer = Vec::new();
             for (before, saw, missed) in choices {
                 let before = if is_new { saw } else { before };
@@ -316,34 +344,35 @@ impl Oracle<'_> {
         }
         let pasts = choices
             .into_iter()
-            .filter_map(|it| self.past(next, it.1, it.2));
+            .filter_map(|(_, saw, missed)| self.past(next, saw, missed));
         Some(sorted_once(pasts))
     }
 
     /// The past of a transaction, if it can commit next after its reads saw and missed these.
     fn past(&self, next: usize, saw: Subset, missed: Subset) -> Option<Subset> {
-        let (rule, micros) = (self.level.rule(), &self.micros[next]);
-        let direct = saw | self.earlier(&|it| self.precedes(it, next));
-        let overwritten = self.earlier(&|it| {
+        let rule = self.level.rule();
+        let micros = &self.micros[next];
+        let direct = saw | self.earlier(&|other| self.precedes(other, next));
+        let overwritten = self.earlier(&|other| {
             let writes = micros.iter().filter(|micro| !micro.verb.reads());
             let mut writes = writes.filter(|write| !self.free.contains(&&write.key));
-            writes.any(|write| !written(&self.micros[it], &write.key).is_empty())
+            writes.any(|write| !written(&self.micros[other], &write.key).is_empty())
         });
         let with_pasts = |set: Subset| {
-            let members = self.order.iter().filter(|&it| set >> it & 1 == 1);
-            members.fold(set, |all, &it| all | self.pasts[it])
+            let members = self.order.iter().filter(|&member| set >> member & 1 == 1);
+            members.fold(set, |all, &member| all | self.pasts[member])
         };
         let past = match rule {
             Rule::ReadAtomic => direct,
             Rule::Causal => with_pasts(direct),
             Rule::ConsistentView => with_pasts(direct | overwritten),
             Rule::Snapshot => {
-                let is_later = |it: &&usize| (direct | overwritten) >> **it & 1 == 0;
+                let is_later = |member: &&usize| (direct | overwritten) >> **member & 1 == 0;
                 self.order
                     .iter()
                     .rev()
                     .skip_while(is_later)
-                    .map(|it| 1 << it)
+                    .map(|member| 1 << member)
                     .sum()
             }
             Rule::RepeatableRead | Rule::Serializable => Subset::MAX,
@@ -352,21 +381,28 @@ impl Oracle<'_> {
         (past & missed == 0).then_some(past)
     }
 
-    /// Finds an answer among the committed states of its key, or behind them among its own.
+    /// Every state of its key that gives the answer of read `at` of transaction `of`. The states
+    /// are those after each commit, followed by those after the transaction's own writes.
     fn views(&self, of: usize, at: usize) -> Vec<View> {
         let read = &self.micros[of][at];
-        let (shown, is_register) = (self.shown(read), self.is_register(&read.key));
+        let shown = self.shown(read);
+        let is_register = self.is_register(&read.key);
         let own = written(&self.micros[of][..at], &read.key);
-        let writes = |it: usize| written(&self.micros[it], &read.key);
-        let committed = self.order.iter().map(|&it| (1 << it, writes(it)));
+        let writes = |writer: usize| written(&self.micros[writer], &read.key);
+        let committed = self
+            .order
+            .iter()
+            .map(|&writer| (1 << writer, writes(writer)));
         let mut changes = committed
-            .filter(|it| !it.1.is_empty())
-            .chain(own.iter().map(|it| (0, vec![*it])));
-        let (mut state, mut views) = (self.first_state(&read.key), Vec::new());
-        let (mut saw, mut missed) = (0, self.earlier(&|it| !writes(it).is_empty()));
+            .filter(|(_, values)| !values.is_empty())
+            .chain(own.iter().map(|value| (0, vec![*value])));
+        let mut state = self.first_state(&read.key);
+        let mut views = Vec::new();
+        let mut saw = 0;
+        let mut missed = self.earlier(&|writer| !writes(writer).is_empty());
         loop {
             let change = changes.next();
-            let is_hidden = || state.iter().all(|it| self.hides(of, at, it));
+            let is_hidden = || state.iter().all(|value| self.hides(of, at, value));
             if state == shown || (is_register && shown.is_empty() && is_hidden()) {
                 views.push(View {
                     saw,
@@ -378,7 +414,8 @@ impl Oracle<'_> {
                 return views;
             };
             state.extend(values);
-            (saw, missed) = (saw | writer, missed & !writer);
+            saw |= writer;
+            missed &= !writer;
             if is_register {
                 state.drain(..state.len() - 1);
                 saw = writer;
@@ -386,23 +423,24 @@ impl Oracle<'_> {
         }
     }
 
-    /// Whether a list has an element of one before the other's. Lists whose answers disagree show
-    /// nothing, and if there are any, an element that a list lacks may have been lost.
+    /// Whether some list has an element of transaction `one` before one of `other`. Lists whose
+    /// answers disagree show nothing, and if there are any, an element that a list lacks may have
+    /// been lost.
     fn appends_before(&self, one: usize, other: usize) -> bool {
         let lists = || self.reads().filter(|read| !self.is_register(&read.key));
         let is_forked = |read: &Micro| {
             let answers = || {
                 lists()
-                    .filter(|it| it.key == read.key)
-                    .map(|it| self.shown(it))
+                    .filter(|other| other.key == read.key)
+                    .map(|other| self.shown(other))
             };
-            !answers().any(|longest| answers().all(|it| longest.starts_with(&it)))
+            !answers().any(|longest| answers().all(|answer| longest.starts_with(&answer)))
         };
         lists().any(|read| {
             let list = self.shown(read);
             let places = |of: usize| {
                 let elements = written(&self.micros[of], &read.key).into_iter();
-                elements.map(|element| list.iter().take_while(|it| **it != element).count())
+                elements.map(|element| list.iter().take_while(|listed| **listed != element).count())
             };
             let counts = |place| place < list.len() || !lists().any(is_forked);
             places(one).any(|first| places(other).any(|second| first < second && counts(second)))

@@ -10,18 +10,25 @@ use testimony_history::{Level, Precedence, Rule, Transactions, Verb};
 use crate::spec::budget::Budget;
 use crate::spec::verdict::Reason;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ExecutionStage {
+    Waiting,
+    Started,
+    Committed,
+}
+
 struct Database<'a> {
     history: &'a Transactions,
     rule: Rule,
     precedence: Precedence,
-    /// By key; `None` is a list that no answer shows.
+    /// By key: its current version; `None` for a list that no answer shows.
     current: Vec<Option<u32>>,
     /// By key: the running transaction that will write it.
     locks: Vec<Option<u32>>,
-    /// By version.
+    /// By version: whether its key has had it so far.
     has_existed: Vec<bool>,
-    /// By transaction: 0, 1 once it has started, 2 once it has committed.
-    stages: Vec<u8>,
+    /// By transaction: how far the execution has taken it.
+    stages: Vec<ExecutionStage>,
     /// By client: the latest of its transactions that has started, and the last completed one.
     latest_start: Vec<u32>,
     last_completed: Vec<Option<u32>>,
@@ -53,7 +60,7 @@ pub(super) fn verify(
         current: keys.iter().map(|key| Some(key.initial)).collect(),
         locks: vec![None; keys.len()],
         has_existed: vec![false; history.versions().len()],
-        stages: vec![0; history.spans().len()],
+        stages: vec![ExecutionStage::Waiting; history.spans().len()],
         latest_start: vec![0; history.sessions()],
         last_completed: vec![None; history.sessions()],
         latest_commits: FxHashMap::default(),
@@ -63,7 +70,8 @@ pub(super) fn verify(
     for key in keys {
         database.has_existed[key.initial as usize] = true;
     }
-    let (mut wrong, defers_rows) = (None, history.deferred_rows() > 0);
+    let mut wrong = None;
+    let defers_rows = history.deferred_rows() > 0;
     for &transaction in order {
         if defers_rows && budget.stopped() {
             return Err(Reason::Stopped);
@@ -73,17 +81,22 @@ pub(super) fn verify(
             break;
         }
     }
-    let is_missing = |&it: &u32| history.fate(it).happened() && database.stages[it as usize] != 2;
+    let is_missing = |&transaction: &u32| {
+        history.fate(transaction).happened()
+            && database.stages[transaction as usize] != ExecutionStage::Committed
+    };
     match wrong.or_else(|| history.numbers().find(is_missing)) {
         None => Ok(()),
-        Some(it) => Err(Reason::EvidenceFailed(format!(
+        Some(transaction) => Err(Reason::EvidenceFailed(format!(
             "the order for {level} fails at event {}",
-            history.index(it)
+            history.index(transaction)
         ))),
     }
 }
 
 impl Database<'_> {
+    /// Executes the next entry of the order, and returns whether it is legal. Under snapshot
+    /// isolation a transaction has two entries: its start and its commit.
     fn advance(&mut self, transaction: u32) -> bool {
         let steps = self.history.steps(transaction);
         let writes = || {
@@ -93,20 +106,21 @@ impl Database<'_> {
                 .map(|step| step.key())
         };
         match (self.stages[transaction as usize], self.rule) {
-            (0, Rule::Snapshot) => {
+            (ExecutionStage::Waiting, Rule::Snapshot) => {
                 let snapshot: Vec<_> = writes().map(|key| (key, self.current[key])).collect();
                 let is_alone = writes().all(|key| self.locks[key].is_none());
                 let is_right = self.start(transaction) && self.execute(transaction, true);
                 for (key, version) in snapshot {
-                    (self.current[key], self.locks[key]) = (version, Some(transaction));
+                    self.current[key] = version;
+                    self.locks[key] = Some(transaction);
                 }
                 is_alone && is_right
             }
-            (1, _) => {
+            (ExecutionStage::Started, _) => {
                 writes().for_each(|key| self.locks[key] = None);
                 self.execute(transaction, false) && self.commit(transaction)
             }
-            (0, _) => {
+            (ExecutionStage::Waiting, _) => {
                 self.start(transaction)
                     && self.execute(transaction, true)
                     && self.commit(transaction)
@@ -117,17 +131,16 @@ impl Database<'_> {
 
     fn start(&mut self, transaction: u32) -> bool {
         let span = self.history.spans()[transaction as usize];
-        self.stages[transaction as usize] = 1;
+        self.stages[transaction as usize] = ExecutionStage::Started;
         self.latest_call = self.latest_call.max(span.called);
         let client = self.history.client(transaction);
-        let (latest, last) = (
-            &mut self.latest_start[client],
-            &mut self.last_completed[client],
-        );
+        let latest = &mut self.latest_start[client];
+        let last = &mut self.last_completed[client];
         *latest = transaction.max(*latest);
         // One of unknown outcome may start at any time after the completed ones before it.
-        let mut is_in_turn =
-            last.is_none_or(|it| it > transaction || self.stages[it as usize] == 2);
+        let mut is_in_turn = last.is_none_or(|last| {
+            last > transaction || self.stages[last as usize] == ExecutionStage::Committed
+        });
         if self.history.fate(transaction).happened() {
             is_in_turn &= *latest == transaction;
             *last = Some(transaction);
@@ -145,7 +158,8 @@ impl Database<'_> {
             return false;
         }
         self.history.steps(transaction).iter().all(|step| {
-            let (current, version) = (&mut self.current[step.key()], step.version);
+            let current = &mut self.current[step.key()];
+            let version = step.version;
             if !step.reads() {
                 let previous = Some(self.history.previous(version));
                 let fits = step.verb() != Verb::Append || *current == previous;
@@ -170,25 +184,31 @@ impl Database<'_> {
         history.open_reads(transaction).all(|(_, absence)| {
             let key = absence.step.key();
             let before = &history.steps(transaction)[..absence.place as usize];
-            let own = before.iter().rfind(|it| !it.reads() && it.key() == key);
-            let current = own.map(|it| it.version).or(self.current[key]);
-            current.is_some_and(|it| history.explains(absence, it))
+            let own = before
+                .iter()
+                .rfind(|step| !step.reads() && step.key() == key);
+            let current = own.map(|step| step.version).or(self.current[key]);
+            current.is_some_and(|version| history.explains(absence, version))
                 || match self.rule {
                     Rule::ReadUncommitted => true,
                     Rule::Snapshot | Rule::Serializable => false,
                     Rule::RepeatableRead if !absence.step.is_left_out() => false,
                     _ => history
                         .causes(absence)
-                        .any(|it| self.has_existed[it as usize]),
+                        .any(|version| self.has_existed[version as usize]),
                 }
         })
     }
 
     fn commit(&mut self, transaction: u32) -> bool {
         let span = self.history.spans()[transaction as usize];
-        self.stages[transaction as usize] = 2;
+        self.stages[transaction as usize] = ExecutionStage::Committed;
         let history = self.history;
-        let open = || history.open_reads(transaction).map(|it| &it.1.step);
+        let open = || {
+            history
+                .open_reads(transaction)
+                .map(|(_, absence)| &absence.step)
+        };
         match self.precedence {
             Precedence::Free | Precedence::Session => true,
             Precedence::RealTime => self.latest_call <= span.returned,

@@ -19,10 +19,10 @@ use crate::sorting::sorted_once;
 use crate::spec::verdict::Algorithm;
 use causes::Causes;
 
-/// The transactions of the shortest windows. Each window shares a half with the next.
+/// The length of the shortest windows, in transactions. Each window overlaps the next by half.
 const WINDOW: usize = 24;
 
-/// So many times longer are the windows of the next round.
+/// The factor by which the windows grow from one round to the next.
 const GROWTH: usize = 6;
 
 /// The cost of copying and deciding one step of a history.
@@ -31,11 +31,18 @@ const STEP_PRICE: usize = 16;
 /// Decides a history without open reads.
 type Decide<'a> = &'a dyn Fn(&Transactions, &mut Meter<'_>) -> Result<Vec<u32>, Setback>;
 
+/// The choice that an open read saw a version.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct ReadChoice {
+    read: usize,
+    version: u32,
+}
+
 /// Choices that cannot all be right.
 struct ChoiceConflict {
     /// Reads and their versions, by ascending reads.
-    choices: Vec<(usize, u32)>,
-    /// The transactions that show it.
+    choices: Vec<ReadChoice>,
+    /// The transactions that show the conflict.
     suspects: Vec<u32>,
 }
 
@@ -47,9 +54,9 @@ struct AttributionSearch<'a, 'b> {
     ranks: Vec<u32>,
     /// By absence: the version that it is taken to have seen.
     seen: Vec<u32>,
-    /// The same for the reads of one trial; `NONE` between trials.
+    /// By absence: the version that the current trial gives it; `NONE` between trials.
     tried: Vec<u32>,
-    /// By their last read.
+    /// The known conflicts, by the last read of each.
     conflicts: BTreeMap<usize, Vec<ChoiceConflict>>,
     meter: &'a mut Meter<'b>,
 }
@@ -63,7 +70,8 @@ pub(super) fn order(
     meter: &mut Meter<'_>,
 ) -> Result<Vec<u32>, Setback> {
     meter.note(Algorithm::VersionSearch);
-    let (mut ranks, mut starts) = (vec![NONE; history.spans().len()], Vec::new());
+    let mut ranks = vec![NONE; history.spans().len()];
+    let mut starts = Vec::new();
     for &transaction in relaxed {
         if ranks[transaction as usize] == NONE {
             ranks[transaction as usize] = number(starts.len());
@@ -115,7 +123,11 @@ impl AttributionSearch<'_, '_> {
                     _ => self.nearest_causes(read)?[0],
                 };
             }
-            for write in history.steps(transaction).iter().filter(|it| !it.reads()) {
+            for write in history
+                .steps(transaction)
+                .iter()
+                .filter(|step| !step.reads())
+            {
                 current[write.key()] = write.version;
             }
         }
@@ -127,40 +139,45 @@ impl AttributionSearch<'_, '_> {
         let mut causes = self.causes.of(absence);
         self.meter.spend(causes.len());
         self.meter.check()?;
-        let rank = |it: u32| self.ranks.get(it as usize).copied().unwrap_or(0);
-        causes.sort_by_key(|&it| rank(self.history.writer(it)).abs_diff(rank(absence.transaction)));
+        let rank = |transaction: u32| self.ranks.get(transaction as usize).copied().unwrap_or(0);
+        causes.sort_by_key(|&version| {
+            rank(self.history.writer(version)).abs_diff(rank(absence.transaction))
+        });
         Ok(causes)
     }
 
     fn open_reads(&self, members: impl IntoIterator<Item = u32>) -> Vec<usize> {
         let reads = members
             .into_iter()
-            .flat_map(|it| self.history.open_reads(it));
-        reads.map(|it| it.0).collect()
+            .flat_map(|member| self.history.open_reads(member));
+        reads.map(|(read, _)| read).collect()
     }
 
     /// Some transactions and the writers of what they read, ascending.
     fn with_writers(&self, readers: &[u32]) -> Vec<u32> {
-        let (history, mut members) = (self.history, readers.to_vec());
-        for &reader in readers.iter().filter(|&&it| it != NONE) {
-            let certain = history.steps(reader).iter().filter(|it| it.reads());
-            let chosen = history.open_reads(reader).map(|it| self.seen[it.0]);
-            let versions = certain.map(|it| it.version).chain(chosen);
-            members.extend(versions.map(|it| history.writer(it)));
+        let history = self.history;
+        let mut members = readers.to_vec();
+        for &reader in readers.iter().filter(|&&reader| reader != NONE) {
+            let certain = history.steps(reader).iter().filter(|step| step.reads());
+            let chosen = history.open_reads(reader).map(|(read, _)| self.seen[read]);
+            let versions = certain.map(|step| step.version).chain(chosen);
+            members.extend(versions.map(|version| history.writer(version)));
         }
-        members.retain(|&it| it != NONE);
+        members.retain(|&member| member != NONE);
         sorted_once(members)
     }
 
     /// Decides some transactions, or all, with the choices for these reads and without the others.
     /// Whatever refutes that refutes the whole history with those choices.
     fn trial(&mut self, members: Option<&[u32]>, reads: &[usize]) -> Result<Vec<u32>, Setback> {
-        reads.iter().for_each(|&it| self.tried[it] = self.seen[it]);
+        reads
+            .iter()
+            .for_each(|&read| self.tried[read] = self.seen[read]);
         let history = match members {
             Some(members) => self.history.part_seeing(members, &self.tried),
             None => self.history.seeing(&self.tried),
         };
-        reads.iter().for_each(|&it| self.tried[it] = NONE);
+        reads.iter().for_each(|&read| self.tried[read] = NONE);
         self.meter.spend(STEP_PRICE * history.all_steps().len());
         (self.decide)(&history, self.meter)
     }
@@ -203,6 +220,7 @@ impl AttributionSearch<'_, '_> {
                 None => self.open_reads(self.history.numbers()),
             };
         }
+        // Drop ever shorter runs of the reads, as long as the rest is still refuted.
         let mut length = reads.len();
         while length > 1 {
             length = length.min(reads.len()).div_ceil(2);
@@ -210,25 +228,32 @@ impl AttributionSearch<'_, '_> {
             while start < reads.len() && reads.len() > length {
                 let end = reads.len().min(start + length);
                 let fewer = [&reads[..start], &reads[end..]].concat();
-                match self.is_refuted(members, &fewer)? {
-                    true => reads = fewer,
-                    false => start = end,
+                if self.is_refuted(members, &fewer)? {
+                    reads = fewer;
+                } else {
+                    start = end;
                 }
             }
         }
         let readers = reads
             .iter()
-            .map(|&it| self.history.absences()[it].transaction);
+            .map(|&read| self.history.absences()[read].transaction);
         let suspects = readers.chain(members.unwrap_or(&near).iter().copied());
         self.avoid(ChoiceConflict {
-            choices: reads.iter().map(|&it| (it, self.seen[it])).collect(),
+            choices: reads
+                .iter()
+                .map(|&read| ReadChoice {
+                    read,
+                    version: self.seen[read],
+                })
+                .collect(),
             suspects: suspects.collect(),
         })
     }
 
     /// Files a conflict under its last read, which it returns. One without choices is a proof.
     fn file(&mut self, conflict: ChoiceConflict) -> Result<usize, Setback> {
-        let Some(&(read, _)) = conflict.choices.last() else {
+        let Some(&ReadChoice { read, .. }) = conflict.choices.last() else {
             return Err(Setback::Broken(vec![conflict.suspects]));
         };
         self.meter
@@ -239,12 +264,15 @@ impl AttributionSearch<'_, '_> {
 
     /// The conflict that forbids a version to a read, given the choices for all earlier reads.
     fn against(&self, read: usize, version: u32) -> Option<&ChoiceConflict> {
-        let is_made = |&(other, chosen): &(usize, u32)| match other == read {
-            true => chosen == version,
-            false => chosen == self.seen[other],
+        let is_made = |choice: &ReadChoice| {
+            if choice.read == read {
+                choice.version == version
+            } else {
+                choice.version == self.seen[choice.read]
+            }
         };
         let mut conflicts = self.conflicts[&read].iter();
-        conflicts.find(|it| it.choices.iter().rev().all(is_made))
+        conflicts.find(|conflict| conflict.choices.iter().rev().all(is_made))
     }
 
     /// Changes choices until they avoid this conflict and all known ones.
@@ -259,14 +287,22 @@ impl AttributionSearch<'_, '_> {
             }
             let causes = self.nearest_causes(read)?;
             self.meter.spend(known * known.min(causes.len()));
-            if let Some(&free) = causes.iter().find(|&&it| self.against(read, it).is_none()) {
+            if let Some(&free) = causes
+                .iter()
+                .find(|&&version| self.against(read, version).is_none())
+            {
                 self.seen[read] = free;
                 continue;
             }
+            // Every cause of this read is ruled out, so the earlier choices behind that conflict.
             let overwriter = self.causes.overwriter(&self.history.absences()[read]);
-            let (mut choices, mut suspects) = (Vec::new(), Vec::from_iter(overwriter));
-            for reason in causes.iter().filter_map(|&it| self.against(read, it)) {
-                choices.extend(reason.choices.iter().filter(|it| it.0 != read));
+            let mut choices = Vec::new();
+            let mut suspects = Vec::from_iter(overwriter);
+            for reason in causes
+                .iter()
+                .filter_map(|&version| self.against(read, version))
+            {
+                choices.extend(reason.choices.iter().filter(|choice| choice.read != read));
                 suspects.extend(&reason.suspects);
             }
             from = self.file(ChoiceConflict {

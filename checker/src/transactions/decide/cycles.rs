@@ -8,10 +8,10 @@ use testimony_history::compact::transactions::NONE;
 use super::graph::{BreadthFirst, EdgeAction, FROM, Graph, TO};
 use super::meter::{Setback, number};
 
-/// So many cycles are handed on, for a choice of the smallest counterexample.
+/// How many cycles are returned, so that the smallest counterexample can be chosen.
 const KEPT: usize = 6;
 
-/// So many edges are looked at for a shorter cycle than the first.
+/// How many edges the search for short cycles may visit.
 const STEPS: usize = 1_000_000;
 
 /// A topological order that follows `times` where it can, or the transactions of short cycles.
@@ -25,33 +25,36 @@ pub(super) fn sort(graph: &Graph, times: &[u32]) -> Result<Vec<u32>, Setback> {
     topological(graph, times).ok_or_else(|| Setback::Broken(suspects()))
 }
 
-/// A node without a time comes as early as it can. O(n log n).
+/// A topological order that prefers earlier `times`, or `None` if the graph has a cycle. A node
+/// without a time comes as early as it can. O(n log n).
 pub(super) fn topological(graph: &Graph, times: &[u32]) -> Option<Vec<u32>> {
-    let mut awaited = vec![0_u32; graph.nodes().len()];
+    let mut in_degree = vec![0_u32; graph.nodes().len()];
     for edge in &graph.edges {
-        awaited[edge.ends[TO] as usize] += 1;
+        in_degree[edge.ends[TO] as usize] += 1;
     }
     let timed = |node: u32| Reverse((times.get(node as usize).copied().unwrap_or(0), node));
-    let sources = graph.nodes().filter(|&node| awaited[node as usize] == 0);
+    let sources = graph.nodes().filter(|&node| in_degree[node as usize] == 0);
     let mut ready: BinaryHeap<_> = sources.map(timed).collect();
-    let mut order = Vec::with_capacity(awaited.len());
+    let mut order = Vec::with_capacity(in_degree.len());
     while let Some(Reverse((_, node))) = ready.pop() {
         order.push(node);
         for (_, next) in graph.around(node, FROM) {
-            awaited[next as usize] -= 1;
-            if awaited[next as usize] == 0 {
+            in_degree[next as usize] -= 1;
+            if in_degree[next as usize] == 0 {
                 ready.push(timed(next));
             }
         }
     }
-    (order.len() == awaited.len()).then_some(order)
+    (order.len() == in_degree.len()).then_some(order)
 }
 
 /// The edges of some cycles, those with the fewest transactions first.
 pub(super) fn short_cycles(graph: &Graph) -> Vec<Vec<u32>> {
     let components = components(graph);
     let is_commit = |node| graph.owner(node) == Some(node);
-    let (mut walk, mut cycles, mut most) = (BreadthFirst::of(graph), Vec::new(), u32::MAX);
+    let mut walk = BreadthFirst::of(graph);
+    let mut cycles = Vec::new();
+    let mut most = u32::MAX;
     let mut ties = 0;
     for start in graph.nodes().take_while(|&node| is_commit(node)) {
         let is_inside = |node: u32| components[node as usize] == components[start as usize];
@@ -66,7 +69,7 @@ pub(super) fn short_cycles(graph: &Graph) -> Vec<Vec<u32>> {
             _ if price < most => EdgeAction::Paid,
             _ => EdgeAction::Skip,
         };
-        if let Some(cycle) = walk.path(graph, (start, FROM), choose) {
+        if let Some(cycle) = walk.path(graph, start, FROM, choose) {
             let others = number(graph.owners(&cycle).len() / 2 - 1);
             ties = if others < most { 0 } else { ties + 1 };
             cycles.insert(ties.min(cycles.len()), cycle);
@@ -83,25 +86,27 @@ pub(super) fn short_cycles(graph: &Graph) -> Vec<Vec<u32>> {
 /// The strongly connected component of each node, by Kosaraju's algorithm.
 fn components(graph: &Graph) -> Vec<u32> {
     let mut is_met = vec![false; graph.nodes().len()];
-    let (mut finished, mut stack) = (Vec::new(), Vec::new());
+    let mut finished = Vec::new();
+    let mut stack = Vec::new();
     for root in graph.nodes().rev() {
         if !std::mem::replace(&mut is_met[root as usize], true) {
             stack.push((root, graph.around(root, FROM)));
         }
         while let Some((_, edges)) = stack.last_mut() {
-            match edges.find(|it| !std::mem::replace(&mut is_met[it.1 as usize], true)) {
+            match edges.find(|&(_, next)| !std::mem::replace(&mut is_met[next as usize], true)) {
                 Some((_, next)) => stack.push((next, graph.around(next, FROM))),
-                None => finished.extend(stack.pop().map(|it| it.0)),
+                None => finished.extend(stack.pop().map(|(node, _)| node)),
             }
         }
     }
-    let (mut components, mut open) = (vec![NONE; is_met.len()], Vec::new());
+    let mut components = vec![NONE; is_met.len()];
+    let mut open = Vec::new();
     for root in finished.into_iter().rev() {
         open.push(root);
         while let Some(node) = open.pop() {
             if components[node as usize] == NONE {
                 components[node as usize] = root;
-                open.extend(graph.around(node, TO).map(|it| it.1));
+                open.extend(graph.around(node, TO).map(|(_, source)| source));
             }
         }
     }

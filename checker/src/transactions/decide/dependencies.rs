@@ -14,11 +14,12 @@ use super::versions::Versions;
 
 /// The graph of a level, for a history without a flaw that breaks it.
 pub(super) fn certain(versions: &Versions<'_>, level: Level) -> Graph {
-    let (history, rule) = (versions.history, level.rule());
+    let history = versions.history;
+    let rule = level.rule();
     let mut graph = Graph::new(history.numbers().end, rule == Rule::Snapshot);
     let members: Vec<u32> = history
         .numbers()
-        .filter(|&it| versions.takes_part(it, rule))
+        .filter(|&transaction| versions.takes_part(transaction, rule))
         .collect();
     if level.precedence().implies(Precedence::Session) {
         link_sessions(&mut graph, history, &members);
@@ -38,7 +39,9 @@ pub(super) fn certain(versions: &Versions<'_>, level: Level) -> Graph {
         }
     }
     if rule != Rule::ReadUncommitted {
-        for (reader, read) in reads(history).filter(|it| history.writer(it.1.version) != it.0) {
+        for (reader, read) in
+            reads(history).filter(|&(reader, read)| history.writer(read.version) != reader)
+        {
             graph.link(history.writer(read.version), graph.start(reader));
         }
     }
@@ -52,13 +55,14 @@ pub(super) fn certain(versions: &Versions<'_>, level: Level) -> Graph {
     graph
 }
 
-/// Each member comes after the last completed one of its client.
+/// Adds session order: an edge to each member from the last completed transaction of its client.
 pub(super) fn link_sessions(graph: &mut Graph, history: &Transactions, members: &[u32]) {
     let mut last = FxHashMap::default();
     for &member in members {
-        let before = match history.fate(member).happened() {
-            true => last.insert(history.client(member), member),
-            false => last.get(&history.client(member)).copied(),
+        let before = if history.fate(member).happened() {
+            last.insert(history.client(member), member)
+        } else {
+            last.get(&history.client(member)).copied()
         };
         graph.link(before.unwrap_or(NONE), graph.start(member));
     }
@@ -73,7 +77,7 @@ fn link_in_time(graph: &mut Graph, history: &Transactions, members: &[u32]) {
     }
     for (&member, &call) in members.iter().zip(&calls) {
         graph.link(call, graph.start(member));
-        let later = members.partition_point(|&it| span(it).called <= span(member).returned);
+        let later = members.partition_point(|&other| span(other).called <= span(member).returned);
         if let Some(&later) = calls.get(later) {
             graph.link(member, later);
         }
@@ -82,10 +86,12 @@ fn link_in_time(graph: &mut Graph, history: &Transactions, members: &[u32]) {
 
 /// Write dependencies, from the order of elements alone.
 fn link_elements(graph: &mut Graph, versions: &Versions<'_>, rule: Rule, members: &[u32]) {
-    let (history, spines) = (versions.history, &versions.spines);
+    let history = versions.history;
+    let spines = &versions.spines;
     let mut last_writers = vec![NONE; spines.ends.len()];
     for key in (0..spines.ends.len()).filter(|&key| !spines.is_forked[key]) {
-        let (mut version, mut later) = (spines.ends[key], NONE);
+        let mut version = spines.ends[key];
+        let mut later = NONE;
         while history.writer(version) != NONE {
             let writer = history.writer(version);
             if versions.takes_part(writer, rule) {
@@ -113,11 +119,17 @@ fn link_elements(graph: &mut Graph, versions: &Versions<'_>, rule: Rule, members
 /// Write dependencies between versions, and their anti-dependencies if asked.
 fn link_versions(graph: &mut Graph, versions: &Versions<'_>, with_anti: bool) {
     let history = versions.history;
-    for access in versions.accesses.iter().filter(|it| it.replaced != NONE) {
+    for access in versions
+        .accesses
+        .iter()
+        .filter(|access| access.replaced != NONE)
+    {
         let writer = access.transaction;
         graph.link(history.writer(access.replaced), graph.start(writer));
-        for reader in versions.readers(access.replaced).take_while(|_| with_anti) {
-            graph.link(graph.start(reader), writer);
+        if with_anti {
+            for reader in versions.readers(access.replaced) {
+                graph.link(graph.start(reader), writer);
+            }
         }
     }
     // A write without a place comes after the chain that begins with the initial version.
@@ -127,8 +139,10 @@ fn link_versions(graph: &mut Graph, versions: &Versions<'_>, with_anti: bool) {
         let (last, all_read) = *ends[key].get_or_insert_with(|| {
             let last = versions.last_of_chain(history.keys()[key].initial);
             let all_read = graph.junction();
-            for reader in versions.readers(last).take_while(|_| with_anti) {
-                graph.link(graph.start(reader), all_read);
+            if with_anti {
+                for reader in versions.readers(last) {
+                    graph.link(graph.start(reader), all_read);
+                }
             }
             (last, all_read)
         });

@@ -2,10 +2,10 @@
 
 use testimony_history::Rule;
 
-/// So many of each kind are kept, for a choice of the smallest counterexample.
+/// How many flaws of each kind are kept, so that the smallest counterexample can be chosen.
 const KEPT: usize = 4;
 
-/// The gravest first.
+/// The kinds of flaws, the gravest first.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Garbage,
@@ -30,9 +30,9 @@ pub(crate) enum Kind {
 pub(crate) struct Flaw {
     pub(crate) kind: Kind,
     pub(crate) key: usize,
-    /// The version that it is about.
+    /// The version that the flaw is about.
     pub(crate) version: u32,
-    /// The transactions that show it; the first is the one that read.
+    /// The transactions that show the flaw; the first is the one that read.
     pub(crate) suspects: Vec<u32>,
 }
 
@@ -57,7 +57,7 @@ impl Flaws {
         self.0[kind as usize].len() < KEPT
     }
 
-    /// Those that a rule forbids, the gravest first.
+    /// The flaws that a rule forbids, the gravest first.
     pub(crate) fn against(&self, rule: Rule) -> impl Iterator<Item = &Flaw> {
         self.0
             .iter()
@@ -78,12 +78,12 @@ impl Kind {
         }
     }
 
-    /// Whether it is better told as the cycle that it usually is.
+    /// Whether such a flaw usually closes a dependency cycle, and is better explained as that.
     pub(crate) fn is_cycle(self) -> bool {
         matches!(self, Kind::Torn | Kind::Overtaken)
     }
 
-    /// Its names in the literature and in Elle.
+    /// The names of this kind of flaw in the literature and in Elle.
     pub(crate) fn anomalies(self) -> &'static [&'static str] {
         match self {
             Kind::Garbage => &["garbage-read"],
@@ -95,7 +95,7 @@ impl Kind {
             Kind::Future => &["future-read"],
             Kind::Torn => &["torn-appends"],
             Kind::LostUpdate => &["lost-update", "G-single"],
-            // It is a cycle, and that has the name.
+            // This flaw is reported under the name of its cycle.
             Kind::Overtaken => &[],
             Kind::OwnUnseen => &["internal"],
             Kind::Unrepeatable => &["internal", "G-single"],

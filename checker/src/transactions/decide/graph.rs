@@ -4,7 +4,7 @@ use testimony_history::compact::transactions::NONE;
 
 use super::meter::number;
 
-/// About what the versions, a graph and its sorting take for each step of a history.
+/// Roughly the memory that the versions, a graph and its sorting take for each step of a history.
 pub(super) const BYTES_OF_A_STEP: usize = 160;
 
 /// The ends of an edge, and the two lists of a node's edges.
@@ -16,6 +16,7 @@ pub(super) struct Edge {
     pub(super) ends: [u32; 2],
     /// A tag chosen by the code that adds the edge; `NONE` for a certain dependency.
     pub(super) cause: u32,
+    /// For each end, the next edge in that node's linked list.
     next: [u32; 2],
 }
 
@@ -102,7 +103,7 @@ impl Graph {
         for end in [FROM, TO] {
             let before = self
                 .around(ends[end], end)
-                .take_while(|it| it.0 != at)
+                .take_while(|&(edge, _)| edge != at)
                 .last();
             match before {
                 Some((edge, _)) => self.edges[edge as usize].next[end] = next[end],
@@ -112,7 +113,8 @@ impl Graph {
         self.unused.push(at);
     }
 
-    /// The edges that have a node at this end, each with its other node.
+    /// The edges that leave `node` if `end` is [`FROM`], or enter it if `end` is [`TO`], each with
+    /// its other node.
     pub(super) fn around(&self, node: u32, end: usize) -> impl Iterator<Item = (u32, u32)> {
         let mut at = self.first[node as usize][end];
         std::iter::from_fn(move || {
@@ -132,14 +134,14 @@ pub(super) struct BreadthFirst {
     /// The start, and every node that was reached.
     pub(super) reached: Vec<u32>,
     queue: std::collections::VecDeque<(u32, u32)>,
-    /// How many edges it has looked at.
+    /// How many edges the searches have looked at.
     pub(super) steps: usize,
 }
 
 /// How a walk treats an edge.
 pub(super) enum EdgeAction {
     Skip,
-    /// Follows it before all edges that have a price.
+    /// The walk follows the edge at no cost, before all paid edges.
     Free,
     Paid,
     Arrive,
@@ -160,7 +162,8 @@ impl BreadthFirst {
     pub(super) fn path(
         &mut self,
         graph: &Graph,
-        (start, end): (u32, usize),
+        start: u32,
+        end: usize,
         choose: impl Fn(u32, u32, u32) -> EdgeAction,
     ) -> Option<Vec<u32>> {
         for node in self.reached.drain(..) {

@@ -9,7 +9,8 @@ use super::dependencies::link_sessions;
 use super::graph::{FROM, Graph, TO};
 use super::versions::Versions;
 
-/// The order of the file is used if so many reads follow their write for each that precedes it.
+/// The order of the file is used if at least this many reads follow their write for each read that
+/// precedes it.
 const FOLLOWING: usize = 16;
 
 /// When each node of a graph probably happened.
@@ -31,17 +32,22 @@ pub(super) fn times(versions: &Versions<'_>, graph: &Graph) -> Vec<u32> {
 
 /// Each read of what another transaction wrote: the writer and the reader.
 fn sources(versions: &Versions<'_>) -> impl Iterator<Item = (u32, u32)> {
-    let reads = versions.accesses.iter().filter(|it| it.found != NONE);
-    let all = reads.map(|it| (versions.history.writer(it.found), it.transaction));
+    let reads = versions
+        .accesses
+        .iter()
+        .filter(|access| access.found != NONE);
+    let all = reads.map(|access| (versions.history.writer(access.found), access.transaction));
     all.filter(|&(writer, reader)| writer != NONE && writer != reader)
 }
 
 /// Whether the file is about in the order of time, whatever its header says. If its lines are
 /// grouped by process, half of the reads come before their writes.
 fn is_in_order(versions: &Versions<'_>) -> bool {
-    let (mut following, mut preceding) = (0, 0);
+    let mut following = 0;
+    let mut preceding = 0;
     for (writer, reader) in sources(versions) {
-        let [write, read] = [writer, reader].map(|it| versions.history.spans()[it as usize]);
+        let [write, read] =
+            [writer, reader].map(|transaction| versions.history.spans()[transaction as usize]);
         following += usize::from(write.called < read.called && write.session != read.session);
         preceding += usize::from(read.returned < write.called);
     }
@@ -55,7 +61,7 @@ fn is_in_order(versions: &Versions<'_>) -> bool {
 /// its predecessors, and gets the middle of the two.
 fn from_reads(versions: &Versions<'_>) -> Option<Vec<u32>> {
     let history = versions.history;
-    let is_committed = |it: &u32| versions.spines.is_committed[*it as usize];
+    let is_committed = |transaction: &u32| versions.spines.is_committed[*transaction as usize];
     let members: Vec<u32> = history.numbers().filter(is_committed).collect();
     let mut graph = Graph::new(history.numbers().end, false);
     link_sessions(&mut graph, history, &members);
@@ -63,14 +69,18 @@ fn from_reads(versions: &Versions<'_>) -> Option<Vec<u32>> {
     let sorted = topological(&graph, &[])?;
     let move_down = |times: &mut [u32]| {
         for &node in &sorted {
-            let behind = graph.around(node, TO).map(|it| times[it.1 as usize] + 1);
+            let behind = graph
+                .around(node, TO)
+                .map(|(_, source)| times[source as usize] + 1);
             times[node as usize] = behind.max().unwrap_or(times[node as usize]);
         }
     };
     let mut late = vec![0; sorted.len()];
     move_down(&mut late);
     for &node in sorted.iter().rev() {
-        let before = graph.around(node, FROM).map(|it| late[it.1 as usize] - 1);
+        let before = graph
+            .around(node, FROM)
+            .map(|(_, target)| late[target as usize] - 1);
         late[node as usize] = before.min().unwrap_or(late[node as usize]);
     }
     let mut early = late.clone();

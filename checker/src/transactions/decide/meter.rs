@@ -26,7 +26,7 @@ pub(crate) struct Meter<'a> {
 }
 
 impl<'a> Meter<'a> {
-    /// A meter for so many steps of a budget.
+    /// A meter that allows `steps` steps, or those of the budget if they are fewer.
     pub(crate) fn new(budget: &'a Budget, steps: u64) -> Self {
         Meter {
             budget,
@@ -57,7 +57,7 @@ impl<'a> Meter<'a> {
     }
 }
 
-/// A length as the number of the next thing.
+/// Converts a length or an index to the `u32` by which transactions and edges are numbered.
 pub(crate) fn number(length: usize) -> u32 {
     u32::try_from(length).expect("no memory holds 2^32 transactions or edges")
 }

@@ -20,8 +20,9 @@ const TRIES: usize = 32;
 /// A version, and the transactions that wait for it to come or to lose a reader.
 #[derive(Clone, Copy)]
 struct VersionSlot {
-    /// The reads of it that have not happened.
+    /// How many reads of the version have not happened yet.
     left: u32,
+    /// The first transaction in the list of those that wait.
     waiting: u32,
 }
 
@@ -30,7 +31,7 @@ struct TransactionReplay<'a> {
     slots: Vec<VersionSlot>,
     /// By version: whether an answer shows an element behind it.
     is_followed: Vec<bool>,
-    /// By key.
+    /// By key: its current version.
     current: Vec<u32>,
     /// By transaction: the next that waits in the same slot.
     behind: Vec<u32>,
@@ -46,7 +47,10 @@ struct TransactionReplay<'a> {
 
 /// A serial order that explains every answer, unless the replay stalls.
 pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<Vec<u32>> {
-    let mut replay = (!history.has_odd_answers()).then(|| TransactionReplay::new(history))?;
+    if history.has_odd_answers() {
+        return None;
+    }
+    let mut replay = TransactionReplay::new(history);
     let mut last = vec![NONE; history.sessions()];
     let mut due = BinaryHeap::new();
     let mut committed = 0;
@@ -58,7 +62,11 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
         while let Some(&Reverse((returned, waiter))) = due.peek()
             && returned < span.called
         {
-            due.pop().filter(|_| replay.has_happened[waiter as usize])?;
+            due.pop();
+            // Real time puts the waiter before this transaction.
+            if !replay.has_happened[waiter as usize] {
+                return None;
+            }
         }
         let before = last[history.client(transaction)];
         if span.returned != NEVER {
@@ -86,7 +94,8 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
 
 impl<'a> TransactionReplay<'a> {
     fn new(history: &'a Transactions) -> Self {
-        let (count, versions) = (history.spans().len(), history.versions());
+        let count = history.spans().len();
+        let versions = history.versions();
         let mut slots = vec![
             VersionSlot {
                 left: 0,
@@ -98,7 +107,7 @@ impl<'a> TransactionReplay<'a> {
             slots[step.version as usize].left += u32::from(step.reads());
         }
         let mut is_followed = vec![false; versions.len()];
-        for version in versions.iter().filter(|it| it.previous != NONE) {
+        for version in versions.iter().filter(|version| version.previous != NONE) {
             is_followed[version.previous as usize] = true;
         }
         TransactionReplay {

@@ -2,7 +2,7 @@
 //!
 //! Each such write begins a chain of versions. Of two chains of a key, one must end, and be read,
 //! before the other begins. The search keeps a topological order, and looks only at neighbouring
-//! chains that overlap in it. If one way to part them closes a cycle, the other is forced; else it
+//! chains that overlap in it. If one order of them closes a cycle, the other is forced; else it
 //! guesses. If both do, it takes back the latest guess behind those cycles and nothing unrelated
 //! (Ginsberg's dynamic backtracking), so that trouble in one second of a history stays there.
 
@@ -24,17 +24,17 @@ use order::RankedGraph;
 #[derive(Clone, Copy)]
 struct Chain {
     key: u32,
-    /// The transaction that begins it.
+    /// The transaction that wrote the chain's first version.
     writer: u32,
-    /// Its last version.
+    /// The chain's last version.
     last: u32,
 }
 
-/// That one chain comes before another.
+/// The choice that one chain of versions comes before another.
 struct ChainOrder {
     chains: [Chain; 2],
     ground: u32,
-    /// None once it is taken back.
+    /// The edges that the choice added to the graph; empty once it is taken back.
     edges: Vec<u32>,
     /// The choices that fall with this guess, itself included.
     dependents: Vec<u32>,
@@ -83,10 +83,12 @@ pub(super) fn order(
 }
 
 impl VersionSearch<'_, '_> {
-    /// Parts all neighbours that overlap. Whether anything changed.
+    /// Orders all neighbouring chains that overlap, and returns whether anything changed.
     fn sweep(&mut self, chains: &mut [Chain], may_guess: bool) -> Result<bool, Setback> {
         let known = self.choices.len();
-        chains.order_by(|it| u64::from(it.key) << 32 | u64::from(self.order.rank(it.writer)));
+        chains.order_by(|chain| {
+            u64::from(chain.key) << 32 | u64::from(self.order.rank(chain.writer))
+        });
         if !self.has_anti_edges {
             self.forbid_single_anti_dependencies(chains)?;
         }
@@ -96,7 +98,7 @@ impl VersionSearch<'_, '_> {
             if self.order.rank(pair[0].writer) > self.order.rank(pair[1].writer) {
                 pair.reverse();
             }
-            self.part(pair, may_guess)?;
+            self.order_pair(pair, may_guess)?;
         }
         Ok(self.choices.len() > known)
     }
@@ -105,21 +107,27 @@ impl VersionSearch<'_, '_> {
         self.meter
             .spend(1 + std::mem::take(&mut self.order.walk.steps));
         self.meter.check()?;
-        self.meter
-            .has_room(self.grounds.bytes)
-            .then_some(())
-            .ok_or(Reason::Bytes)
+        if !self.meter.has_room(self.grounds.bytes) {
+            return Err(Reason::Bytes);
+        }
+        Ok(())
     }
 
     /// No transaction may lead to a reader of a version that certainly came before its own.
     fn forbid_single_anti_dependencies(&mut self, chains: &[Chain]) -> Result<(), Setback> {
         let versions = self.versions;
-        let placed = versions.accesses.iter().filter(|it| it.replaced != NONE);
+        let placed = versions
+            .accesses
+            .iter()
+            .filter(|access| access.replaced != NONE);
         let first = chains.chunk_by(|a, b| a.key == b.key).map(|of_key| {
             let initial = versions.history.keys()[of_key[0].key as usize].initial;
             (versions.last_of_chain(initial), of_key[0].writer)
         });
-        for (version, writer) in placed.map(|it| (it.replaced, it.transaction)).chain(first) {
+        for (version, writer) in placed
+            .map(|access| (access.replaced, access.transaction))
+            .chain(first)
+        {
             self.spend()?;
             if let Some(ground) = self.obstacle(version, writer) {
                 self.backtrack(ground)?;
@@ -128,7 +136,9 @@ impl VersionSearch<'_, '_> {
         Ok(())
     }
 
-    fn part(&mut self, [a, b]: [Chain; 2], may_guess: bool) -> Result<(), Setback> {
+    /// Orders two chains of a key: as the graph forces, or else by a guess. Backtracks if both
+    /// orders close a cycle.
+    fn order_pair(&mut self, [a, b]: [Chain; 2], may_guess: bool) -> Result<(), Setback> {
         let is_forward = |[from, to]: [u32; 2]| self.order.rank(from) < self.order.rank(to);
         if self.has_anti_edges && self.edges([a, b]).all(is_forward) {
             return Ok(());
@@ -167,21 +177,22 @@ impl VersionSearch<'_, '_> {
     /// The ground on which a transaction cannot write after a version: it leads to the version's
     /// writer, or to one of its readers.
     fn obstacle(&mut self, version: u32, writer: u32) -> Option<u32> {
-        let ground = |cause: u32| self.choices.get(cause as usize).map(|it| it.ground);
+        let ground = |cause: u32| self.choices.get(cause as usize).map(|choice| choice.ground);
         let is_guessed =
-            |cause| ground(cause).is_some_and(|it| !self.grounds.guesses(it).is_empty());
-        let (order, earlier) = (&mut self.order, self.versions.history.writer(version));
+            |cause| ground(cause).is_some_and(|ground| !self.grounds.guesses(ground).is_empty());
+        let order = &mut self.order;
+        let earlier = self.versions.history.writer(version);
         let readers = self
             .versions
             .readers(version)
-            .map(|it| order.graph.start(it));
+            .map(|reader| order.graph.start(reader));
         let readers: Vec<u32> = readers.collect();
         let goal = (earlier != NONE).then_some(earlier);
         let path = order.path(order.graph.start(writer), goal.as_slice(), &is_guessed);
         let path = path.or_else(|| order.path(writer, &readers, &is_guessed))?;
         let premises = path
             .iter()
-            .filter_map(|&it| ground(order.graph.edges[it as usize].cause));
+            .filter_map(|&edge| ground(order.graph.edges[edge as usize].cause));
         Some(
             self.grounds
                 .derive(order.graph.owners(&path), premises.collect()),

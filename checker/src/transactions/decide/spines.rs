@@ -7,7 +7,7 @@ use testimony_history::compact::transactions::{NONE, Step};
 
 use super::flaw::{Flaws, Kind};
 
-/// A key's spine is its longest answer, which all others must begin.
+/// The spine of each key: its longest answer, of which all others must be prefixes.
 pub(crate) struct Spines {
     /// By transaction: whether it completed, or has an unknown outcome and was seen.
     pub(crate) is_committed: Vec<bool>,
@@ -30,13 +30,14 @@ pub(crate) fn reads(history: &Transactions) -> impl Iterator<Item = (u32, Step)>
 }
 
 impl Spines {
-    /// O(n) in the number of steps and versions.
+    /// Finds the spines, and notes the flaws that it meets. O(n) in the number of steps and
+    /// versions.
     pub(super) fn of(history: &Transactions, flaws: &mut Flaws) -> Self {
         let count = history.versions().len();
         let mut spines = Spines {
             is_committed: history
                 .numbers()
-                .map(|it| history.fate(it).happened())
+                .map(|transaction| history.fate(transaction).happened())
                 .collect(),
             is_forked: vec![false; history.keys().len()],
             ends: history.keys().iter().map(|key| key.initial).collect(),
@@ -48,7 +49,8 @@ impl Spines {
         }
         let mut fresh = Vec::new();
         for (reader, read) in reads(history) {
-            let (key, mut version) = (read.key(), read.version);
+            let key = read.key();
+            let mut version = read.version;
             if version as usize >= count {
                 spines.take_odd(history, reader, read, flaws);
                 continue;
@@ -64,10 +66,10 @@ impl Spines {
             let known = spines.places.get(version as usize).copied().unwrap_or(0);
             for (place, version) in (known + 1..).zip(fresh.drain(..).rev()) {
                 spines.places[version as usize] = place;
-                spines.see(history, reader, (key, version), flaws);
+                spines.see(history, reader, key, version, flaws);
             }
         }
-        // Each look is a pass over the history.
+        // Only two forks are noted, because each takes a pass over the history.
         for key in (0..spines.ends.len())
             .filter(|key| spines.is_forked[*key])
             .take(2)
@@ -81,7 +83,7 @@ impl Spines {
         self.is_forked[read.key()] = true;
         let mut met = FxHashSet::default();
         for version in history.elements(read) {
-            self.see(history, reader, (read.key(), version), flaws);
+            self.see(history, reader, read.key(), version, flaws);
             if !met.insert(version) {
                 let suspects = [reader, history.writer(version)];
                 flaws.note(Kind::Duplicate, read.key(), version, &suspects);
@@ -89,8 +91,15 @@ impl Spines {
         }
     }
 
-    fn see(&mut self, history: &Transactions, reader: u32, seen: (usize, u32), flaws: &mut Flaws) {
-        let (key, version) = seen;
+    /// Notes that `reader` saw a version. That shows that its writer committed, or else is a flaw.
+    fn see(
+        &mut self,
+        history: &Transactions,
+        reader: u32,
+        key: usize,
+        version: u32,
+        flaws: &mut Flaws,
+    ) {
         self.witnesses[version as usize] = reader;
         let has_failed = |writer| writer != NONE && history.fate(writer) == Fate::Failed;
         match history.writer(version) {
@@ -110,9 +119,10 @@ impl Spines {
     }
 }
 
-/// Finds two answers of which neither begins the other.
+/// Notes as a flaw two answers of which neither is a prefix of the other.
 fn note_fork(history: &Transactions, key: usize, flaws: &mut Flaws) {
-    let (mut first, mut longest) = (NONE, Vec::new());
+    let mut first = NONE;
+    let mut longest = Vec::new();
     for (reader, read) in reads(history).filter(|(_, read)| read.key() == key) {
         let answer = history.elements(read);
         if let Some((&one, &other)) = longest.iter().zip(&answer).find(|(a, b)| a != b) {
@@ -120,7 +130,8 @@ fn note_fork(history: &Transactions, key: usize, flaws: &mut Flaws) {
             return flaws.note(Kind::Incompatible, key, one, &suspects);
         }
         if answer.len() > longest.len() {
-            (first, longest) = (reader, answer);
+            first = reader;
+            longest = answer;
         }
     }
 }

@@ -15,14 +15,14 @@ use super::spines::{Spines, reads};
 pub(crate) struct Access {
     pub(crate) transaction: u32,
     pub(crate) key: u32,
-    /// The version that it read, without its own elements.
+    /// The version that the transaction read, without its own elements.
     pub(crate) found: u32,
-    /// The last version that it wrote.
+    /// The last version that the transaction wrote.
     pub(crate) made: u32,
-    /// The version that it replaced.
+    /// The version that the transaction's first write replaced.
     pub(crate) replaced: u32,
     /// The next access that found the same version.
-    fellow: u32,
+    next_finder: u32,
 }
 
 /// The versions of a history, as far as their order is certain.
@@ -30,7 +30,7 @@ pub(crate) struct Versions<'a> {
     pub(crate) history: &'a Transactions,
     pub(crate) spines: Spines,
     pub(crate) flaws: Flaws,
-    /// Those of committed transactions, by transaction and then by key.
+    /// The accesses of committed transactions, by transaction and then by key.
     pub(crate) accesses: Vec<Access>,
     starts: Vec<u32>,
     /// By version: the one that replaced it.
@@ -49,9 +49,10 @@ enum WriteStage {
 }
 
 impl<'a> Versions<'a> {
-    /// O(n log m) for n steps in transactions of m.
+    /// Recovers the versions and their flaws. O(n log m) for n steps in transactions of m steps.
     pub(super) fn of(history: &'a Transactions, allows_phantoms: bool) -> Self {
-        let (mut flaws, count) = (Flaws::default(), history.versions().len());
+        let mut flaws = Flaws::default();
+        let count = history.versions().len();
         let mut versions = Versions {
             history,
             spines: Spines::of(history, &mut flaws),
@@ -68,8 +69,8 @@ impl<'a> Versions<'a> {
             if versions.spines.is_committed[transaction as usize] {
                 steps.extend(history.steps(transaction));
             }
-            steps.retain(|it| {
-                !(versions.spines.is_forked[it.key()] || allows_phantoms && it.is_left_out())
+            steps.retain(|step| {
+                !(versions.spines.is_forked[step.key()] || allows_phantoms && step.is_left_out())
             });
             steps.sort_by_key(|step| step.key());
             for on_key in steps.chunk_by(|a, b| a.key() == b.key()) {
@@ -84,8 +85,11 @@ impl<'a> Versions<'a> {
 
     /// Goes through the steps of a transaction on one key.
     fn follow(&mut self, transaction: u32, steps: &[Step]) -> Access {
-        let (history, key) = (self.history, steps[0].key());
-        let (mut found, mut made, mut replaced) = (NONE, NONE, NONE);
+        let history = self.history;
+        let key = steps[0].key();
+        let mut found = NONE;
+        let mut made = NONE;
+        let mut replaced = NONE;
         for step in steps {
             let version = step.version;
             if !step.reads() {
@@ -123,10 +127,11 @@ impl<'a> Versions<'a> {
             found,
             made,
             replaced,
-            fellow: NONE,
+            next_finder: NONE,
         }
     }
 
+    /// Stores an access, and notes a flaw if another transaction has replaced the same version.
     fn enter(&mut self, mut access: Access) {
         let Access {
             transaction,
@@ -134,13 +139,14 @@ impl<'a> Versions<'a> {
             made,
             ..
         } = access;
-        let (history, key) = (self.history, access.key as usize);
+        let history = self.history;
+        let key = access.key as usize;
         if made != NONE && access.replaced == NONE {
             access.replaced = found;
         }
         if made != NONE && found != NONE && self.flaws.wants(Kind::LostUpdate) {
             let rival = self.finders(found).find(|other| other.made != NONE);
-            if let Some(rival) = rival.map(|it| it.transaction) {
+            if let Some(rival) = rival.map(|other| other.transaction) {
                 self.flaws
                     .note(Kind::LostUpdate, key, found, &[rival, transaction]);
             }
@@ -158,20 +164,27 @@ impl<'a> Versions<'a> {
             }
         }
         if let Some(first) = self.found_by.get_mut(found as usize) {
-            access.fellow = std::mem::replace(first, number(self.accesses.len()));
+            access.next_finder = std::mem::replace(first, number(self.accesses.len()));
         }
         self.accesses.push(access);
     }
 
     fn note_intermediates(&mut self) {
         let history = self.history;
-        let read =
-            reads(history).map(|(reader, it)| (Kind::Intermediate, reader, it.key(), it.version));
+        let read = reads(history)
+            .map(|(reader, step)| (Kind::Intermediate, reader, step.key(), step.version));
         let lists = self
             .accesses
             .iter()
-            .filter(|it| history.keys()[it.key as usize].is_list);
-        let replaced = lists.map(|it| (Kind::Torn, it.transaction, it.key as usize, it.replaced));
+            .filter(|access| history.keys()[access.key as usize].is_list);
+        let replaced = lists.map(|access| {
+            (
+                Kind::Torn,
+                access.transaction,
+                access.key as usize,
+                access.replaced,
+            )
+        });
         for (kind, transaction, key, version) in read.chain(replaced) {
             let is_intermediate =
                 self.stages.get(version as usize) == Some(&WriteStage::Intermediate);
@@ -201,15 +214,15 @@ impl<'a> Versions<'a> {
         let accesses = self.of_transaction(transaction);
         accesses.get(
             accesses
-                .binary_search_by_key(&key, |it| it.key as usize)
+                .binary_search_by_key(&key, |access| access.key as usize)
                 .ok()?,
         )
     }
 
     fn finders(&self, version: u32) -> impl Iterator<Item = &Access> {
         let access = |at: u32| self.accesses.get(at as usize);
-        std::iter::successors(access(self.found_by[version as usize]), move |it| {
-            access(it.fellow)
+        std::iter::successors(access(self.found_by[version as usize]), move |finder| {
+            access(finder.next_finder)
         })
     }
 
@@ -230,6 +243,6 @@ impl<'a> Versions<'a> {
     pub(super) fn unplaced(&self) -> impl Iterator<Item = &Access> {
         self.accesses
             .iter()
-            .filter(|it| it.made != NONE && it.replaced == NONE)
+            .filter(|access| access.made != NONE && access.replaced == NONE)
     }
 }

@@ -60,13 +60,14 @@ pub(super) fn order(
     })
 }
 
-/// Sessions and reads. A junction for each version passes on all the elements of a list.
+/// The graph of causal dependencies, from sessions and reads. A junction for each version passes on
+/// all the elements of a list.
 fn causes(versions: &Versions<'_>) -> Graph {
     let history = versions.history;
     let first = history.numbers().end;
     let mut graph = Graph::new(first, false);
     let members: Vec<u32> = (0..first)
-        .filter(|&it| versions.takes_part(it, Rule::Causal))
+        .filter(|&transaction| versions.takes_part(transaction, Rule::Causal))
         .collect();
     link_sessions(&mut graph, history, &members);
     let junctions: Vec<u32> = history
@@ -85,9 +86,12 @@ fn causes(versions: &Versions<'_>) -> Graph {
 }
 
 impl VisibilityEdges<'_> {
-    /// A read that found this version must not miss that write.
+    /// Requires that `reader`, which read the version `found`, has not missed `write`. On a
+    /// register that adds an edge. On a list, or for an initial version, the order is known and is
+    /// tested at once.
     fn require(&mut self, write: &Access, reader: u32, found: u32) -> Result<(), Setback> {
-        let (history, places) = (self.versions.history, &self.versions.spines.places);
+        let history = self.versions.history;
+        let places = &self.versions.spines.places;
         if write.made == NONE || write.made == found {
             return Ok(());
         }
@@ -104,7 +108,10 @@ impl VisibilityEdges<'_> {
 
     /// A writer, a reader, and the transactions that lead from one to the other.
     fn between(&self, writer: u32, reader: u32) -> Vec<u32> {
-        let path = self.causes.filter(|_| reader != NONE).and_then(|causes| {
+        if reader == NONE {
+            return vec![writer, reader];
+        }
+        let path = self.causes.and_then(|causes| {
             let choose = |_, node, _| {
                 if node == reader {
                     EdgeAction::Arrive
@@ -112,7 +119,7 @@ impl VisibilityEdges<'_> {
                     EdgeAction::Paid
                 }
             };
-            Some(causes.owners(&BreadthFirst::of(causes).path(causes, (writer, FROM), choose)?))
+            Some(causes.owners(&BreadthFirst::of(causes).path(causes, writer, FROM, choose)?))
         });
         path.unwrap_or_else(|| vec![writer, reader])
     }
@@ -120,16 +127,20 @@ impl VisibilityEdges<'_> {
     /// Each read sees the writers that the transaction's other reads saw: all of them, or for a
     /// monotonic view the earlier ones. Returns the steps that it took.
     fn see_writers(&mut self, reader: u32, rule: Rule) -> Result<usize, Setback> {
-        let (versions, history) = (self.versions, self.versions.history);
+        let versions = self.versions;
+        let history = self.versions.history;
         // By read: the first read that comes after it. The rows of one query have no order.
-        let (mut found, mut later) = (Vec::new(), Vec::new());
+        let mut found = Vec::new();
+        let mut later = Vec::new();
         for statement in history.steps(reader).chunk_by(|a, b| a.shares_a_query(*b)) {
             for read in statement.iter().filter(|step| step.reads()) {
                 let mut version = read.version;
                 while version != NONE && history.writer(version) == reader {
                     version = history.previous(version);
                 }
-                found.extend((version != NONE).then_some((read.key(), version)));
+                if version != NONE {
+                    found.push((read.key(), version));
+                }
             }
             if rule == Rule::MonotonicView {
                 later.resize(found.len(), found.len());
@@ -142,7 +153,8 @@ impl VisibilityEdges<'_> {
         for (at, &(key, _)) in found.iter().enumerate() {
             by_key.entry(key).or_default().push(at);
         }
-        let (mut seen, mut steps) = (FxHashSet::default(), 0);
+        let mut seen = FxHashSet::default();
+        let mut steps = 0;
         for (at, &(_, mut version)) in found.iter().enumerate() {
             let from = later.get(at).copied().unwrap_or(0);
             while let Some(element) = history.versions().get(version as usize) {
@@ -151,13 +163,14 @@ impl VisibilityEdges<'_> {
                 if element.writer == NONE || !seen.insert(element.writer) {
                     continue;
                 }
-                // Going through the shorter of the two transactions gives the bound.
+                // Going through the shorter of the two transactions keeps the work at O(n^1.5).
                 let writes = versions.of_transaction(element.writer);
                 if writes.len() < found.len() {
                     for write in writes {
                         let reads = by_key.get(&(write.key as usize)).into_iter().flatten();
                         for &read in reads.filter(|&&read| read >= from) {
-                            self.require(write, reader, found[read].1)?;
+                            let (_, version) = found[read];
+                            self.require(write, reader, version)?;
                         }
                     }
                 } else {
@@ -173,10 +186,13 @@ impl VisibilityEdges<'_> {
 
     /// Each read sees the last completed write of its own client.
     fn see_sessions(&mut self) -> Result<(), Setback> {
-        let (versions, mut last) = (self.versions, FxHashMap::default());
+        let versions = self.versions;
+        let mut last = FxHashMap::default();
         for access in &versions.accesses {
             let place = (versions.history.client(access.transaction), access.key);
-            if let Some(&write) = last.get(&place).filter(|_| access.found != NONE) {
+            if let Some(&write) = last.get(&place)
+                && access.found != NONE
+            {
                 self.require(write, access.transaction, access.found)?;
             }
             if access.made != NONE && versions.history.fate(access.transaction).happened() {
@@ -189,11 +205,16 @@ impl VisibilityEdges<'_> {
     /// Each read sees, of every session, the last write among its causes. One session at a time
     /// needs no vector clocks, which thousands of crashed clients would make huge.
     fn see_causes(&mut self, causes: &Graph, meter: &mut Meter<'_>) -> Result<(), Setback> {
-        let (versions, history) = (self.versions, self.versions.history);
+        let versions = self.versions;
+        let history = self.versions.history;
         let sorted = topological(causes, &[]).ok_or(Setback::Broken(Vec::new()))?;
-        let session_of = |node: u32| history.spans().get(node as usize).map(|it| it.session);
+        let session_of = |node: u32| history.spans().get(node as usize).map(|span| span.session);
         let mut writes = vec![FxHashMap::<u32, Vec<&Access>>::default(); history.sessions()];
-        for write in versions.accesses.iter().filter(|it| it.made != NONE) {
+        for write in versions
+            .accesses
+            .iter()
+            .filter(|access| access.made != NONE)
+        {
             let session = history.spans()[write.transaction as usize].session;
             writes[session as usize]
                 .entry(write.key)
@@ -202,25 +223,36 @@ impl VisibilityEdges<'_> {
         }
         // By node: the session's transactions below this number are among its causes.
         let mut horizons = vec![0; sorted.len()];
-        for (session, writes) in (0..).zip(&writes).filter(|it| !it.1.is_empty()) {
+        for (session, writes) in (0..).zip(&writes).filter(|(_, writes)| !writes.is_empty()) {
             meter.spend(sorted.len());
             meter.check()?;
             if !meter.has_room(self.graph.edges.len() * size_of::<Edge>()) {
                 return Err(Reason::Bytes.into());
             }
             for &node in &sorted {
-                let horizon = |(_, cause)| match session_of(cause) == Some(session) {
-                    true => cause + 1,
-                    false => horizons[cause as usize],
+                let horizon = |(_, cause)| {
+                    if session_of(cause) == Some(session) {
+                        cause + 1
+                    } else {
+                        horizons[cause as usize]
+                    }
                 };
                 horizons[node as usize] = causes.around(node, TO).map(horizon).max().unwrap_or(0);
             }
-            for read in versions.accesses.iter().filter(|it| it.found != NONE) {
+            for read in versions
+                .accesses
+                .iter()
+                .filter(|access| access.found != NONE)
+            {
                 let horizon = |node: u32| horizons.get(node as usize).copied().unwrap_or(0);
                 let writes = writes.get(&read.key).map_or(&[][..], Vec::as_slice);
-                let seen = writes.partition_point(|it| it.transaction < horizon(read.transaction));
+                let seen =
+                    writes.partition_point(|write| write.transaction < horizon(read.transaction));
                 let known = horizon(history.writer(read.found));
-                if let Some(write) = writes[..seen].last().filter(|it| it.transaction >= known) {
+                if let Some(write) = writes[..seen]
+                    .last()
+                    .filter(|write| write.transaction >= known)
+                {
                     self.require(write, read.transaction, read.found)?;
                 }
             }

@@ -12,13 +12,15 @@ use crate::spec::explanation::Why;
 use crate::transactions::assessment::Dependency;
 use crate::transactions::decide::versions::Versions;
 
-/// With more pairs of writes in an open order, an argument about them would help no reader.
+/// The most pairs of unordered writes that an explanation argues about.
 const PAIRS_MAX: usize = 60;
 
 /// Tells a cycle that the level forbids, after the orders of writes that it relies on.
 pub(super) fn account(versions: &Versions<'_>, level: Level) -> Option<Account> {
-    let (facts, rule) = (Facts::of(versions, level), level.rule());
+    let facts = Facts::of(versions, level);
+    let rule = level.rule();
     let mut lemmas = forced_orders(&facts, rule)?;
+    // Drop the lemmas that the argument can do without.
     for at in (0..lemmas.len()).rev() {
         let lemma = lemmas.remove(at);
         if argue(&facts, &lemmas, rule).is_none() {
@@ -26,7 +28,14 @@ pub(super) fn account(versions: &Versions<'_>, level: Level) -> Option<Account> 
         }
     }
     let (mut sentences, cycle) = argue(&facts, &lemmas, rule)?;
-    let sentence = |it: &Fact| format!("{}; so {} came before {}.", it.text, t(it.from), t(it.to));
+    let sentence = |fact: &Fact| {
+        format!(
+            "{}; so {} came before {}.",
+            fact.text,
+            t(fact.from),
+            t(fact.to)
+        )
+    };
     sentences.extend(cycle.iter().map(sentence));
     let (name, anomaly) = names(&cycle, rule);
     let members: Vec<String> = cycle.iter().map(|fact| t(fact.from)).collect();
@@ -57,14 +66,16 @@ pub(super) fn account(versions: &Versions<'_>, level: Level) -> Option<Account> 
 
 /// Settles pairs of writes whose other order is forbidden, the plainest first, until a cycle shows.
 fn forced_orders(facts: &Facts<'_>, rule: Rule) -> Option<Vec<[Step; 2]>> {
-    let (mut known, mut open, mut lemmas) = (facts.certain(), facts.open_pairs(), Vec::new());
-    while gravest(&known, rule).is_none() {
+    let mut known = facts.certain();
+    let mut open = facts.open_pairs();
+    let mut lemmas = Vec::new();
+    while gravest_cycle(&known, rule).is_none() {
         let weighed = open
             .iter()
             .take(PAIRS_MAX)
             .enumerate()
             .filter_map(|(at, &pair)| {
-                let cycle = otherwise(facts, &known, pair, rule)?;
+                let cycle = cycle_if_reversed(facts, &known, pair, rule)?;
                 Some((
                     count(&cycle, Why::Missed),
                     cycle.len(),
@@ -72,7 +83,11 @@ fn forced_orders(facts: &Facts<'_>, rule: Rule) -> Option<Vec<[Step; 2]>> {
                     at,
                 ))
             });
-        let lemma = open.remove(weighed.min().filter(|_| lemmas.len() < PAIRS_MAX)?.3);
+        if lemmas.len() >= PAIRS_MAX {
+            return None;
+        }
+        let (.., plainest) = weighed.min()?;
+        let lemma = open.remove(plainest);
         known.extend(facts.assuming(lemma));
         lemmas.push(lemma);
     }
@@ -80,23 +95,25 @@ fn forced_orders(facts: &Facts<'_>, rule: Rule) -> Option<Vec<[Step; 2]>> {
 }
 
 /// The cycle that the other order of two writes would close.
-fn otherwise(
+fn cycle_if_reversed(
     facts: &Facts<'_>,
     known: &[Fact],
     [a, b]: [Step; 2],
     rule: Rule,
 ) -> Option<Vec<Fact>> {
     let all = [&facts.assuming([b, a]), known].concat();
-    gravest(&all, rule)
+    gravest_cycle(&all, rule)
 }
 
 /// A sentence for each lemma, and the cycle that they lead to.
 fn argue(facts: &Facts<'_>, lemmas: &[[Step; 2]], rule: Rule) -> Option<(Vec<String>, Vec<Fact>)> {
-    let (mut known, mut sentences) = (facts.certain(), Vec::new());
+    let mut known = facts.certain();
+    let mut sentences = Vec::new();
     for &lemma in lemmas {
-        let cycle = otherwise(facts, &known, lemma, rule)?;
-        let (follows, denied) = (facts.assuming(lemma), facts.assuming([lemma[1], lemma[0]]));
-        let reasons = cycle.iter().filter(|it| it.text != denied[0].text);
+        let cycle = cycle_if_reversed(facts, &known, lemma, rule)?;
+        let follows = facts.assuming(lemma);
+        let denied = facts.assuming([lemma[1], lemma[0]]);
+        let reasons = cycle.iter().filter(|fact| fact.text != denied[0].text);
         let reasons: Vec<String> = reasons.map(within_a_sentence).collect();
         sentences.push(format!(
             "{}. The other order would close a cycle: {}.",
@@ -105,7 +122,7 @@ fn argue(facts: &Facts<'_>, lemmas: &[[Step; 2]], rule: Rule) -> Option<(Vec<Str
         ));
         known.extend(follows);
     }
-    Some((sentences, gravest(&known, rule)?))
+    Some((sentences, gravest_cycle(&known, rule)?))
 }
 
 /// Only a fact about a session begins with a word. The others begin with a transaction's name.
@@ -120,7 +137,7 @@ fn within_a_sentence(fact: &Fact) -> String {
 }
 
 /// The shortest cycle that the weakest rule forbids, with sessions and real time only if needed.
-fn gravest(facts: &[Fact], rule: Rule) -> Option<Vec<Fact>> {
+fn gravest_cycle(facts: &[Fact], rule: Rule) -> Option<Vec<Fact>> {
     let weaker = [
         Rule::ReadUncommitted,
         Rule::ReadCommitted,
@@ -129,15 +146,15 @@ fn gravest(facts: &[Fact], rule: Rule) -> Option<Vec<Fact>> {
     ];
     let weaker = weaker
         .into_iter()
-        .filter(|it| rule.implies(*it) || rule == Rule::RepeatableRead);
+        .filter(|weaker| rule.implies(*weaker) || rule == Rule::RepeatableRead);
     let unwanted: [&[Why]; 3] = [&[Why::Session, Why::RealTime], &[Why::RealTime], &[]];
     unwanted.into_iter().find_map(|unwanted| {
         let facts: Vec<&Fact> = facts
             .iter()
-            .filter(|it| !unwanted.contains(&it.why))
+            .filter(|fact| !unwanted.contains(&fact.why))
             .collect();
         weaker.clone().chain([rule]).find_map(|rule| {
-            let firsts = facts.iter().filter(|it| it.step.is_some());
+            let firsts = facts.iter().filter(|fact| fact.step.is_some());
             firsts
                 .filter_map(|first| close(first, &facts, rule))
                 .min_by_key(Vec::len)
@@ -160,7 +177,8 @@ fn close(first: &Fact, facts: &[&Fact], rule: Rule) -> Option<Vec<Fact>> {
         Rule::ReadAtomic => is_anti(last) && is_seen(next),
         Rule::MonotonicView => is_anti(last) && next.why == Why::ReadsFrom && next.at < last.at,
     };
-    let (mut paths, mut met) = (VecDeque::from([vec![first]]), FxHashSet::default());
+    let mut paths = VecDeque::from([vec![first]]);
+    let mut met = FxHashSet::default();
     while let Some(path) = paths.pop_front() {
         let last = path[path.len() - 1];
         if last.to == first.from && may_follow(last, first) {
@@ -168,7 +186,7 @@ fn close(first: &Fact, facts: &[&Fact], rule: Rule) -> Option<Vec<Fact>> {
         }
         for &next in facts
             .iter()
-            .filter(|it| it.from == last.to && may_follow(last, it))
+            .filter(|fact| fact.from == last.to && may_follow(last, fact))
         {
             if met.insert((next.to, is_anti(next))) {
                 paths.push_back([&path[..], &[next]].concat());
@@ -187,7 +205,7 @@ fn count(cycle: &[Fact], why: Why) -> usize {
     cycle.iter().filter(|fact| fact.why == why).count()
 }
 
-/// The name that people know, and Adya's with Elle's suffix.
+/// The common name of a cycle's anomaly, and Adya's name for it with Elle's suffix.
 fn names(cycle: &[Fact], rule: Rule) -> (&'static str, String) {
     let has = |why| count(cycle, why) > 0;
     let is_anti = |at: usize| cycle[at % cycle.len()].why == Why::Missed;

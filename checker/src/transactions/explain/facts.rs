@@ -14,7 +14,7 @@ pub(super) struct Fact {
     pub(super) from: u32,
     pub(super) to: u32,
     pub(super) why: Why,
-    /// The read or write that shows it.
+    /// The read or write that shows the dependency.
     pub(super) step: Option<Step>,
     /// The place of that read among all reads.
     pub(super) at: usize,
@@ -34,14 +34,14 @@ impl<'a> Facts<'a> {
         let history = versions.history;
         let members = history
             .numbers()
-            .filter(|&it| versions.takes_part(it, level.rule()));
+            .filter(|&transaction| versions.takes_part(transaction, level.rule()));
         let writes = members
-            .flat_map(|it| history.steps(it))
-            .filter(|it| !it.reads());
+            .flat_map(|transaction| history.steps(transaction))
+            .filter(|step| !step.reads());
         let counts = |reader, read: Step| {
             read.is_left_out() || versions.access(reader, read.key()).is_some()
         };
-        let reads = reads(history).filter(|it| counts(it.0, it.1));
+        let reads = reads(history).filter(|&(reader, read)| counts(reader, read));
         Facts {
             versions,
             level,
@@ -64,41 +64,47 @@ impl<'a> Facts<'a> {
         let members = || {
             history
                 .numbers()
-                .filter(|&it| self.versions.takes_part(it, self.level.rule()))
+                .filter(|&transaction| self.versions.takes_part(transaction, self.level.rule()))
         };
         for to in members() {
             facts.extend(
                 members()
-                    .take_while(|&it| it < to)
-                    .filter_map(|it| self.precedes(it, to)),
+                    .take_while(|&from| from < to)
+                    .filter_map(|from| self.precedes(from, to)),
             );
         }
         facts.retain(|fact| fact.from != fact.to);
         facts
     }
 
-    /// Adds what one read shows.
+    /// Adds the dependencies that one read shows.
     fn shown_by(&self, reader: u32, read: Step, at: usize, facts: &mut Vec<Fact>) {
         let history = self.versions.history;
-        let (shown, is_list) = (history.elements(read), history.keys()[read.key()].is_list);
-        let place = |write: Step| shown.iter().take_while(|it| **it != write.version).count();
+        let shown = history.elements(read);
+        let is_list = history.keys()[read.key()].is_list;
+        let place = |write: Step| {
+            shown
+                .iter()
+                .take_while(|version| **version != write.version)
+                .count()
+        };
         let writes = || {
             self.writes
                 .iter()
                 .copied()
-                .filter(|it| it.key() == read.key())
+                .filter(|write| write.key() == read.key())
         };
         let mut note = |from, to, why, text| {
-            facts.extend(
-                (why != Why::Missed || self.is_binding(read)).then_some(Fact {
+            if why != Why::Missed || self.is_binding(read) {
+                facts.push(Fact {
                     from,
                     to,
                     why,
                     step: Some(read),
                     at,
                     text,
-                }),
-            );
+                });
+            }
         };
         let query = if read.verb() == Verb::Select {
             "'s query"
@@ -107,15 +113,17 @@ impl<'a> Facts<'a> {
         };
         let source = t(reader) + query;
         for write in writes() {
-            let (writer, what) = (self.writer(write), wrote(history, write));
+            let writer = self.writer(write);
+            let what = wrote(history, write);
             let replaced = self
                 .versions
                 .access(writer, read.key())
-                .map_or(NONE, |it| it.found);
+                .map_or(NONE, |access| access.found);
             if place(write) < shown.len() {
-                let text = match read.is_left_out() {
-                    true => format!("{}, so it saw that {what}", did(history, reader, read)),
-                    false => format!("{source} saw that {what}"),
+                let text = if read.is_left_out() {
+                    format!("{}, so it saw that {what}", did(history, reader, read))
+                } else {
+                    format!("{source} saw that {what}")
                 };
                 note(writer, reader, Why::ReadsFrom, text);
             } else if is_list || shown.is_empty() {
@@ -133,7 +141,7 @@ impl<'a> Facts<'a> {
                     self.overwritten(reader, read, write),
                 );
             }
-            for later in writes().filter(|it| is_list && place(write) < place(*it)) {
+            for later in writes().filter(|later| is_list && place(write) < place(*later)) {
                 let text = format!(
                     "{what} before {} appended {}, as {source}'s read of {} shows",
                     t(self.writer(later)),
@@ -147,7 +155,8 @@ impl<'a> Facts<'a> {
 
     fn overwritten(&self, reader: u32, read: Step, write: Step) -> String {
         let history = self.versions.history;
-        let (writer, new) = (t(self.writer(write)), value(&history.value(write.version)));
+        let writer = t(self.writer(write));
+        let new = value(&history.value(write.version));
         let found = did(history, reader, read);
         match history.value(write.version) {
             Value::Null => format!("{found}, which {writer} deleted afterwards"),
@@ -161,8 +170,9 @@ impl<'a> Facts<'a> {
     }
 
     fn precedes(&self, from: u32, to: u32) -> Option<Fact> {
-        let (history, precedence) = (self.versions.history, self.level.precedence());
-        let [a, b] = [from, to].map(|it| history.spans()[it as usize]);
+        let history = self.versions.history;
+        let precedence = self.level.precedence();
+        let [a, b] = [from, to].map(|transaction| history.spans()[transaction as usize]);
         let in_time = format!("{} returned before {} was called", t(from), t(to));
         let in_session = format!("One process ran {} and then {}", t(from), t(to));
         let is_session =
@@ -173,9 +183,10 @@ impl<'a> Facts<'a> {
             Precedence::PerKey if a.returned < b.called || is_session => {
                 let mut keys = history.steps(from).iter().map(|step| step.key());
                 let shared = keys.find(|&key| self.versions.access(to, key).is_some())?;
-                let (why, text) = match a.returned < b.called {
-                    true => (Why::RealTime, in_time),
-                    false => (Why::Session, in_session),
+                let (why, text) = if a.returned < b.called {
+                    (Why::RealTime, in_time)
+                } else {
+                    (Why::Session, in_session)
                 };
                 (
                     why,
@@ -198,7 +209,7 @@ impl<'a> Facts<'a> {
     pub(super) fn open_pairs(&self) -> Vec<[Step; 2]> {
         let is_open = |write: &Step| {
             let access = self.versions.access(self.writer(*write), write.key());
-            access.is_some_and(|it| it.made == write.version)
+            access.is_some_and(|access| access.made == write.version)
                 && self.versions.history.previous(write.version) == NONE
         };
         let open = || self.writes.iter().copied().filter(is_open);
@@ -210,7 +221,8 @@ impl<'a> Facts<'a> {
 
     /// The facts that follow if one write came before another; the first says just that.
     pub(super) fn assuming(&self, [earlier, later]: [Step; 2]) -> Vec<Fact> {
-        let (from, to) = (self.writer(earlier), self.writer(later));
+        let from = self.writer(earlier);
+        let to = self.writer(later);
         let key = key(self.versions.history, later.key());
         let text = format!("{} wrote {key} before {} did", t(from), t(to));
         let mut facts = vec![Fact {

@@ -10,7 +10,8 @@ use crate::transactions::decide::flaw::{Flaw, Kind};
 /// Tells a flaw of an erased history.
 pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
     let (name, gist) = headline(history, flaw);
-    let (mut sentences, mut dependencies) = (Vec::new(), Vec::new());
+    let mut sentences = Vec::new();
+    let mut dependencies = Vec::new();
     let mut depend = |from, to, why| {
         let dependency = Dependency {
             from,
@@ -26,15 +27,17 @@ pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
         let steps = history
             .steps(transaction)
             .iter()
-            .filter(|it| it.key() == flaw.key);
+            .filter(|step| step.key() == flaw.key);
         let deeds: Vec<String> = steps
             .clone()
-            .map(|it| did(history, transaction, *it))
+            .map(|step| did(history, transaction, *step))
             .collect();
-        sentences.extend((!deeds.is_empty()).then(|| deeds.join(", then ") + "."));
+        if !deeds.is_empty() {
+            sentences.push(deeds.join(", then ") + ".");
+        }
         for element in steps
-            .filter(|it| it.reads() && flaw.kind != Kind::LostUpdate)
-            .flat_map(|it| history.elements(*it))
+            .filter(|step| step.reads() && flaw.kind != Kind::LostUpdate)
+            .flat_map(|step| history.elements(*step))
         {
             depend(history.writer(element), transaction, Why::ReadsFrom);
         }
@@ -61,7 +64,7 @@ pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
         .kind
         .anomalies()
         .iter()
-        .map(|&it| it.to_owned())
+        .map(|&name| name.to_owned())
         .collect();
     Account {
         name,
@@ -72,7 +75,7 @@ pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
     }
 }
 
-/// Whether the garbage that was read is the lack of a first value.
+/// Whether a garbage read lacks the key's initial value, rather than showing an unwritten one.
 fn is_loss(history: &Transactions, flaw: &Flaw) -> bool {
     let is_list = history.keys()[flaw.key].is_list;
     history.lacks_first_elements(flaw.key, flaw.version)
@@ -80,12 +83,15 @@ fn is_loss(history: &Transactions, flaw: &Flaw) -> bool {
 }
 
 fn headline(history: &Transactions, flaw: &Flaw) -> (&'static str, String) {
-    let (one, other) = (t(flaw.suspects[0]), || t(flaw.suspects[1]));
-    let (key, what) = (key(history, flaw.key), value(&history.value(flaw.version)));
+    let one = t(flaw.suspects[0]);
+    let other = || t(flaw.suspects[1]);
+    let key = key(history, flaw.key);
+    let what = value(&history.value(flaw.version));
     let is_delete = history.value(flaw.version) == Value::Null;
-    let saw = match is_delete {
-        true => format!("{one} saw {key} deleted"),
-        false => format!("{one} saw {what} in {key}"),
+    let saw = if is_delete {
+        format!("{one} saw {key} deleted")
+    } else {
+        format!("{one} saw {what} in {key}")
     };
     match flaw.kind {
         Kind::Garbage if is_loss(history, flaw) => (

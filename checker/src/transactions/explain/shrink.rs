@@ -14,14 +14,14 @@ use crate::transactions::decide::meter::{Meter, Setback};
 use crate::transactions::decide::versions::Versions;
 use crate::transactions::erase::{CauseNeeded, Eraser};
 
-/// So many micro-operations are judged again for one level: some seconds at most.
+/// How many micro-operations shrinking may judge for one level. That takes some seconds at most.
 const EFFORT: u64 = 5_000_000;
 
-/// So many of them are judged even after the stop flag was raised: a violation that was found in
-/// time must not be lost.
+/// How many micro-operations are judged even after the stop flag was raised: a violation that was
+/// found in time must not be lost.
 const GRACE: u64 = 200_000;
 
-/// A read that found nothing and has more possible causes is erased, or else nothing is.
+/// A read that found nothing and has more possible causes than this is erased from every part.
 const CAUSES_MAX: usize = 64;
 
 struct TransactionShrinker<'a> {
@@ -45,9 +45,11 @@ pub(super) fn shrink(
 ) -> (Vec<Transaction>, FirstValues) {
     let history = versions.history;
     let gravest = versions.flaws.against(level.rule()).next();
-    let kind = gravest.map(|it| it.kind).filter(|it| !it.is_cycle());
-    let garbage = gravest.filter(|it| it.kind == Kind::Garbage);
-    let garbage = garbage.map(|it| (history.name(it.key), history.value(it.version)));
+    let kind = gravest
+        .map(|flaw| flaw.kind)
+        .filter(|kind| !kind.is_cycle());
+    let garbage = gravest.filter(|flaw| flaw.kind == Kind::Garbage);
+    let garbage = garbage.map(|flaw| (history.name(flaw.key), history.value(flaw.version)));
     let eraser = Eraser {
         garbage,
         first_values: history.first_values().clone(),
@@ -65,12 +67,13 @@ pub(super) fn shrink(
     let mut best: Option<Vec<Transaction>> = None;
     // A violation that needs no open read has a far shorter proof without their causes.
     let ways = [(false, false), (true, false), (false, true), (true, true)];
-    for way in &ways[..if history.has_open_reads() { 4 } else { 2 }] {
+    for &(with_chains, with_causes) in &ways[..if history.has_open_reads() { 4 } else { 2 }] {
         for suspects in suspects {
-            let part = shrinker.extract(&shrinker.with_witnesses(suspects, *way));
+            let part =
+                shrinker.extract(&shrinker.with_witnesses(suspects, with_chains, with_causes));
             let found = shrinker.refuted(&part).map(|part| shrinker.reduce(part));
             best = best.into_iter().chain(found).min_by_key(Vec::len);
-            if best.as_ref().is_some_and(|it| it.len() <= 2) {
+            if best.as_ref().is_some_and(|part| part.len() <= 2) {
                 break;
             }
         }
@@ -90,21 +93,22 @@ impl TransactionShrinker<'_> {
     /// Adds the writers of what the suspects read, and a reader of what they wrote. The order of a
     /// register's versions may also need the whole chain that leads to them, and an open read
     /// all its causes.
-    fn with_witnesses(
-        &self,
-        suspects: &[u32],
-        (with_chains, with_causes): (bool, bool),
-    ) -> Vec<u32> {
-        let (versions, history) = (self.versions, self.versions.history);
-        let (mut members, mut met) = (suspects.to_vec(), FxHashSet::default());
-        for &suspect in suspects.iter().filter(|&&it| it != NONE) {
-            for (_, absence) in history.open_reads(suspect).filter(|_| with_causes) {
-                let causes = self.causes.of(absence).into_iter().take(CAUSES_MAX);
-                members.extend(causes.map(|it| history.writer(it)));
-                members.extend(self.causes.overwriter(absence));
+    fn with_witnesses(&self, suspects: &[u32], with_chains: bool, with_causes: bool) -> Vec<u32> {
+        let versions = self.versions;
+        let history = self.versions.history;
+        let mut members = suspects.to_vec();
+        let mut met = FxHashSet::default();
+        for &suspect in suspects.iter().filter(|&&suspect| suspect != NONE) {
+            if with_causes {
+                for (_, absence) in history.open_reads(suspect) {
+                    let causes = self.causes.of(absence).into_iter().take(CAUSES_MAX);
+                    members.extend(causes.map(|version| history.writer(version)));
+                    members.extend(self.causes.overwriter(absence));
+                }
             }
             for step in history.steps(suspect) {
-                let (is_list, mut version) = (history.keys()[step.key()].is_list, step.version);
+                let is_list = history.keys()[step.key()].is_list;
+                let mut version = step.version;
                 if !step.reads() {
                     if is_list || history.fate(suspect) == Fate::Unknown {
                         members.push(versions.spines.witnesses[version as usize]);
@@ -117,20 +121,22 @@ impl TransactionShrinker<'_> {
                 {
                     members.push(read.writer);
                     let access = versions.access(read.writer, step.key());
-                    version = access
-                        .filter(|_| with_chains && !is_list)
-                        .map_or(NONE, |it| it.found);
+                    version = match access {
+                        Some(access) if with_chains && !is_list => access.found,
+                        _ => NONE,
+                    };
                 }
             }
         }
-        members.retain(|&it| it != NONE);
+        members.retain(|&member| member != NONE);
         members.sort_unstable();
         members.dedup();
         members
     }
 
     fn extract(&mut self, members: &[u32]) -> Vec<Transaction> {
-        let (history, spines) = (self.versions.history, &self.versions.spines);
+        let history = self.versions.history;
+        let spines = &self.versions.spines;
         // Erasing could make the answers of a forked key agree on an order that nothing proves.
         let rule = self.level.rule();
         let skips_forks = self.versions.flaws.against(rule).next().is_none();
@@ -154,7 +160,7 @@ impl TransactionShrinker<'_> {
                     let is_it = |value| !is_retried || value == history.value(step.version);
                     transaction
                         .input
-                        .retain(|it| it.key != name || !is_it(it.value.clone()));
+                        .retain(|micro| micro.key != name || !is_it(micro.value.clone()));
                 }
             }
             transaction
@@ -173,13 +179,14 @@ impl TransactionShrinker<'_> {
             ..*self.budget
         };
         let mut meter = Meter::new(&budget, EFFORT);
-        let (decider, rule) = (LevelDecider::new(&columns), self.level.rule());
+        let decider = LevelDecider::new(&columns);
+        let rule = self.level.rule();
         let is_broken = match self.kind {
             Some(kind) => decider
                 .versions(rule)
                 .flaws
                 .against(rule)
-                .any(|it| it.kind == kind),
+                .any(|flaw| flaw.kind == kind),
             None => matches!(
                 decider.decide(self.level, &mut meter),
                 Err(Setback::Broken(_))
@@ -190,14 +197,16 @@ impl TransactionShrinker<'_> {
     }
 
     fn reduce(&mut self, mut part: Vec<Transaction>) -> Vec<Transaction> {
-        let micros = |part: &[Transaction]| part.iter().map(|it| it.input.len()).sum();
+        let micros =
+            |part: &[Transaction]| part.iter().map(|transaction| transaction.input.len()).sum();
         loop {
             let size: (usize, usize) = (part.len(), micros(&part));
             self.drop_runs(&mut part, &|part| part.len(), &|part, keeps| {
                 part.retain(|_| keeps());
             });
             self.drop_runs(&mut part, &micros, &|part, keeps| {
-                part.iter_mut().for_each(|it| it.input.retain(|_| keeps()));
+                part.iter_mut()
+                    .for_each(|transaction| transaction.input.retain(|_| keeps()));
             });
             if size == (part.len(), micros(&part)) {
                 return part;
@@ -205,7 +214,8 @@ impl TransactionShrinker<'_> {
         }
     }
 
-    /// Tries to do without ever shorter runs of the things that `count` counts.
+    /// Drops ever shorter runs of the transactions or micro-operations that `count` counts, as long
+    /// as the level stays broken.
     fn drop_runs(
         &mut self,
         part: &mut Vec<Transaction>,
@@ -217,10 +227,12 @@ impl TransactionShrinker<'_> {
             length = length.min(count(part)).div_ceil(2);
             let mut start = 0;
             while start < count(part) {
-                if self.spent > if self.budget.stopped() { GRACE } else { EFFORT } {
+                let limit = if self.budget.stopped() { GRACE } else { EFFORT };
+                if self.spent > limit {
                     return;
                 }
-                let (mut smaller, mut places) = (part.clone(), 0..);
+                let mut smaller = part.clone();
+                let mut places = 0..;
                 let run = start..start + length;
                 retain(&mut smaller, &mut || {
                     places.next().is_some_and(|at| !run.contains(&at))
@@ -246,16 +258,20 @@ fn needed(history: &Transactions, absence: &Absence, causes: &[u32]) -> Vec<Caus
     if causes.len() > CAUSES_MAX {
         return vec![cause(None, Value::Null, 1)];
     }
-    let written = causes.iter().filter(|&&it| history.writer(it) != NONE);
+    let written = causes
+        .iter()
+        .filter(|&&version| history.writer(version) != NONE);
     let write = |&version: &u32| {
-        let (writer, value) = (history.writer(version), history.value(version));
-        let writes = history.steps(writer).iter().filter(|it| !it.reads());
-        let same = writes.filter(|it| it.key() == key && history.value(it.version) == value);
+        let writer = history.writer(version);
+        let value = history.value(version);
+        let writes = history.steps(writer).iter().filter(|step| !step.reads());
+        let same = writes.filter(|step| step.key() == key && history.value(step.version) == value);
         let times = same.count();
         cause(Some(history.index(writer)), value, times)
     };
     written.map(write).collect()
 }
 
-/// Asks for each thing in turn whether it stays.
+/// Goes through the transactions or the micro-operations of a part, and keeps each for which the
+/// callback returns true.
 type Retain<'a> = &'a dyn Fn(&mut Vec<Transaction>, &mut dyn FnMut() -> bool);

@@ -6,10 +6,10 @@ use testimony_history::{Transactions, Value, Verb};
 
 use crate::transactions::assessment::Dependency;
 
-/// Characters of a value in a sentence.
+/// The most characters of a value that a sentence shows.
 const VALUE_MAX: usize = 60;
 
-/// So many first values are told; the file of the counterexample has all.
+/// How many initial values are listed; the file of the counterexample has all.
 const FIRST_VALUES_MAX: usize = 8;
 
 /// A contradiction in words.
@@ -22,6 +22,7 @@ pub(super) struct Account {
     pub(super) dependencies: Vec<Dependency>,
 }
 
+/// The name of a transaction in a sentence: T1, T2, and so on.
 pub(super) fn t(transaction: u32) -> String {
     format!("T{}", transaction + 1)
 }
@@ -44,9 +45,10 @@ pub(super) fn key(history: &Transactions, key: usize) -> String {
     }
 }
 
-/// `T1 appended 3 to key x`.
+/// A write in words, such as `T1 appended 3 to key x`.
 pub(super) fn wrote(history: &Transactions, write: Step) -> String {
-    let (writer, key) = (t(history.writer(write.version)), key(history, write.key()));
+    let writer = t(history.writer(write.version));
+    let key = key(history, write.key());
     let what = value(&history.value(write.version));
     match write.verb() {
         Verb::Append => format!("{writer} appended {what} to {key}"),
@@ -56,47 +58,54 @@ pub(super) fn wrote(history: &Transactions, write: Step) -> String {
     }
 }
 
-/// The same for a version that has a writer.
+/// The write that made a version, in words. The version must have a writer.
 pub(super) fn wrote_version(history: &Transactions, key: usize, version: u32) -> String {
     let mut steps = history.steps(history.writer(version)).iter();
-    let write = steps.find(|it| !it.reads() && (it.key(), it.version) == (key, version));
-    write.map_or_else(String::new, |it| wrote(history, *it))
+    let write = steps.find(|step| !step.reads() && (step.key(), step.version) == (key, version));
+    write.map_or_else(String::new, |step| wrote(history, *step))
 }
 
-/// `T1 found key x absent`.
+/// A read that found nothing in words, such as `T1 found key x absent`.
 pub(super) fn found_nothing(history: &Transactions, reader: u32, read: Step) -> String {
-    let (reader, key) = (t(reader), key(history, read.key()));
-    match read.is_left_out() {
-        true => format!("{reader}'s query left out {key}"),
-        false => format!("{reader} found {key} absent"),
+    let reader = t(reader);
+    let key = key(history, read.key());
+    if read.is_left_out() {
+        format!("{reader}'s query left out {key}")
+    } else {
+        format!("{reader} found {key} absent")
     }
 }
 
 /// The first values of an erased history, and why its unknown outcomes count.
 pub(super) fn circumstances(history: &Transactions) -> Vec<String> {
     let keys = (0..).zip(history.keys());
-    let filled = keys.filter(|it| history.value(it.1.initial) != Value::Null);
-    let held = |(at, it): (usize, &Key)| {
+    let filled = keys.filter(|(_, column)| history.value(column.initial) != Value::Null);
+    let held = |(at, column): (usize, &Key)| {
         format!(
             "{} held {}",
             key(history, at),
-            value(&history.value(it.initial))
+            value(&history.value(column.initial))
         )
     };
     let held: Vec<String> = filled.take(FIRST_VALUES_MAX).map(held).collect();
     let first = (!held.is_empty()).then(|| format!("At first {}.", held.join(", and ")));
     let unknown = history
         .numbers()
-        .filter(|&it| history.fate(it) == Fate::Unknown);
+        .filter(|&transaction| history.fate(transaction) == Fate::Unknown);
     let why = |number: u32| {
-        let (name, call) = (t(number), history.transaction(number).call);
+        let name = t(number);
+        let call = history.transaction(number).call;
         let mut causes = history
             .absences()
             .iter()
-            .filter(|it| it.step.version == NONE);
+            .filter(|absence| absence.step.version == NONE);
         if call.line == 0 {
             format!("{name} is not in the file; it stands for the write that a read shows.")
-        } else if causes.any(|it| history.causes(it).any(|it| history.writer(it) == number)) {
+        } else if causes.any(|absence| {
+            history
+                .causes(absence)
+                .any(|cause| history.writer(cause) == number)
+        }) {
             format!("The outcome of {name} is unknown, and either outcome was tried.")
         } else {
             format!("The outcome of {name} is unknown, but a read shows its write.")
@@ -105,7 +114,7 @@ pub(super) fn circumstances(history: &Transactions) -> Vec<String> {
     first.into_iter().chain(unknown.map(why)).collect()
 }
 
-/// `T1 read [3] from key x`, or what it wrote.
+/// Any step in words, such as `T1 read [3] from key x`.
 pub(super) fn did(history: &Transactions, transaction: u32, step: Step) -> String {
     if !step.reads() {
         return wrote(history, step);

@@ -9,7 +9,7 @@ use testimony_history::{Micro, Value, Verb};
 #[derive(Clone, Copy, Default)]
 struct SettledValue {
     length: u32,
-    /// So many elements were read; the order of the others is a guess.
+    /// How many elements a read has shown; the order of the others is a guess.
     confirmed: u32,
     hash: u64,
 }
@@ -40,16 +40,20 @@ impl SettledDatabase {
         match (micro.verb, &micro.value) {
             (Verb::Read, Value::Null) => {}
             (Verb::Read, _) => state.confirmed = state.length,
-            (Verb::Append, it) => {
-                (state.length, state.hash) = (state.length + 1, chained(state.hash, it));
+            (Verb::Append, element) => {
+                state.length += 1;
+                state.hash = chained(state.hash, element);
             }
-            (_, it) => (state.length, state.hash) = (1, chained(0, it)),
+            (_, value) => {
+                state.length = 1;
+                state.hash = chained(0, value);
+            }
         }
     }
 
     /// Rewrites a read as if the settled state were the initial one.
     pub(super) fn rebase(&self, read: &mut Micro) -> Result<(), Mismatch> {
-        let Some(state) = self.0.get(&read.key).filter(|it| it.length > 0) else {
+        let Some(state) = self.0.get(&read.key).filter(|state| state.length > 0) else {
             return Ok(());
         };
         let is_stale = Mismatch {

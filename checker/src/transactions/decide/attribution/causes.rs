@@ -1,4 +1,7 @@
 //! Which versions an open read may have seen, given the sessions and the real time of a level.
+//!
+//! An open read found nothing, and several versions could be the cause, such as two deletes of its
+//! key.
 
 use testimony_history::compact::absences::Absence;
 use testimony_history::compact::transactions::NONE;
@@ -17,8 +20,11 @@ impl<'a> Causes<'a> {
         let mut writers = Vec::new();
         if history.has_open_reads() {
             writers.resize(history.keys().len(), Vec::new());
-            for writer in history.numbers().filter(|&it| history.fate(it).happened()) {
-                for write in history.steps(writer).iter().filter(|it| !it.reads()) {
+            for writer in history
+                .numbers()
+                .filter(|&transaction| history.fate(transaction).happened())
+            {
+                for write in history.steps(writer).iter().filter(|step| !step.reads()) {
                     writers[write.key()].push(writer);
                 }
             }
@@ -33,7 +39,7 @@ impl<'a> Causes<'a> {
     /// Whether the level puts one transaction before another that shares a key with it.
     fn precedes(&self, one: u32, other: u32) -> bool {
         let history = self.history;
-        let [a, b] = [one, other].map(|it| history.spans()[it as usize]);
+        let [a, b] = [one, other].map(|transaction| history.spans()[transaction as usize]);
         let in_session = one < other
             && history.client(one) == history.client(other)
             && history.fate(one).happened();
@@ -46,7 +52,8 @@ impl<'a> Causes<'a> {
 
     /// The latest writer of the key that an open read must not miss.
     pub(crate) fn overwriter(&self, absence: &Absence) -> Option<u32> {
-        let (rule, reader) = (self.level.rule(), absence.transaction);
+        let rule = self.level.rule();
+        let reader = absence.transaction;
         let is_binding = rule.implies(Rule::ConsistentView)
             || (rule == Rule::RepeatableRead && !absence.step.is_left_out());
         let is_ordered = self.level.precedence() != Precedence::Free;
@@ -54,9 +61,9 @@ impl<'a> Causes<'a> {
             return None;
         }
         let writers = &self.writers[absence.step.key()];
-        let earlier = &writers[..writers.partition_point(|&it| it < reader)];
+        let earlier = &writers[..writers.partition_point(|&writer| writer < reader)];
         let mut earlier = earlier.iter().copied();
-        earlier.rfind(|&it| self.precedes(it, reader))
+        earlier.rfind(|&writer| self.precedes(writer, reader))
     }
 
     /// The versions that the read may have seen in an order that keeps the level: those that are
@@ -66,11 +73,15 @@ impl<'a> Causes<'a> {
         if absence.step.version != NONE {
             return vec![absence.step.version];
         }
-        let (history, overwriter) = (self.history, self.overwriter(absence));
-        let (mut possible, mut nearest) = (Vec::new(), None);
+        let history = self.history;
+        let overwriter = self.overwriter(absence);
+        let mut possible = Vec::new();
+        let mut nearest = None;
         for version in history.causes(absence) {
             let writer = history.writer(version);
-            if overwriter.is_some_and(|it| writer == NONE || self.precedes(writer, it)) {
+            if overwriter
+                .is_some_and(|overwriter| writer == NONE || self.precedes(writer, overwriter))
+            {
                 nearest = Some(version);
             } else if writer != NONE && self.precedes(absence.transaction, writer) {
                 nearest.get_or_insert(version);
@@ -78,7 +89,9 @@ impl<'a> Causes<'a> {
                 possible.push(version);
             }
         }
-        possible.extend(nearest.filter(|_| possible.is_empty()));
+        if possible.is_empty() {
+            possible.extend(nearest);
+        }
         possible
     }
 }

@@ -13,7 +13,7 @@ struct Ground {
 #[derive(Default)]
 pub(super) struct Grounds {
     all: Vec<Ground>,
-    /// About what they take, with the choices that have them.
+    /// Roughly the memory of the grounds, and of the choices that rest on them.
     pub(super) bytes: usize,
 }
 
@@ -24,10 +24,12 @@ impl Grounds {
         ground
     }
 
+    /// Adds a ground that follows from `premises`, and so rests on all their guesses. Returns its
+    /// number.
     pub(super) fn derive(&mut self, transactions: Vec<u32>, premises: Vec<u32>) -> u32 {
         let mut guesses: Vec<u32> = premises
             .iter()
-            .flat_map(|&it| self.guesses(it))
+            .flat_map(|&premise| self.guesses(premise))
             .copied()
             .collect();
         guesses.sort_unstable();
@@ -52,7 +54,8 @@ impl Grounds {
 
     /// The transactions of a ground and of all its premises.
     pub(super) fn take_transactions(&mut self, ground: u32) -> Vec<u32> {
-        let (mut transactions, mut open) = (Vec::new(), vec![ground]);
+        let mut transactions = Vec::new();
+        let mut open = vec![ground];
         while let Some(ground) = open.pop() {
             transactions.append(&mut self.all[ground as usize].transactions);
             open.append(&mut self.all[ground as usize].premises);

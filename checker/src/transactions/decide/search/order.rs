@@ -32,13 +32,13 @@ impl<'a> RankedGraph<'a> {
         self.ranks[node as usize]
     }
 
-    /// A path to one of the goals, with few edges whose cause `is_dear`. It looks only at the
+    /// A path to one of the goals, with few edges whose cause `is_costly`. It looks only at the
     /// nodes that rank in between.
     pub(super) fn path(
         &mut self,
         from: u32,
         goals: &[u32],
-        is_dear: &dyn Fn(u32) -> bool,
+        is_costly: &dyn Fn(u32) -> bool,
     ) -> Option<Vec<u32>> {
         let last = goals.iter().map(|&goal| self.rank(goal)).max();
         let last = last.filter(|&last| last > self.rank(from))?;
@@ -48,10 +48,10 @@ impl<'a> RankedGraph<'a> {
         let choose = |edge: u32, node: u32, _| match node as usize {
             node if self.ranks[node] > last => EdgeAction::Skip,
             node if self.is_goal[node] => EdgeAction::Arrive,
-            _ if is_dear(self.graph.edges[edge as usize].cause) => EdgeAction::Paid,
+            _ if is_costly(self.graph.edges[edge as usize].cause) => EdgeAction::Paid,
             _ => EdgeAction::Free,
         };
-        let path = self.walk.path(self.graph, (from, FROM), choose);
+        let path = self.walk.path(self.graph, from, FROM, choose);
         goals
             .iter()
             .for_each(|&goal| self.is_goal[goal as usize] = false);
@@ -63,12 +63,16 @@ impl<'a> RankedGraph<'a> {
         let between = self.rank(to)..self.rank(from);
         if !between.is_empty() {
             let mut ranks = Vec::new();
-            for start in [(from, TO), (to, FROM)] {
-                let choose = |_, node: u32, _| match between.contains(&self.ranks[node as usize]) {
-                    true => EdgeAction::Free,
-                    false => EdgeAction::Skip,
+            // Within these ranks, the ancestors of `from` move before the descendants of `to`.
+            for (start, end) in [(from, TO), (to, FROM)] {
+                let choose = |_, node: u32, _| {
+                    if between.contains(&self.ranks[node as usize]) {
+                        EdgeAction::Free
+                    } else {
+                        EdgeAction::Skip
+                    }
                 };
-                self.walk.path(self.graph, start, choose);
+                self.walk.path(self.graph, start, end, choose);
                 let known = ranks.len();
                 ranks.extend(self.walk.reached.iter().map(|&node| self.rank(node)));
                 ranks[known..].sort_unstable();
@@ -79,7 +83,8 @@ impl<'a> RankedGraph<'a> {
                 .collect();
             ranks.sort_unstable();
             for (node, rank) in moved.into_iter().zip(ranks) {
-                (self.ranks[node as usize], self.nodes[rank as usize]) = (rank, node);
+                self.ranks[node as usize] = rank;
+                self.nodes[rank as usize] = node;
             }
         }
         self.graph.add([from, to], cause)
