@@ -12,7 +12,7 @@ pub(crate) struct LeastDelta {
 }
 
 impl LeastDelta {
-    /// No Δ below this one is enough, or none at all.
+    /// Notes that Δ is at least `least`, or that no Δ is enough if `hopeless`.
     pub(crate) fn at_least(&mut self, least: Moment, hopeless: bool) {
         self.least = self.least.max(least);
         self.hopeless |= hopeless;

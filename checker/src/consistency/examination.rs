@@ -11,7 +11,7 @@ pub struct Examination {
     pub unit: Unit,
     /// The kind of item that a stale answer lacks.
     pub counted: Counted,
-    /// How many answers there were, and how many of them could be asked about.
+    /// How many answers there were, and how many of them could be tested for staleness.
     pub answers: Answers,
     /// How far behind answers were.
     pub staleness: Staleness,
@@ -47,18 +47,17 @@ pub enum Counted {
 /// that matched: they saw the old value), `contains` and `remove` where they tell.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Answers {
-    /// All of them.
+    /// The number of all such answers.
     pub all: u64,
-    /// Those that show a value which exactly one operation can have made (or which was there from
-    /// the start). Only these can be found stale.
+    /// The answers whose value is the initial one, or can have been made by exactly one operation.
+    /// Only these can be found stale.
     pub asked: u64,
-    /// Those that show a value which several operations can have made.
+    /// The answers whose value several operations can have made.
     pub ambiguous: u64,
-    /// Those that only say that a value is there, or which it is not.
+    /// The answers that only say that some value is there, or that it is not a certain one.
     pub partial: u64,
-    /// Those that show a value which nothing can have made, or nothing that had been called before
-    /// the answer came, and comparisons that did not match what they expected and found. They are
-    /// wrong, but not stale.
+    /// The answers whose value no operation called by then can have made, and the comparisons whose
+    /// result contradicts what they expected and found. They are wrong, but not stale.
     pub unexplained: u64,
 }
 
@@ -84,9 +83,9 @@ pub struct Staleness {
 /// is healed, these are lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Missing {
-    /// How many are missing.
+    /// How many elements are missing.
     pub elements: u64,
-    /// Of how many that were there.
+    /// How many elements were certainly there before those reads.
     pub of: u64,
 }
 
@@ -95,7 +94,7 @@ pub struct Missing {
 pub struct StaleRead {
     /// The `index` of its invocation.
     pub operation: u64,
-    /// Its key.
+    /// The key that was read.
     pub key: Option<Value>,
     /// The process that asked.
     pub process: u64,
@@ -112,11 +111,11 @@ pub struct StaleRead {
 /// How many stale answers had a lag in a range. Bounds are 1, 2, 5, 10, 20, 50, ...
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bucket {
-    /// The least lag in it.
+    /// The inclusive lower bound of the lags.
     pub from: u64,
-    /// The least lag above it.
+    /// The exclusive upper bound of the lags.
     pub below: u64,
-    /// Stale answers.
+    /// How many stale answers have a lag in this range.
     pub reads: u64,
 }
 
@@ -126,9 +125,9 @@ pub struct Bucket {
 /// its own, so two that replace the same value count for nothing here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delta {
-    /// Exactly this much, in the examination's [`Unit`].
+    /// The exact least Δ, in the examination's [`Unit`].
     Least(u64),
-    /// At least this much: some answers could not be asked about.
+    /// A lower bound of Δ, because some answers could not be tested for staleness.
     AtLeast(u64),
     /// No Δ is enough: an answer shows a value whose update had not been called by then.
     Never,
@@ -168,21 +167,21 @@ impl Guarantees {
 /// Whether a promise was kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// It was put to the test and kept on every key.
+    /// The promise was tested, and kept on every key.
     Holds {
-        /// How many operations could have broken it.
+        /// How many operations could have broken the promise.
         tested: u64,
     },
-    /// It was broken.
+    /// The promise was broken.
     Broken {
         /// On how many keys at least; 1 if it takes several keys together to break it.
         keys: u64,
         /// A short proof.
         example: Box<Example>,
     },
-    /// The history does not settle it.
+    /// The history does not show whether the promise was kept.
     Unknown {
-        /// Why not.
+        /// Why the question stays open.
         why: Doubt,
         /// How many operations were tested all the same.
         tested: u64,
@@ -205,9 +204,9 @@ impl Answer {
 /// the others too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Doubt {
-    /// No process did what it takes to break it, or no answer could show that.
+    /// No process made the calls that could break the promise, or no answer could show a breach.
     NothingToTest,
-    /// It was not seen broken, but so many answers could not be asked about.
+    /// No breach was seen, but this many answers could not be tested.
     AnswersNotAsked(u64),
     /// Read your writes, monotonic reads and this one cannot all hold, and only a view inside the
     /// system could show which of them is broken.
@@ -216,7 +215,7 @@ pub enum Doubt {
     NoOrder,
     /// A counter's sum does not show which adds are in it.
     SumsOnly,
-    /// A brief attempt did not settle it.
+    /// The history is too long or too hard for a brief attempt.
     TooLong,
 }
 

@@ -19,15 +19,14 @@ pub(crate) type Examiner = fn(Option<&Value>, &mut Findings<'_>) -> Result<Count
 /// The findings on the keys examined so far.
 pub(crate) struct Findings<'a> {
     pub(crate) history: &'a RecordedHistory,
-    /// Of each operation.
+    /// When each operation was called and when it ended.
     pub(crate) spans: &'a [Span],
     /// Whether the spans were lengthened, so that the calls of one client overlap.
     pub(crate) has_clock_error: bool,
     answers: Answers,
     stale: Vec<StaleRead>,
-    /// The numbers of the operation that replaced the worst stale answer's value, and of that
-    /// answer.
-    worst: Option<((u64, u64), [u32; 2])>,
+    /// The stale answer with the greatest lag, and among those with the most newer versions.
+    worst: Option<Stale>,
     missing: Missing,
     pub(crate) delta: LeastDelta,
 }
@@ -46,7 +45,7 @@ impl<'a> Findings<'a> {
         }
     }
 
-    /// Looks at one more key of logs or sets.
+    /// Adds the missing elements and the stale answers of one log or set.
     pub(crate) fn add_growing(&mut self, key: &Option<Value>, grown: &Growing) {
         let missing = grown.missing();
         self.missing.elements += missing.elements;
@@ -92,8 +91,11 @@ impl<'a> Findings<'a> {
         let operations = self.history.operations();
         let [replacer, reader] = [stale.by, stale.read].map(|op| &operations[op as usize]);
         let badness = (stale.lag, stale.versions);
-        if self.worst.is_none_or(|(worst, _)| worst < badness) {
-            self.worst = Some((badness, [stale.by, stale.read]));
+        if self
+            .worst
+            .is_none_or(|worst| (worst.lag, worst.versions) < badness)
+        {
+            self.worst = Some(stale);
         }
         self.stale.push(StaleRead {
             operation: reader.call.index,
@@ -105,7 +107,8 @@ impl<'a> Findings<'a> {
         });
     }
 
-    /// `judge` is given the operations that show the worst stale answer.
+    /// Sums up the findings. `judge` decides the guarantees, given the operations that show the
+    /// worst stale answer.
     pub(crate) fn conclude(
         mut self,
         unit: Unit,
@@ -121,7 +124,10 @@ impl<'a> Findings<'a> {
             let worst_first = std::cmp::Reverse((read.lag, read.versions));
             (worst_first, read.operation)
         });
-        let worst = self.worst.into_iter().flat_map(|(_, pair)| pair);
+        let worst = self
+            .worst
+            .into_iter()
+            .flat_map(|stale| [stale.by, stale.read]);
         let by_its_client = |op: u32| {
             let mut operation = operations[op as usize].clone();
             operation.process = self.history.client(operation.process);
@@ -157,7 +163,8 @@ fn by_key<B: Decode>(history: &Decoded<B>) -> Vec<(&Option<Value>, Vec<u32>)> {
             lists.push((key, Vec::new()));
             lists.len() - 1
         });
-        lists[list].1.push(number);
+        let (_, of_key) = &mut lists[list];
+        of_key.push(number);
     }
     lists.order_by_key(|(key, _)| *key);
     lists

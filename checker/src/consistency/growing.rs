@@ -12,17 +12,17 @@ use super::staleness::Stale;
 use super::time::{Moment, NEVER, Span};
 use crate::spec::partition::narrow;
 
-/// An element that is there for good once it is there.
+/// An element that is never removed once it has been added.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Entry {
-    /// When the first update was called that may have put it there.
+    /// The earliest call of an update that may have added the element.
     pub(crate) start: Moment,
     /// When it was surely there: its update, or an operation that saw it, had ended. [`NEVER`] if
     /// that is not known.
     pub(crate) effect: Moment,
-    /// The act whose end that was.
+    /// The act that ended at `effect`.
     pub(crate) effect_by: u32,
-    /// The first update that may have put it there.
+    /// The first update that may have added the element.
     maker: u32,
 }
 
@@ -31,7 +31,7 @@ pub(crate) struct Entry {
 pub(crate) struct Shown {
     /// All the entries that are there, in their order if there is one.
     pub(crate) all: Option<Box<[u32]>>,
-    /// Whether this one is there.
+    /// The one entry that the answer is about, and whether it is present.
     pub(crate) one: Option<(u32, bool)>,
     /// The most elements that can be there; of a log only.
     pub(crate) most: u64,
@@ -42,11 +42,11 @@ pub(crate) struct Shown {
 pub(crate) enum Observation {
     /// Nothing: it has no answer, or one that says nothing.
     Nothing,
-    /// Something of hidden elements only.
+    /// The answer is only about hidden elements.
     Hidden,
     /// An element whose update had not been called by then, or what no such object answers.
     Wrong,
-    /// This.
+    /// The answer shows these contents.
     Shown(Shown),
 }
 
@@ -58,19 +58,20 @@ pub(crate) struct Act {
     pub(crate) start: Moment,
     /// `None` for an unknown outcome.
     pub(crate) end: Option<Moment>,
-    /// Whether it puts something there, and the entry if it is none that is hidden.
+    /// Whether the operation adds an element.
     pub(crate) puts: bool,
+    /// The entry that the operation adds, unless its element is hidden.
     pub(crate) entry: Option<u32>,
     pub(crate) sight: Observation,
 }
 
-/// One key.
+/// The operations and the entries of one log or set.
 #[derive(Debug)]
 pub(crate) struct Growing {
-    /// In the order of their calls.
+    /// The operations, in the order of their calls.
     pub(crate) acts: Vec<Act>,
     pub(crate) entries: Vec<Entry>,
-    /// Of a log how many elements it starts with. A set has no order.
+    /// The initial length of a log; `None` for a set.
     pub(crate) log: Option<u64>,
     /// Stale answers about elements of a set that are also removed; `None` if they were not
     /// examined.
@@ -78,7 +79,8 @@ pub(crate) struct Growing {
 }
 
 impl Act {
-    pub(crate) fn new(source: u32, (start, end): Span) -> Self {
+    pub(crate) fn new(source: u32, span: Span) -> Self {
+        let (start, end) = span;
         Act {
             source,
             start,
@@ -105,12 +107,12 @@ impl Shown {
         }
     }
 
-    /// Whether there is something that it shows not to be there.
+    /// Whether the answer shows that some element is absent.
     fn denies(&self) -> bool {
         self.all.is_some() || self.most < u64::MAX || self.one.is_some_and(|(_, there)| !there)
     }
 
-    /// The entries that it shows to be there.
+    /// The entries that the answer shows to be present.
     fn there(&self) -> impl Iterator<Item = u32> {
         let one = self.one.filter(|(_, there)| *there).map(|(entry, _)| entry);
         self.all.iter().flatten().copied().chain(one)
@@ -118,7 +120,7 @@ impl Shown {
 }
 
 impl Growing {
-    /// How many answers show what.
+    /// Counts the key's answers by whether they can be tested for staleness.
     pub(crate) fn answers(&self) -> Answers {
         let mut answers = Answers::default();
         for act in &self.acts {
@@ -137,18 +139,20 @@ impl Growing {
 
     /// Notes that an act puts an entry there.
     pub(crate) fn put(&mut self, entry: u32, act: u32) {
-        let (start, end) = (self.acts[act as usize].start, self.acts[act as usize].end);
+        let start = self.acts[act as usize].start;
+        let end = self.acts[act as usize].end;
         let known = &mut self.entries[entry as usize];
         if known.start > start {
             known.start = start;
         }
         if let Some(end) = end.filter(|&end| end < known.effect) {
-            (known.effect, known.effect_by) = (end, act);
+            known.effect = end;
+            known.effect_by = act;
         }
         self.acts[act as usize].entry = Some(entry);
     }
 
-    /// An entry that only this act can have put there.
+    /// Creates an entry that `act` adds, and returns its number.
     pub(crate) fn new_entry(&mut self, act: u32) -> u32 {
         let entry = narrow(self.entries.len());
         self.entries.push(Entry {
@@ -161,15 +165,16 @@ impl Growing {
         entry
     }
 
-    /// An entry turns out to be hidden.
+    /// Makes an entry hidden, so that no answer is stale for lacking it.
     pub(crate) fn forget(&mut self, entry: u32) {
         let known = &mut self.entries[entry as usize];
-        (known.start, known.effect) = (NEVER, NEVER);
+        known.start = NEVER;
+        known.effect = NEVER;
         self.acts[known.maker as usize].entry = None;
     }
 
-    /// Observations of what had not been called yet are wrong; the others show since when entries
-    /// are there.
+    /// Marks an answer as wrong if it shows an entry whose update had not been called yet. Every
+    /// other answer proves that its entries were present when it ended.
     pub(crate) fn settle(&mut self) {
         for number in 0..self.acts.len() {
             let act = &self.acts[number];
@@ -184,7 +189,8 @@ impl Growing {
             for entry in shown.there() {
                 let entry = &mut self.entries[entry as usize];
                 if end < entry.effect {
-                    (entry.effect, entry.effect_by) = (end, narrow(number));
+                    entry.effect = end;
+                    entry.effect_by = narrow(number);
                 }
             }
         }

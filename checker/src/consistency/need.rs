@@ -32,13 +32,13 @@ pub(crate) enum Need {
     Replay,
 }
 
-/// The visible ones among some updates end with a base, and then exactly the tail. The default
-/// is the need of an answer that nothing explains.
+/// The condition that the visible updates of `among` end with one of `bases`, followed by exactly
+/// `tail`. The default cannot be met, and stands for an answer that nothing explains.
 #[derive(Default)]
 pub(crate) struct Ending {
     /// The updates of the key, or of one element of a set.
     pub(crate) among: Rc<[u32]>,
-    /// Sorted.
+    /// The updates that may directly precede the tail, sorted.
     pub(crate) bases: Vec<u32>,
     /// Whether the initial value is a base too.
     pub(crate) from_start: bool,
@@ -49,12 +49,13 @@ impl Ending {
     /// The updates that every right view has, in their order.
     pub(crate) fn shown(&self) -> impl DoubleEndedIterator<Item = u32> {
         let is_only = self.bases.len() == 1 && !self.from_start;
-        let base = self.bases.first().filter(|_| is_only);
+        let base = if is_only { self.bases.first() } else { None };
         base.into_iter().chain(&self.tail).copied()
     }
 }
 
-/// The amounts of the visible updates have a sum. An append to a log has the amount 1.
+/// The condition that the amounts of the visible updates add up to `total`. An append to a log has
+/// the amount 1.
 pub(crate) struct Sum {
     pub(crate) total: i128,
     /// Whether a smaller sum will do.
@@ -83,11 +84,13 @@ impl Need {
         })
     }
 
-    /// No update takes effect twice.
+    /// The need for an ending. It is impossible if the tail repeats an update, since none takes
+    /// effect twice.
     pub(crate) fn ending(ending: Ending) -> Self {
-        match sorted_once(ending.tail.clone()).len() == ending.tail.len() {
-            true => Need::Ending(ending),
-            false => Need::impossible(),
+        if sorted_once(ending.tail.clone()).len() == ending.tail.len() {
+            Need::Ending(ending)
+        } else {
+            Need::impossible()
         }
     }
 }

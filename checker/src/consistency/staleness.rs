@@ -2,7 +2,8 @@
 
 use super::examination::{Bucket, StaleRead};
 
-/// A stale answer: numbers of operations in the history.
+/// The operation `read` returned a value that the operation `by` shows to have been replaced. Both
+/// are numbered as in the history.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stale {
     pub(crate) read: u32,
@@ -32,7 +33,7 @@ pub(crate) fn histogram(reads: &[StaleRead]) -> Vec<Bucket> {
     buckets
 }
 
-/// The round numbers around a lag.
+/// The bounds of the histogram bucket that contains `lag`.
 fn around(lag: u64) -> (u64, u64) {
     let mut power = 1_u64;
     while lag / power >= 10 {

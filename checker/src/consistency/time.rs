@@ -8,15 +8,17 @@ use crate::spec::operations::Recorded;
 /// A point on the axis that everything is measured on.
 pub(crate) type Moment = i64;
 
-/// Before everything; after everything.
+/// A moment before all others.
 pub(crate) const DAWN: Moment = Moment::MIN;
 
+/// A moment after all others.
 pub(crate) const NEVER: Moment = Moment::MAX;
 
 /// When an operation was called and when it ended, on the axis that everything is measured on.
 pub(crate) type Span = (Moment, Option<Moment>);
 
-/// How much later than its time a return ranks, if each clock may be wrong by so many nanoseconds.
+/// How much later than its time a return ranks, if each clock may be wrong by `clock_error`
+/// nanoseconds.
 pub(crate) fn slack_of(clock_error: u64) -> Moment {
     Moment::try_from(clock_error)
         .unwrap_or(Moment::MAX)
@@ -24,7 +26,7 @@ pub(crate) fn slack_of(clock_error: u64) -> Moment {
         * 2
 }
 
-/// The spans of all operations, whose returns were ranked so many nanoseconds later than their
+/// The spans of all operations, whose returns were ranked `slack` nanoseconds later than their
 /// times. An unknown operation has no end.
 pub(crate) fn spans_with_slack(history: &RecordedHistory, slack: Moment) -> (Unit, Vec<Span>) {
     let operations = history.operations();
@@ -45,7 +47,7 @@ fn ended(operation: &Recorded) -> Option<testimony_history::Position> {
     }
 }
 
-/// Nothing if an event that counts has no time.
+/// An operation's span in nanoseconds; `None` if its call or its completion has no time.
 fn timed(operation: &Recorded, slack: Moment) -> Option<Span> {
     let moment = |time: Option<u64>| i64::try_from(time?).ok().filter(|&at| at < NEVER);
     let start = moment(operation.call.time)?;
@@ -59,10 +61,10 @@ fn timed(operation: &Recorded, slack: Moment) -> Option<Span> {
 /// Whether times agree with positions, so that an order by time is one by position as well.
 fn never_backwards(history: &RecordedHistory, spans: &[Span]) -> bool {
     let mut events: Vec<(u32, Moment)> = Vec::with_capacity(spans.len() * 2);
-    for (operation, span) in history.operations().iter().zip(spans) {
-        events.push((operation.called, span.0));
-        events.extend(ended(operation).zip(span.1));
+    for (operation, &(start, end)) in history.operations().iter().zip(spans) {
+        events.push((operation.called, start));
+        events.extend(ended(operation).zip(end));
     }
     events.sort_unstable();
-    events.windows(2).all(|pair| pair[0].1 <= pair[1].1)
+    events.is_sorted_by_key(|&(_, moment)| moment)
 }

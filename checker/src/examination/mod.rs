@@ -47,8 +47,8 @@ pub fn examine(
     examine_with_clock_error(model, initial, history, 0)
 }
 
-/// The same for a history that was read with a clock error, in nanoseconds. Each lag is then the
-/// least that the clocks allow.
+/// Like [`examine`], for a history that was read with a clock error, in nanoseconds. Each lag is
+/// then the least that the clocks allow.
 ///
 /// # Errors
 /// Those of [`examine`].
@@ -64,7 +64,8 @@ pub fn examine_with_clock_error(
 /// The search for the guarantees. It leaves them unknown once its flag is raised.
 pub type GuaranteeSearch<'a> = &'a dyn Fn(Option<Arc<AtomicBool>>) -> Guarantees;
 
-/// The same for a caller with a clock: `within` runs the only part that searches.
+/// Like [`examine_with_clock_error`], but `within` runs the only part that searches, so that the
+/// caller can put a time limit on it.
 ///
 /// # Errors
 /// Those of [`examine`].
@@ -92,7 +93,7 @@ fn not_read(model: Kind) -> String {
     format!("staleness and session guarantees need reads, and the model {model} has none")
 }
 
-/// Whether a history of this model with so many operations is examined at all.
+/// Whether a history of this model and length is examined at all.
 ///
 /// # Errors
 /// A text that says why not.

@@ -1,4 +1,4 @@
-//! How long ago what an answer lacks had been there.
+//! Finds the stale answers of logs and sets, and their lags.
 //!
 //! Elements are never removed. So an answer is stale if it lacks an element that was certainly
 //! present before the call, or reports a length that the log had certainly exceeded by then.
@@ -9,14 +9,15 @@ use super::{Growing, Shown};
 use crate::consistency::staleness::Stale;
 use crate::consistency::time::{Moment, NEVER};
 
-/// Since when elements were surely there, the first ones first.
+/// The moments from which elements were certainly present, earliest first.
 struct Arrivals<'a> {
     key: &'a Growing,
-    /// The moment, and which entry.
+    /// When each entry was certainly present, with its number.
     entries: Vec<(Moment, u32)>,
-    /// The moment, and the act whose end showed it; of hidden elements as well.
+    /// When each element, hidden ones too, was certainly present, with the act whose end showed
+    /// that.
     elements: Vec<(Moment, u32)>,
-    /// For each entry after which answer it was met last.
+    /// For each entry, the number of the last answer that had it.
     met: Vec<u32>,
 }
 
@@ -47,7 +48,7 @@ impl Growing {
         stale
     }
 
-    /// The answers that lack what is there for good.
+    /// The answers that lack an element which was present before their call and is never removed.
     fn lacking(&self) -> Vec<Stale> {
         let mut arrivals = Arrivals::of(self);
         let mut stale = Vec::new();
