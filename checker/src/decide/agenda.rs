@@ -1,49 +1,48 @@
 //! Chooses the next state to expand, in searches where a wrong step shows only much later.
 //!
-//! An operation with an unknown outcome explains almost anything, and is missing afterwards. A
-//! search that goes on from whatever got furthest uses up all of them on a wrong way; one that
-//! spares them hardly gets on. It is not known beforehand which is the trouble. So there are
-//! several opinions on what a used operation is worth, and they take turns.
+//! An operation of unknown outcome explains almost anything, but only once. A search that always
+//! expands the furthest state uses them all up on a wrong path; one that saves them hardly
+//! advances. It is not known beforehand which is the trouble. So several priority queues take
+//! turns, each with another penalty for a used operation.
 
 use std::collections::BinaryHeap;
 
-/// How much further a state has to be for each unknown operation that it has used, to be gone on
-/// from first.
-const WORTHS: [i64; 3] = [2, 16, 128];
+/// For each queue, the progress that a state forfeits for every unknown operation that it has used.
+const PENALTIES: [i64; 3] = [2, 16, 128];
 
 /// States by number, the most promising first.
 #[derive(Default)]
 pub(crate) struct Agenda {
-    open: [BinaryHeap<(i64, u32)>; WORTHS.len()],
-    /// Whether each was gone on from.
-    left: Vec<bool>,
+    open: [BinaryHeap<(i64, u32)>; PENALTIES.len()],
+    /// For each state, whether it has been expanded.
+    is_expanded: Vec<bool>,
     turns: usize,
 }
 
 impl Agenda {
-    /// Adds the next state, which is so far and has used so many unknown operations. Returns its
-    /// number.
-    pub(crate) fn add(&mut self, far: u32, used: u32) -> u32 {
-        let number = u32::try_from(self.left.len()).expect("memory ends before numbers do");
-        self.left.push(true);
-        self.again(number, far, used);
+    /// Adds a new state, given its progress and how many unknown operations it has used. Returns
+    /// its number.
+    pub(crate) fn add(&mut self, progress: u32, used: u32) -> u32 {
+        let number = u32::try_from(self.is_expanded.len()).expect("memory ends before numbers do");
+        self.is_expanded.push(true);
+        self.again(number, progress, used);
         number
     }
 
-    /// Adds a state once more that was gone on from.
-    pub(crate) fn again(&mut self, number: u32, far: u32, used: u32) {
-        for (open, worth) in self.open.iter_mut().zip(WORTHS) {
-            open.push((i64::from(far) - worth * i64::from(used), number));
+    /// Queues a state again that has been expanded before.
+    pub(crate) fn again(&mut self, number: u32, progress: u32, used: u32) {
+        for (open, penalty) in self.open.iter_mut().zip(PENALTIES) {
+            open.push((i64::from(progress) - penalty * i64::from(used), number));
         }
-        self.left[number as usize] = false;
+        self.is_expanded[number as usize] = false;
     }
 
-    /// The state to go on from.
+    /// Takes the next state to expand.
     pub(crate) fn next(&mut self) -> Option<u32> {
         loop {
             self.turns += 1;
-            let (_, number) = self.open[self.turns % WORTHS.len()].pop()?;
-            if !std::mem::replace(&mut self.left[number as usize], true) {
+            let (_, number) = self.open[self.turns % PENALTIES.len()].pop()?;
+            if !std::mem::replace(&mut self.is_expanded[number as usize], true) {
                 return Some(number);
             }
         }
@@ -51,6 +50,6 @@ impl Agenda {
 
     pub(crate) fn bytes(&self) -> usize {
         let open: usize = self.open.iter().map(BinaryHeap::capacity).sum();
-        open * size_of::<(i64, u32)>() + self.left.capacity()
+        open * size_of::<(i64, u32)>() + self.is_expanded.capacity()
     }
 }

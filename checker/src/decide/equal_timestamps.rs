@@ -35,7 +35,7 @@ pub(crate) fn decide<M: Model>(
     for neighbour in neighbours(ops) {
         let decided = hints.decide(model, &neighbour.ops)?;
         steps += decided.steps;
-        if neighbour.speaks_for(ops, decided.order.as_deref()) {
+        if neighbour.is_conclusive(ops, decided.order.as_deref()) {
             let source = |number: u32| ops[number as usize].source;
             let named = |order: Vec<u32>| order.into_iter().map(source).collect();
             return Some(Decided {
@@ -62,7 +62,8 @@ pub(crate) fn search<M: Model>(
     )
 }
 
-/// The same by any search that knows no links.
+/// Runs a search that ignores links on the tighter and the looser partition, until one result holds
+/// for `ops`.
 pub(super) fn search_by<I: Clone, O: Clone>(
     search: &mut impl FnMut(&[Op<I, O>], Limits<'_>) -> Option<(Found, Algorithm)>,
     ops: &[Op<I, O>],
@@ -83,12 +84,12 @@ pub(super) fn search_by<I: Clone, O: Clone>(
         let (found, algorithm) = search(&neighbour.ops, limits)?;
         work += found.work;
         let mut found = neighbour.numbered(Found { work, ..found });
-        let speaks = match &found.answer {
-            SearchAnswer::Order(order) => neighbour.speaks_for(ops, Some(order)),
-            SearchAnswer::NoOrder => neighbour.speaks_for(ops, None),
+        let is_settled = match &found.answer {
+            SearchAnswer::Order(order) => neighbour.is_conclusive(ops, Some(order)),
+            SearchAnswer::NoOrder => neighbour.is_conclusive(ops, None),
             SearchAnswer::GaveUp(_) => false,
         };
-        if speaks {
+        if is_settled {
             return Some((found, algorithm));
         }
         if !matches!(found.answer, SearchAnswer::GaveUp(_)) {
@@ -99,8 +100,8 @@ pub(super) fn search_by<I: Clone, O: Clone>(
     last
 }
 
-/// Searches a partition plainly in the object's own way, if that covers it. Where there are links,
-/// only that there is no order without them says anything.
+/// Runs the object's plain search, if it has one, without the links. If there are links, only the
+/// result "no order" is conclusive.
 pub(crate) fn search_plainly<M: Model>(
     hints: &dyn Hints<M>,
     model: &M,
@@ -109,21 +110,21 @@ pub(crate) fn search_plainly<M: Model>(
 ) -> Option<Found> {
     let looser: Vec<_> = numbered(ops).collect();
     let found = hints.search_plainly(model, &looser, limits)?;
-    let says_much = !is_linked(ops) || found.answer == SearchAnswer::NoOrder;
-    says_much.then_some(found)
+    let is_usable = !is_linked(ops) || found.answer == SearchAnswer::NoOrder;
+    is_usable.then_some(found)
 }
 
-/// A partition without links that lies next to one with some.
+/// The tighter or the looser approximation of a partition with links. It has no links itself.
 struct Neighbour<I, O> {
-    /// Each has its number in the partition for its source.
+    /// The `source` of each operation is its number in the linked partition.
     ops: Vec<Op<I, O>>,
-    /// Whether it is the tighter one, or else the looser one.
+    /// Whether this approximation allows fewer orders than the partition, or else more.
     is_tighter: bool,
 }
 
 impl<I, O> Neighbour<I, O> {
     /// Whether what was found here holds for the partition: an order of numbers in it, or none.
-    fn speaks_for(&self, ops: &[Op<I, O>], order: Option<&[u32]>) -> bool {
+    fn is_conclusive(&self, ops: &[Op<I, O>], order: Option<&[u32]>) -> bool {
         match order {
             Some(order) => self.is_tighter || keeps_links(ops, order),
             None => !self.is_tighter,
@@ -145,7 +146,7 @@ fn is_linked<I, O>(ops: &[Op<I, O>]) -> bool {
     ops.iter().any(|op| op.after.is_some())
 }
 
-/// The tighter one, if there is one, and the looser one.
+/// The tighter approximation of a partition, if it has one, and then the looser one.
 fn neighbours<I: Clone, O: Clone>(ops: &[Op<I, O>]) -> impl Iterator<Item = Neighbour<I, O>> {
     let looser = || Neighbour {
         ops: numbered(ops).collect(),
@@ -163,8 +164,8 @@ fn numbered<I: Clone, O: Clone>(ops: &[Op<I, O>]) -> impl Iterator<Item = Op<I, 
     })
 }
 
-/// Twice the positions, and links as calls in between. There is none if a linked operation returns
-/// too early for that, or positions are too high.
+/// Doubles all positions, and moves each linked call to just after its predecessor's return. `None`
+/// if a linked operation returns too early for that, or the positions would overflow.
 fn tighter<I: Clone, O: Clone>(ops: &[Op<I, O>]) -> Option<Neighbour<I, O>> {
     let highest = ops.iter().map(|op| op.returned.unwrap_or(op.called)).max();
     if highest.is_some_and(|position| position >= u32::MAX / 2 - 1) {
@@ -189,7 +190,7 @@ fn tighter<I: Clone, O: Clone>(ops: &[Op<I, O>]) -> Option<Neighbour<I, O>> {
     })
 }
 
-/// Whether all that are linked come in the order that the links demand.
+/// Whether `order` puts each linked operation after its predecessor.
 fn keeps_links<I, O>(ops: &[Op<I, O>], order: &[u32]) -> bool {
     let mut places = vec![None; ops.len()];
     for (place, &op) in order.iter().enumerate() {

@@ -26,24 +26,24 @@ pub(crate) trait Hints<M: Model>: Sync {
         Simplified::to(ops.to_vec())
     }
 
-    /// The model with states taken for one that the operations cannot tell apart, where without
-    /// that unknown operations could lead to ever more of them.
+    /// A model that merges the states which `ops` cannot tell apart, for objects in which unknown
+    /// operations could otherwise lead to ever more states.
     fn abstracted(&self, model: &M, ops: &[Op<M::Input, M::Output>]) -> Option<M> {
         let _ = (model, ops);
         None
     }
 
-    /// Whether unknown operations lead to no more than so many states, however often they happen.
+    /// Whether unknown operations lead to a bounded number of states, however often they happen.
     fn saturates(&self, model: &M, ops: &[Op<M::Input, M::Output>]) -> bool {
         let _ = (model, ops);
         false
     }
 
-    /// States of which one at least can do all that the object can when a stretch of the partition
-    /// begins: the object is in one of them, or in one that the stretch cannot tell from it, or in
-    /// one in which it can do less, or in one that it can get to from one of them by letting some
-    /// operations happen first that were open. `None` if there are too many, or they are unknown.
-    /// Takes what [`simplify`](Hints::simplify) made.
+    /// Start states for a stretch, of which at least one allows all that the object's real state
+    /// allows. The real state is one of them, or indistinguishable from one within the stretch, or
+    /// allows less than one, or is reached from one by operations that were open. `None` if there
+    /// are too many, or they are unknown. The stretch must come from the result of
+    /// [`simplify`](Hints::simplify).
     fn possible_states(
         &self,
         model: &M,
@@ -60,7 +60,7 @@ pub(crate) trait Hints<M: Model>: Sync {
         None
     }
 
-    /// The same of a partition with links, if there is an algorithm that knows them.
+    /// Like [`decide`](Hints::decide), for a partition with `after` links.
     fn decide_linked(&self, model: &M, ops: &[Op<M::Input, M::Output>]) -> Option<Decided> {
         let _ = (model, ops);
         None
@@ -78,7 +78,7 @@ pub(crate) trait Hints<M: Model>: Sync {
         None
     }
 
-    /// The same search without what makes it fast, to judge again what it found.
+    /// Like [`search`](Hints::search), but without its prunings, to confirm what that found.
     fn search_plainly(
         &self,
         model: &M,
@@ -100,7 +100,7 @@ pub(crate) struct Simplified<M: Model> {
 }
 
 impl<M: Model> Simplified<M> {
-    /// Fewer operations, and the model as it is.
+    /// A simplification to `ops` that keeps the model.
     pub(crate) fn to(ops: Vec<Op<M::Input, M::Output>>) -> Self {
         Simplified {
             model: None,
@@ -123,12 +123,12 @@ pub(crate) struct Decided {
 pub(crate) enum PartitionResult {
     Order(Vec<u32>),
     Contradiction,
-    /// It is for another algorithm.
+    /// The algorithm does not apply to this partition.
     NotCovered,
 }
 
 impl PartitionResult {
-    /// The judgement in the terms of the history.
+    /// Renumbers the result as in the history; `None` if the partition is not covered.
     pub(crate) fn decided<I, O>(self, algorithm: Algorithm, ops: &[Op<I, O>]) -> Option<Decided> {
         let source = |op: u32| ops[op as usize].source;
         let order = match self {
@@ -150,13 +150,13 @@ impl From<Option<Vec<u32>>> for PartitionResult {
     }
 }
 
-/// Knows nothing.
+/// The hints for a model that has no simplification and no special algorithm.
 pub(crate) struct NoHints;
 
 impl<M: Model> Hints<M> for NoHints {}
 
-/// Demands that an unknown operation has happened by a time, as the only one that can have made
-/// what was seen then. Whether that says anything new.
+/// Gives an unknown operation the deadline `by`, because only it can have made what was seen then.
+/// Returns whether that is earlier than its deadline so far.
 pub(crate) fn close<I, O>(op: &mut Op<I, O>, by: Position) -> bool {
     let sooner = op.returned.is_none_or(|returned| by < returned);
     if sooner {

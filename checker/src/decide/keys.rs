@@ -7,19 +7,19 @@ use crate::parallel;
 use crate::sorting::Sorting;
 use crate::spec::partition::narrow;
 
-/// The keys that some operation that may have happened was called on, in the order of their values,
-/// no key first.
+/// The keys of all operations that did not fail, numbered in sorted order. The absent key comes
+/// first.
 pub(crate) struct Keys {
     ids: Vec<ValueId>,
-    /// The number of each key, by its id; the last is that of no key. Empty if all operations are
-    /// on the same.
+    /// The number of each key, by its id; the last entry is for the absent key. Empty if all
+    /// operations have the same key.
     numbers: Vec<u32>,
-    /// How many operations may have happened on each.
+    /// By key: how many of its operations did not fail.
     operations: Vec<usize>,
 }
 
 impl Keys {
-    /// On so many threads. O(n + k log k) for k keys.
+    /// Numbers the keys of a history, using `threads` threads. O(n + k log k) for k keys.
     pub(crate) fn in_history(history: &CompactHistory, threads: usize) -> Self {
         let first = history
             .rows()
@@ -27,7 +27,8 @@ impl Keys {
             .map_or(ValueId::ABSENT, |row| row.key);
         let parts = parallel::ranges(history.len(), threads);
         let parts = parallel::side_by_side(parts, |part| {
-            let (mut same, mut operations) = (true, 0);
+            let mut same = true;
+            let mut operations = 0;
             for row in &history.rows()[part] {
                 same &= row.key == first;
                 operations += usize::from(row.fate != Fate::Failed);

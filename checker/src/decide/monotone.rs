@@ -14,12 +14,12 @@
 //! the other one returns later than it would have had to come. So step by step it becomes the
 //! climber's order.
 //!
-//! Some that are alike may be more than the steps that are theirs. What is left of them makes free
-//! steps. Above all known steps the proof holds for these as well: whatever is left is alike. Below
-//! one the climber may give away an operation that is missing later, so there an order is one, and
-//! none is none.
+//! A class may have more operations than known steps. Its spare operations make free steps. Above
+//! all known steps the proof holds for these as well, since whatever is left is alike. Below a
+//! known step the climber may use up an operation that it needs later. An order that it finds is
+//! then still valid, but finding none proves nothing.
 //!
-//! O(n log n), for the operations that are alike wait in heaps.
+//! O(n log n), since the operations that are alike wait in heaps.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -32,24 +32,24 @@ pub(crate) type Height = i128;
 /// How an operation relates to the height.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// It makes a step that no other operation can make.
+    /// The operation makes a step that no other operation can make.
     Told,
-    /// It makes a step that any operation of its class can make.
+    /// The operation makes a step that any operation of its class can make.
     Alike {
         /// The class.
         class: u32,
     },
-    /// It makes a step that is no other operation's.
+    /// The operation makes a step that is no other operation's.
     Free,
-    /// It sees exactly this height.
+    /// The operation sees exactly this height.
     Sees(Height),
-    /// It sees that the height is not less.
+    /// The operation sees that the height is not less.
     SeesAtLeast(Height),
-    /// It sees that the height is not more.
+    /// The operation sees that the height is not more.
     SeesAtMost(Height),
-    /// It sees nothing.
+    /// The operation sees nothing.
     Blind,
-    /// It is unknown and makes no difference.
+    /// The operation has an unknown outcome, and is left out because it makes no difference.
     Dropped,
 }
 
@@ -124,7 +124,7 @@ pub(crate) fn climb(object: &MonotoneObject, timeline: &Timeline) -> Option<Vec<
 /// Operations that wait, by the place of their return. Unknown ones return last.
 type Waiting = BinaryHeap<Reverse<(u32, u32)>>;
 
-/// On the way up. Each method gives `None` where there is no way on.
+/// The state of the greedy algorithm. Its methods return `None` when the order cannot be continued.
 struct Climber<'a> {
     object: &'a MonotoneObject,
     timeline: &'a Timeline,
@@ -135,7 +135,7 @@ struct Climber<'a> {
     done: Vec<bool>,
     free: Waiting,
     alike: Vec<Waiting>,
-    /// Those of classes that have some to spare. Some may have made a step since.
+    /// The waiting operations of classes that have spare ones. Some of them may already be done.
     spares: Waiting,
     /// How many of each class may still make a free step.
     spare: Vec<u32>,
@@ -186,7 +186,10 @@ impl Climber<'_> {
                 self.next_step += 1;
                 (self.maker(step.by)?, step.to)
             }
-            None => (self.anybody()?, self.height + self.object.stride),
+            None => (
+                self.take_free_operation()?,
+                self.height + self.object.stride,
+            ),
         };
         self.height = to;
         self.place(op);
@@ -194,7 +197,7 @@ impl Climber<'_> {
         if next.is_some_and(|step| step.from < to) {
             return None;
         }
-        self.let_see()
+        self.place_waiting_reads()
     }
 
     fn maker(&mut self, by: By) -> Option<u32> {
@@ -210,7 +213,7 @@ impl Climber<'_> {
     }
 
     /// The operation that makes a free step: the first to return.
-    fn anybody(&mut self) -> Option<u32> {
+    fn take_free_operation(&mut self) -> Option<u32> {
         while let Some(&Reverse((_, op))) = self.spares.peek()
             && (self.done[op as usize] || self.spare_of(op).is_none_or(|spare| *spare == 0))
         {
@@ -218,7 +221,8 @@ impl Climber<'_> {
         }
         let is_below = self.next_step < self.object.steps.len();
         let saves = self.object.saves && is_below && !self.free.is_empty();
-        // The heaps hold the places of returns in reverse, and nothing is less than something.
+        // The greater entry returns earlier because of `Reverse`, and an empty heap's `None` is
+        // least.
         if saves || self.free.peek() > self.spares.peek() {
             return self.free.pop().map(|Reverse((_, op))| op);
         }
@@ -234,7 +238,7 @@ impl Climber<'_> {
         }
     }
 
-    fn let_see(&mut self) -> Option<()> {
+    fn place_waiting_reads(&mut self) -> Option<()> {
         while let Some(&Reverse((height, op))) = self.waiting.peek()
             && height <= self.height
         {

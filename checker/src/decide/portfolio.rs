@@ -24,10 +24,11 @@ use crate::spec::model::Model;
 use crate::spec::partition::{Op, Stall, narrow, retain};
 use crate::spec::verdict::{Algorithm, Reason};
 
-/// The steps of the first round, with as many more for each operation: enough for most partitions.
+/// The first round has `FIRST_ROUND` steps plus `FIRST_ROUND_EACH` for each operation. That is
+/// enough for most partitions.
 const FIRST_ROUND: u64 = 1 << 12;
 const FIRST_ROUND_EACH: u64 = 16;
-/// The search with lazy writes has fewer for each operation.
+/// The steps for each operation that the search with lazy writes gets.
 const LAZY_EACH: u64 = 2;
 /// The refutation of windows gets one in this many of a round's steps, and fewer before any long
 /// search. A contradiction in a small window is found in few steps, if at all.
@@ -60,8 +61,8 @@ impl<M: Model> Portfolio<'_, M> {
         first.saturating_mul(times)
     }
 
-    /// Decides the partition with what a round may spend on each search, and on all together.
-    /// Operations in the answer are named by their number in the history.
+    /// Runs one round on the partition. `limits` applies to each search, and `all` bounds the steps
+    /// of all together. Operations in the answer are numbered as in the history.
     pub(crate) fn decide(&self, round: u32, all: u64, limits: Limits<'_>) -> Result {
         if let Some(decided) = equal_timestamps::decide(self.hints, self.model, self.ops) {
             let answer = decided
@@ -78,10 +79,10 @@ impl<M: Model> Portfolio<'_, M> {
                 algorithm: decided.algorithm,
             };
         }
-        let first = [Self::search_as_it_is, Self::search_its_way];
-        let stall = self.stall.filter(|_| round == 0);
-        let mut work = Work::steps(stall.map_or(0, |it| it.steps.min(all)));
-        let mut stalled_at = stall.map(|it| self.ops[it.op as usize].source);
+        let first = [Self::search_unsimplified, Self::search_by_object];
+        let stall = if round == 0 { self.stall } else { None };
+        let mut work = Work::steps(stall.map_or(0, |stall| stall.steps.min(all)));
+        let mut stalled_at = stall.map(|stall| self.ops[stall.op as usize].source);
         for search in &first[usize::from(round > 0 || stalled_at.is_some())..] {
             let steps = limits.steps.min(all - work.steps);
             let Some(mut result) = search(self, Limits { steps, ..limits }) else {
@@ -96,12 +97,17 @@ impl<M: Model> Portfolio<'_, M> {
         }
         let mut result = self.decide_simplified(round, stalled_at, all - work.steps, limits);
         result.found.work += work;
-        self.or_plainly(result, all, limits)
+        self.fall_back_to_plain_search(result, all, limits)
     }
 
     /// Gives the plain search its turn if all others have stalled. It takes the operations as they
     /// are, so that no simplification can lead it astray.
-    fn or_plainly(&self, mut others: Result, all: u64, limits: Limits<'_>) -> Result {
+    fn fall_back_to_plain_search(
+        &self,
+        mut others: Result,
+        all: u64,
+        limits: Limits<'_>,
+    ) -> Result {
         let steps = limits
             .steps
             .min(all.saturating_sub(others.found.work.steps));
@@ -123,15 +129,15 @@ impl<M: Model> Portfolio<'_, M> {
         others
     }
 
-    fn search_as_it_is(&self, limits: Limits<'_>) -> Option<Result> {
+    fn search_unsimplified(&self, limits: Limits<'_>) -> Option<Result> {
         let (found, algorithm) =
             with_lazy_writes(Problem::of(self.model, Vec::new(), self.ops), limits)?;
         Some(self.named(self.ops, found, algorithm))
     }
 
     /// The search that suits the object, if there is one.
-    fn search_its_way(&self, limits: Limits<'_>) -> Option<Result> {
-        // One of its turns may look at every operation before it looks at its limits.
+    fn search_by_object(&self, limits: Limits<'_>) -> Option<Result> {
+        // Such a search may visit every operation before it first checks its limits.
         if limits.steps < self.ops.len() as u64 {
             return None;
         }
@@ -184,7 +190,7 @@ impl<M: Model> Portfolio<'_, M> {
         self.named(&ops, found, algorithm)
     }
 
-    /// With operations named by their number in the history.
+    /// Renumbers the operations of a result as in the history.
     fn named(
         &self,
         ops: &[Op<M::Input, M::Output>],
@@ -212,8 +218,9 @@ struct Searches<'a, M: Model> {
 }
 
 impl<M: Model> Searches<'_, M> {
-    /// Refutation, if it is known where a search stalled; search; refutation; counting; search in
-    /// breadth.
+    /// Tries in turn, until one decides: refuting a window where an earlier search stalled, the
+    /// depth-first search, refuting a window where that stalled, counting unknown operations, and
+    /// the breadth-first search.
     fn run(&self, round: u32, stalled_at: Option<u32>) -> (Found, Algorithm) {
         let mut work = Work::default();
         let mut refuted = self.refute(stalled_at, FIRST_REFUTATION, &mut work);
@@ -223,7 +230,7 @@ impl<M: Model> Searches<'_, M> {
                 self.model,
                 self.ops,
                 Prunings::ALL,
-                self.rest(1, work.steps),
+                self.remaining_limits(1, work.steps),
             );
             work += found.work;
             if !is_stalled(&found) {
@@ -249,7 +256,7 @@ impl<M: Model> Searches<'_, M> {
             self.model,
             self.ops,
             Prunings::ALL,
-            self.rest(1, work.steps),
+            self.remaining_limits(1, work.steps),
         );
         work += wide.work;
         let wide = wide.after(&found);
@@ -260,14 +267,15 @@ impl<M: Model> Searches<'_, M> {
     fn refute(&self, stalled_at: Option<u32>, part: u64, work: &mut Work) -> Option<u32> {
         let refutation = self
             .refuter()
-            .refute(stalled_at?, self.rest(part, work.steps));
+            .refute(stalled_at?, self.remaining_limits(part, work.steps));
         *work += refutation.work;
         refutation.refuted
     }
 
-    /// Looks for more that is wrong than operations of unknown outcome can explain.
+    /// Tries to show that more answers are wrong than the operations of unknown outcome can
+    /// explain.
     fn outnumber(&self, stalled_at: Option<u32>, work: &mut Work) -> Option<u32> {
-        let limits = self.rest(1, work.steps);
+        let limits = self.remaining_limits(1, work.steps);
         let refutation = self.refuter().outnumber(stalled_at?, limits);
         *work += refutation.work;
         refutation.refuted
@@ -281,8 +289,9 @@ impl<M: Model> Searches<'_, M> {
         }
     }
 
-    /// A part of what one search may take, of what is left.
-    fn rest(&self, part: u64, spent: u64) -> Limits<'_> {
+    /// The limits of one search with its steps divided by `part`, and capped at what remains after
+    /// `spent`.
+    fn remaining_limits(&self, part: u64, spent: u64) -> Limits<'_> {
         let left = self.all.saturating_sub(spent);
         Limits {
             steps: (self.limits.steps / part).min(left),

@@ -38,7 +38,7 @@ use crate::search::{Found, Limits, Prunings, Work, search_priced, sweep};
 use crate::spec::model::Model;
 use crate::spec::partition::{Op, narrow, select};
 
-/// How many returns the smallest window has; each next one has so many times more.
+/// How many returns the smallest window has. Each next window is `GROWTH` times as large.
 const SMALLEST: usize = 8;
 const GROWTH: usize = 4;
 
@@ -82,8 +82,8 @@ impl<M: Model> Refuter<'_, M> {
         self.try_windows(&returns, windows, sweep, limits)
     }
 
-    /// The same for windows around the return of an operation, and then for all of the partition,
-    /// in which more operations may need to be explained by unknown ones than there are of these.
+    /// Tries to show that more answers need an unknown operation than there are such operations:
+    /// first in growing windows around the return of `near`, then in the whole partition.
     pub(crate) fn outnumber(&self, near: u32, limits: Limits<'_>) -> Refutation {
         let unknown = self.ops.iter().filter(|op| op.returned.is_none()).count();
         if unknown == 0 || !self.hints.saturates(self.model, self.ops) {
@@ -130,8 +130,9 @@ impl<M: Model> Refuter<'_, M> {
                 break;
             }
             let limits = Limits { steps, ..limits };
-            let after = returns[self.calm(returns, first)];
-            let Some((work, refuted)) = self.try_window(after, returns[last], search, limits)
+            let after = returns[self.quiet_return_near(returns, first)];
+            let Some(Refutation { refuted, work }) =
+                self.try_window(after, returns[last], search, limits)
             else {
                 break;
             };
@@ -151,14 +152,14 @@ impl<M: Model> Refuter<'_, M> {
         returns
     }
 
-    /// Where among the returns an operation has its own.
+    /// The index of an operation's return in the sorted `returns`.
     fn place(&self, op: u32, returns: &[Position]) -> Option<usize> {
         let returned = self.ops[op as usize].returned?;
         Some(returns.partition_point(|&other| other < returned))
     }
 
     /// A return near the given one at which few operations are open.
-    fn calm(&self, returns: &[Position], near: usize) -> usize {
+    fn quiet_return_near(&self, returns: &[Position], near: usize) -> usize {
         let from = near.saturating_sub(SMALLEST / 2);
         let open = |&place: &usize| {
             let called = self.ops.partition_point(|op| op.called <= returns[place]);
@@ -167,20 +168,22 @@ impl<M: Model> Refuter<'_, M> {
         (from..=near).rev().min_by_key(open).unwrap_or(near)
     }
 
-    /// The work done, and the operation whose return nothing in the window gets past if there is
-    /// one. `None` if there is no saying what the object can be when the window begins.
+    /// Searches one window. Returns `None` if the object's states at its beginning are unknown.
     fn try_window(
         &self,
         after: Position,
         until: Position,
         search: WindowSearch<M>,
         limits: Limits<'_>,
-    ) -> Option<(Work, Option<u32>)> {
+    ) -> Option<Refutation> {
         let (window, numbers) = self.window(after, until);
         let states = self.hints.possible_states(self.model, &window)?;
         let found = search(self.model, states, &window.ops, Prunings::ALL, limits);
         let refuted = found.refuted().map(|op| numbers[op as usize]);
-        Some((found.work, refuted))
+        Some(Refutation {
+            refuted,
+            work: found.work,
+        })
     }
 
     /// The operations of a window, and their numbers in the partition.

@@ -29,7 +29,8 @@ pub(crate) struct Outcome {
 pub(crate) enum RoundFinding {
     /// An order for each partition.
     Orders(Vec<Vec<u32>>),
-    /// This partition has none. The operation whose return nothing gets past, if it is known.
+    /// The index of a partition that has no order, and the operation whose return no order gets
+    /// past, if it is known.
     Illegal(usize, Option<u32>),
     Undecided(Exhausted),
 }
@@ -45,7 +46,7 @@ pub(crate) struct Rounds<'a, M: Model> {
 impl<M: Model> Rounds<'_, M> {
     /// Decides all partitions.
     pub(crate) fn run(&self) -> Outcome {
-        let decide = |part: usize, round, spent: u64, crowd: u64| {
+        let decide = |part: usize, round, spent: u64, shares: u64| {
             let portfolio = Portfolio {
                 model: self.model,
                 hints: self.hints,
@@ -55,7 +56,7 @@ impl<M: Model> Rounds<'_, M> {
             let all = self.budget.steps.saturating_sub(spent);
             let limits = Limits {
                 steps: portfolio.steps(round).min(all),
-                bytes: self.budget.bytes / crowd,
+                bytes: self.budget.bytes / shares,
                 budget: self.budget,
             };
             portfolio.decide(round, all, limits)
@@ -74,7 +75,8 @@ impl<M: Model> Rounds<'_, M> {
 struct Schedule<'a> {
     count: usize,
     key: &'a (dyn Fn(usize) -> Option<Value> + Sync),
-    /// Decides a partition in a round, after so many steps spent, sharing memory with so many.
+    /// Decides a partition. The arguments are its index, the round, the steps spent on it so far,
+    /// and how many partitions share the memory.
     decide: &'a (dyn Fn(usize, u32, u64, u64) -> Result + Sync),
     budget: &'a Budget,
 }
@@ -106,14 +108,14 @@ impl Schedule<'_> {
     }
 
     fn round(&self, parts: &[usize], round: u32, spent: &[Work]) -> Vec<Result> {
-        let crowd = parallel::memory_shares(self.count);
-        let decide = |part, spent, crowd| (self.decide)(part, round, spent, crowd);
+        let shares = parallel::memory_shares(self.count);
+        let decide = |part, spent, shares| (self.decide)(part, round, spent, shares);
         let mut results = parallel::map(self.budget.threads, parts, |&part| {
-            decide(part, spent[part].steps, crowd)
+            decide(part, spent[part].steps, shares)
         });
         // Retry partitions that ran out of memory one at a time, with the full budget.
         for (&part, result) in parts.iter().zip(&mut results) {
-            if crowd > 1 && result.found.answer == SearchAnswer::GaveUp(Reason::Bytes) {
+            if shares > 1 && result.found.answer == SearchAnswer::GaveUp(Reason::Bytes) {
                 let so_far = result.found.work;
                 *result = decide(part, spent[part].steps + so_far.steps, 1);
                 result.found.work += so_far;
@@ -155,7 +157,7 @@ impl Schedule<'_> {
         let mut undecided = results
             .iter()
             .enumerate()
-            .filter(|(_, r)| gave_up(r).is_some());
+            .filter(|(_, result)| gave_up(result).is_some());
         if let Some((part, result)) = undecided.next() {
             let others = undecided.count();
             let mut exhausted = self.exhausted(part, result, 1 + others);

@@ -24,8 +24,8 @@ pub(crate) struct Solution {
 /// The decision itself; operations by number in the history.
 pub(crate) enum Solved {
     Orders(Vec<(Option<Value>, Vec<u32>)>),
-    /// The partition with this key has none. The operation whose return nothing gets past, if it is
-    /// known.
+    /// The key of a partition that has no order, and the operation whose return no order gets past,
+    /// if it is known.
     Illegal(Option<Value>, Option<u32>),
     Undecided(Exhausted),
 }
@@ -52,7 +52,8 @@ pub(crate) fn solve<M: Model>(
         RoundFinding::Illegal(part, furthest) => Solved::Illegal(key(part), furthest),
         RoundFinding::Undecided(why) => Solved::Undecided(why),
     };
-    let (work, algorithms) = (outcome.work, outcome.algorithms);
+    let work = outcome.work;
+    let algorithms = outcome.algorithms;
     Solution {
         decision,
         work,
@@ -80,6 +81,8 @@ pub(crate) fn left_by<M: Model>(
     matters
 }
 
+/// Decides a history of one partition again by the search that `by` names, to confirm a
+/// counterexample.
 pub(crate) fn judge_again<M: Model>(
     model: &M,
     hints: &dyn Hints<M>,

@@ -11,7 +11,7 @@ pub(crate) const MOST_STATES: usize = 512;
 pub(crate) struct Stretch<'a, I, O> {
     /// The operations that must have taken effect before the stretch begins.
     pub(crate) old: Vec<&'a Op<I, O>>,
-    /// When the last of these returned. What was called by then and is not old may have happened
+    /// When the last old one returned. What was called by then and is not old may have happened
     /// before the stretch begins, or happens in it, or never.
     pub(crate) begins: Position,
     /// The operations called after `begins`, and the impure ones that were open then.
@@ -24,8 +24,7 @@ impl<I, O> Stretch<'_, I, O> {
         self.ops.iter().filter(|op| op.called <= self.begins)
     }
 
-    /// Of the operations that must happen in it, and for which there is an answer to `what`, the
-    /// one that returns first, with that answer.
+    /// The earliest return of a required operation for which `what` gives a value, with that value.
     pub(crate) fn first<'s, T>(
         &'s self,
         what: impl Fn(&'s Op<I, O>) -> Option<T>,

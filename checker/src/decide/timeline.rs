@@ -30,7 +30,7 @@ pub(crate) enum Event {
     Return(u32),
 }
 
-/// An operation with its point.
+/// An operation, and the place on the timeline at which it takes effect.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Point {
     pub(crate) place: u32,
@@ -43,7 +43,7 @@ impl Timeline {
         Timeline::by(ops, |op| op.called, |op| op.returned)
     }
 
-    /// The same for operations in any form, given the positions of their calls and returns.
+    /// The timeline of operations in any form, given the positions of their calls and returns.
     pub(crate) fn by<T>(
         ops: &[T],
         called: impl Fn(&T) -> u32,
@@ -83,7 +83,7 @@ impl Timeline {
 }
 
 impl Point {
-    /// The operations of points at so many places, in a stable order. O(n).
+    /// Sorts operations by their points, all below `places`, with a stable counting sort. O(n).
     pub(crate) fn in_order(points: &[Point], places: usize) -> Vec<u32> {
         let mut starts = vec![0_u32; places + 1];
         for point in points {

@@ -47,7 +47,9 @@ fn prepared<B: Object>(initial: &Value, history: &RecordedHistory) -> Option<(B,
     let mut part = decode_by_key::<B>(history).unwrap().pop()?;
     let simplified = B::hints().simplify(&model, &part.ops, &Budget::for_tests());
     part.ops = simplified.ops;
-    simplified.impossible.is_none().then_some(())?;
+    if simplified.impossible.is_some() {
+        return None;
+    }
     Some((simplified.model.unwrap_or(model), part))
 }
 
@@ -59,7 +61,8 @@ fn limits(budget: &Budget) -> Limits<'_> {
     }
 }
 
-/// How many windows of a history are refuted, and whether it has an order: then none is.
+/// Returns how many windows of a history are refuted, and whether it has an order. Asserts that
+/// none is refuted if it has one.
 fn refuted<B: Object>(schedule: &Schedule, history: &RecordedHistory, name: &str) -> (usize, bool) {
     let Some((model, part)) = prepared::<B>(&schedule.initial, history) else {
         return (0, false);
@@ -97,7 +100,8 @@ fn refuted<B: Object>(schedule: &Schedule, history: &RecordedHistory, name: &str
 
 fn never_refutes_what_has_an_order(kinds: &[Kind], seeds: Range<u64>) {
     let histories = seeds.end - seeds.start;
-    let (mut all_refuted, mut legal) = (0, 0);
+    let mut all_refuted = 0;
+    let mut legal = 0;
     for seed in seeds {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let kind = kinds[rng.random_range(0..kinds.len())];
@@ -142,11 +146,12 @@ fn a_log_that_has_an_order_is_never_refuted() {
 
 type CounterHistory = History<CounterInput, CounterOutput>;
 
-/// Five processes add 1, 2 or 3 and read, so many outcomes stay unknown, and some late reads have
-/// missed the last adds.
+/// Five processes add 1, 2 or 3 and read. `unknown` outcomes stay unknown, and some late reads miss
+/// the last adds.
 fn counting(operations: usize, unknown: usize, rng: &mut impl Rng) -> CounterHistory {
     let mut history = History::builder();
-    let (mut sum, mut process) = (0_i128, 5);
+    let mut sum = 0_i128;
+    let mut process = 5;
     let mut open: Vec<(u64, _, CounterInput, Option<i128>)> = Vec::new();
     let mut idle: Vec<u64> = (0..5).collect();
     let lost = |at: usize| at % (operations / unknown) == 7;
@@ -188,8 +193,9 @@ fn counting(operations: usize, unknown: usize, rng: &mut impl Rng) -> CounterHis
                 idle.push(by);
                 open.swap_remove(at);
             } else {
-                sum += added(open[at].2);
-                open[at].3 = Some(sum);
+                let (_, _, input, seen) = &mut open[at];
+                sum += added(*input);
+                *seen = Some(sum);
             }
         }
     }
@@ -203,8 +209,8 @@ fn added(input: CounterInput) -> i128 {
     }
 }
 
-/// Which of several adds a read has seen is a hard question. That it has missed some that another
-/// read has seen is none.
+/// It is hard to find which adds a read has seen, but easy to find that it has missed some that an
+/// earlier read saw.
 #[test]
 fn a_stale_read_of_a_counter_with_different_adds_and_many_unknown_outcomes_is_found() {
     for seed in 0..4 {
