@@ -72,23 +72,6 @@ pub fn decide_recorded<'a>(
     for_object!(model, B => decide_by::<B>(model, initial, history, budget))
 }
 
-/// Shrinks and explains a key of a recorded history that was found to be illegal, perhaps with the
-/// operation whose return nothing gets past.
-pub(crate) fn conclude_recorded(
-    model: Kind,
-    initial: Option<&Value>,
-    history: &RecordedHistory,
-    recorded: Option<RecordedHistory>,
-    (key, furthest): (&Option<Value>, Option<u32>),
-    budget: &Budget,
-    log: Option<&mut ShrinkLog>,
-) -> Verdict {
-    for_object!(model, B => match RecordedJudge::<B>::new(model, initial) {
-        Ok(judge) => shrink::find(&judge, history, recorded, key, furthest, budget, log),
-        Err(problem) => Verdict::Undecided(Exhausted::because(Reason::NotCovered(problem))),
-    })
-}
-
 /// Replays a witness for a recorded history; see
 /// [`verify_witness`](crate::verify_witness). A history that the model
 /// cannot read has no witness: the error is the text that says why.
@@ -176,7 +159,8 @@ impl<'a, I, O> Decision<'a, I, O> {
         (self.conclude_into(Some(&mut log)), log)
     }
 
-    /// The same with a log that costs nothing, because its `kept` is empty.
+    /// Like [`conclude_with_log`](Decision::conclude_with_log), but the log costs nothing, because
+    /// its `kept` is empty.
     pub fn conclude_with_brief_log(self) -> (Judgement<I, O>, ShrinkLog) {
         let mut log = ShrinkLog {
             is_brief: true,
@@ -261,7 +245,8 @@ fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
     }
 }
 
-/// Names operations by their place in the file, and says which were in the way.
+/// Names the operations of an undecided result by their index in the file, and lists those that
+/// were open or unknown where the search stalled.
 pub(crate) fn in_the_file<I, O>(
     mut why: Exhausted,
     judge: &dyn Judge<I, O>,
@@ -291,7 +276,7 @@ fn index<I, O>(history: &History<I, O>) -> impl Fn(usize) -> u64 {
     |number| history.operations()[number].call.index
 }
 
-/// The witness, if it holds.
+/// The verdict for these orders: linearizable if their replay succeeds, and else undecided.
 fn verified<I, O>(
     judge: &dyn Judge<I, O>,
     history: &History<I, O>,

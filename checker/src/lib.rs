@@ -37,7 +37,8 @@
 //!
 //! // Two clients draw at the same time, and the second gets the first ticket: fine.
 //! let mut history = History::builder();
-//! let (one, other) = (history.invoke(1, ()), history.invoke(2, ()));
+//! let one = history.invoke(1, ());
+//! let other = history.invoke(2, ());
 //! history.complete(one, 2);
 //! history.complete(other, 1);
 //! let judgement = check(&Tickets, &history.finish(), &Budget::for_tests());

@@ -62,10 +62,10 @@ pub fn check_from_any(model: Model, history: &RecordedHistory, budget: &Budget) 
     check_from(model, history, budget, None)
 }
 
-/// The same for a file that merely does not say what its objects started as: only a plausible value
-/// explains a key. A counter that only grows did not start below zero, and a key did not start as a
-/// value that the history had begun to write to it before any answer showed that value, unless
-/// another key needs to have started as the same.
+/// Like [`check_from_any`], but only a plausible initial value explains a key. A counter that only
+/// grows did not start below zero. A key did not start as a value that the history had begun to
+/// write to it before any answer showed that value, unless another key needs the same initial
+/// value.
 pub fn check_from_plausible(
     model: Model,
     history: &RecordedHistory,
@@ -78,7 +78,9 @@ pub fn check_from_plausible(
     }
     for (_, part) in by_key(model, history) {
         let (judgement, beginning) = from_any(model, &part, budget, Some(&plausible::is_plausible));
-        shared.extend(beginning.filter(|_| matches!(judgement.verdict, Verdict::Linearizable(_))));
+        if matches!(judgement.verdict, Verdict::Linearizable(_)) {
+            shared.extend(beginning);
+        }
     }
     if shared.is_empty() {
         return alone;
@@ -168,7 +170,8 @@ fn by_key(
     parts.map(move |(key, numbers)| (key, history.select(&numbers)))
 }
 
-/// Judges one key, and says what it started as if it cannot have started as nothing.
+/// Judges one key. Also returns the initial value that the judgement assumes, unless that is the
+/// default.
 fn from_any(
     model: Model,
     part: &RecordedHistory,
@@ -220,8 +223,9 @@ fn from_any(
     illegal_from_any(model, part, plain.conclude(), &guesses, budget)
 }
 
-/// The contradiction from nothing, if it is one from any beginning; else that from the likeliest.
-/// Or else the words would blame what may have been there at first.
+/// Chooses the counterexample for a key that no initial value explains. It keeps `plain`, from the
+/// default value, if that is illegal from every guess too. Otherwise it starts from the likeliest
+/// guess, so that the explanation does not blame what may have been there at first.
 fn illegal_from_any(
     model: Model,
     part: &RecordedHistory,

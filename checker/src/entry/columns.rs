@@ -9,9 +9,10 @@ mod replay;
 mod rest;
 mod search;
 
-use testimony_history::{CompactHistory, Value};
+use testimony_history::{CompactHistory, RecordedHistory, Value};
 
-use super::{Decision, conclude_recorded};
+use super::Decision;
+use super::recorded::RecordedJudge;
 use crate::decide::keys::Keys;
 use crate::decide::solution::Solved;
 use crate::objects::for_object;
@@ -20,6 +21,7 @@ use crate::objects::register::columns;
 use crate::objects::register::columns::Columns;
 use crate::objects::register::zones::{Conflict, Zoned};
 use crate::search::SearchAnswer;
+use crate::shrink;
 use crate::shrink::log::{Pass, ShrinkLog};
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
@@ -102,10 +104,12 @@ impl<'a> ColumnCheck<'a> {
     /// Searches the keys that zones do not cover. `order` is that of the others.
     fn search_rows(self, mut excused: Vec<bool>, mut order: Vec<Vec<u32>>) -> Decision<'a> {
         let mut judgement = self.judgement(&excused);
-        let (mut illegal, mut stalls) = (Vec::new(), vec![None; excused.len()]);
+        let mut illegal = Vec::new();
+        let mut stalls = vec![None; excused.len()];
         let searched = for_object!(self.history.model(), B => self.search::<B>(&excused));
         for searched in searched.unwrap_or_default() {
-            let (key, work) = (searched.key as usize, searched.found.work);
+            let key = searched.key as usize;
+            let work = searched.found.work;
             let algorithm = searched.algorithm;
             match searched.found.answer {
                 SearchAnswer::Order(of_key) => order.push(of_key),
@@ -130,7 +134,7 @@ impl<'a> ColumnCheck<'a> {
         }
         let Some(first) = illegal
             .into_iter()
-            .min_by_key(|it| (it.found.work.steps, it.key))
+            .min_by_key(|searched| (searched.found.work.steps, searched.key))
         else {
             return self.decide_rest(judgement, &excused, &stalls, order);
         };
@@ -151,7 +155,8 @@ impl<'a> ColumnCheck<'a> {
         ))
     }
 
-    /// A key is illegal; `furthest` is a place in `numbers`.
+    /// The decision that `key` is illegal among the operations `numbers`. `furthest` is an index
+    /// into `numbers`.
     fn illegal_among(
         self,
         judgement: Judgement,
@@ -161,16 +166,24 @@ impl<'a> ColumnCheck<'a> {
     ) -> Decision<'a> {
         Decision::illegal(judgement, move |log| {
             let rest = self.history.select(&numbers);
-            let (model, initial) = (self.history.model(), self.initial.as_ref());
-            conclude_recorded(
-                model,
-                initial,
-                &rest,
-                None,
-                (&key, furthest),
-                &self.budget,
-                log,
-            )
+            self.conclude_illegal(&rest, None, &key, furthest, log)
+        })
+    }
+
+    /// Shrinks and explains a key of `history` that was found to be illegal. `furthest` is the
+    /// operation whose return no order gets past, if it is known.
+    fn conclude_illegal(
+        &self,
+        history: &RecordedHistory,
+        recorded: Option<RecordedHistory>,
+        key: &Option<Value>,
+        furthest: Option<u32>,
+        log: Option<&mut ShrinkLog>,
+    ) -> Verdict {
+        let model = self.history.model();
+        for_object!(model, B => match RecordedJudge::<B>::new(model, self.initial.as_ref()) {
+            Ok(judge) => shrink::find(&judge, history, recorded, key, furthest, &self.budget, log),
+            Err(problem) => Verdict::Undecided(Exhausted::because(Reason::NotCovered(problem))),
         })
     }
 
@@ -200,21 +213,12 @@ impl<'a> ColumnCheck<'a> {
         let key = self.keys.value(self.history, conflict.register);
         let operations = self.keys.operations(conflict.register);
         let conclude = move |mut log: Option<&mut ShrinkLog>| {
-            let (model, initial) = (self.history.model(), self.initial.as_ref());
             let recorded = Some(self.history.select(&conflict.rows));
             let small = conflict.history(self.history);
             if let Some(log) = &mut log {
                 log.row(Pass::SUSPECTS).removed = (operations - small.operations().len()) as u64;
             }
-            let verdict = conclude_recorded(
-                model,
-                initial,
-                &small,
-                recorded,
-                (&key, None),
-                &self.budget,
-                log,
-            );
+            let verdict = self.conclude_illegal(&small, recorded, &key, None, log);
             conflict.note(verdict, self.history, operations)
         };
         Decision::illegal(judgement, conclude)
@@ -262,7 +266,8 @@ impl<'a> ColumnCheck<'a> {
         }
     }
 
-    /// The orders of all keys: of some in one, of the others each by itself.
+    /// Builds the witness from the orders of the fast algorithms, which may mix keys, and those of
+    /// the `slow` keys.
     fn witness(&self, order: &[Vec<u32>], slow: &[(Option<Value>, Vec<u32>)]) -> Witness {
         let keys = 0..self.keys.len();
         let mut partitions: Vec<PartitionWitness> = keys

@@ -14,7 +14,8 @@ pub(super) fn decide<'a>(
     budget: &Budget,
 ) -> Decision<'a> {
     let judge = || {
-        let columns = Transactions::of_history(history, initial).map_err(|it| it.to_string())?;
+        let columns =
+            Transactions::of_history(history, initial).map_err(|error| error.to_string())?;
         let question = Question::new(&Header::default(), &[Level::StrictSerializable])?;
         Ok(check(&columns, &question, budget))
     };

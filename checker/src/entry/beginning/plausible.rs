@@ -11,14 +11,18 @@ use crate::spec::values::items;
 
 /// Whether the key of these operations may well have started as `value`. O(n) for each element.
 pub(super) fn is_plausible(value: &Value, operations: &[Recorded]) -> bool {
-    let is_whole = |op: &Recorded| {
+    let writes_value = |op: &Recorded| {
         let is_update = matches!(op.input.f, Function::Write | Function::Append)
             || op.input.f == Function::Cas && op.outcome == Outcome::Unknown
-            || answer(op).is_some_and(|it| it.swapped == Some(true));
-        let written = op.input.value.as_ref().and_then(|it| match op.input.f {
-            Function::Cas => items(it).last(),
-            _ => Some(it),
-        });
+            || answer(op).is_some_and(|told| told.swapped == Some(true));
+        let written = op
+            .input
+            .value
+            .as_ref()
+            .and_then(|argument| match op.input.f {
+                Function::Cas => items(argument).last(),
+                _ => Some(argument),
+            });
         is_update && written == Some(value)
     };
     // The guesses of a collection already leave out what was added or may have been.
@@ -34,31 +38,32 @@ pub(super) fn is_plausible(value: &Value, operations: &[Recorded]) -> bool {
             .input
             .value
             .as_ref()
-            .filter(|it| items(value).contains(it));
-        element.is_some_and(|it| !is_shown_before(it, op, operations))
+            .filter(|element| items(value).contains(element));
+        element.is_some_and(|element| !is_shown_before(element, op, operations))
     };
-    let begun = operations.iter().find(|op| is_whole(op));
+    let begun = operations.iter().find(|op| writes_value(op));
     begun.is_none_or(|op| is_shown_before(value, op, operations))
         && !failed.any(is_element)
         && !is_below_a_growing_counter(value, operations)
 }
 
-/// Whether an answer showed a value before a call; or, if it was only inferred, any answer came.
+/// Whether an answer showed `value` before `call`. If no answer shows it at all, whether any answer
+/// came before `call`.
 fn is_shown_before(value: &Value, call: &Recorded, operations: &[Recorded]) -> bool {
     let shows = |op: &Recorded, told: &Answer| {
-        let expected = op
-            .input
-            .value
-            .as_ref()
-            .filter(|_| told.swapped == Some(true));
+        let expected = if told.swapped == Some(true) {
+            op.input.value.as_ref()
+        } else {
+            None
+        };
         let found = told.value.iter().chain(&told.actual);
         let mut found = found.chain(expected.and_then(|pair| items(pair).first()));
-        found.any(|it| it == value || items(it).contains(value))
+        found.any(|shown| shown == value || items(shown).contains(value))
     };
     let first = |counts: &dyn Fn(&Recorded, &Answer) -> bool| {
         let answered = operations
             .iter()
-            .filter(|op| answer(op).is_some_and(|it| counts(op, it)));
+            .filter(|op| answer(op).is_some_and(|told| counts(op, told)));
         answered.map(|op| precedes(op, call)).max()
     };
     let any = || first(&|_, told| *told != Answer::default());
@@ -70,7 +75,8 @@ fn is_below_a_growing_counter(value: &Value, operations: &[Recorded]) -> bool {
     let is_negative = |value: &Value| matches!(value, Value::Int(..0));
     let mut amounts = operations.iter().filter_map(added).peekable();
     let answers = operations.iter().filter_map(answer);
-    let mut told = answers.flat_map(|it| it.value.iter().chain(&it.result).chain(&it.actual));
+    let mut told =
+        answers.flat_map(|told| told.value.iter().chain(&told.result).chain(&told.actual));
     is_negative(value)
         && amounts.peek().is_some()
         && amounts.all(|amount| amount >= 0)

@@ -28,7 +28,7 @@ fn beginnings(kind: Kind) -> Vec<Value> {
         Kind::Mutex => vec![Value::Null],
         _ => {
             let mut lists = vec![Vec::new()];
-            // Those of up to three elements.
+            // All lists of up to three elements.
             for shorter in 0..13 {
                 for element in 0..3 {
                     lists.push([&lists[shorter][..], &[Value::Int(element)]].concat());
@@ -77,7 +77,9 @@ fn is_legal_if_held(history: &RecordedHistory, process: u64) -> bool {
 #[test]
 fn a_history_is_judged_from_every_beginning() {
     for kind in KINDS.into_iter().chain([Kind::PriorityQueue]) {
-        let (mut explained, mut illegal, mut undecided) = (0, 0, 0);
+        let mut explained = 0;
+        let mut illegal = 0;
+        let mut undecided = 0;
         for seed in prerequisites::seeds(SEEDS) {
             let history = drawn(kind, seed);
             let explains =
@@ -120,7 +122,8 @@ fn a_history_is_judged_from_every_beginning() {
 #[test]
 fn an_order_does_not_lead_through_an_unknown_outcome() {
     let operation = |key: &str, f, value, answer: Option<Answer>, span: (u32, u32), after| {
-        let returned = answer.is_some().then_some(span.1);
+        let (called, ended) = span;
+        let returned = answer.is_some().then_some(ended);
         Operation {
             process: 1,
             input: Call {
@@ -129,11 +132,11 @@ fn an_order_does_not_lead_through_an_unknown_outcome() {
                 value,
             },
             outcome: answer.map_or(Outcome::Unknown, Outcome::Completed),
-            called: span.0,
+            called,
             returned,
             after,
             call: Origin {
-                index: span.0.into(),
+                index: called.into(),
                 ..Origin::default()
             },
             end: None,
@@ -143,7 +146,8 @@ fn an_order_does_not_lead_through_an_unknown_outcome() {
         value: Some(Value::Null),
         ..Answer::default()
     };
-    let (write, one) = (Function::Write, Some(Value::Int(1)));
+    let write = Function::Write;
+    let one = Some(Value::Int(1));
     let done = Some(Answer::default());
     let history = RecordedHistory::from_operations(vec![
         operation("x", write.clone(), one.clone(), done, (0, 3), None),
@@ -168,10 +172,8 @@ fn only_a_plausible_first_value_excuses() {
         [3, 9, -2].map(|read| excuses(Model::Counter, &sum(read))),
         [false, true, true]
     );
-    let (failed, read) = (
-        "1 invoke write 8\n1 fail write 8",
-        "2 invoke read\n2 ok read 8",
-    );
+    let failed = "1 invoke write 8\n1 fail write 8";
+    let read = "2 invoke read\n2 ok read 8";
     assert!(!excuses(Model::Register, &[failed, read].join("\n")));
     assert!(excuses(Model::Register, &[read, failed, read].join("\n")));
 }

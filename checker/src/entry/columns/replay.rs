@@ -28,13 +28,14 @@ pub(crate) fn objects<B: Decode>(
     replay.nothing_is_missing(numbers.iter().map(|&number| number as usize))
 }
 
-/// All of an operation but what it means: instead it says its number.
+/// An operation whose input is only its row number. The row is decoded when it is replayed.
 type NumberedRow = Operation<usize, ()>;
 
 fn operation(history: &CompactHistory, number: usize) -> NumberedRow {
     let row = &history.rows()[number];
     let links = history.links();
     let link = links.binary_search_by_key(&number, |&(later, _)| later as usize);
+    let link = link.ok().map(|at| links[at]);
     Operation {
         process: history.process(number),
         input: number,
@@ -45,7 +46,7 @@ fn operation(history: &CompactHistory, number: usize) -> NumberedRow {
         },
         called: row.called,
         returned: (row.returned != NEVER).then_some(row.returned),
-        after: link.ok().map(|at| links[at].1),
+        after: link.map(|(_, earlier)| earlier),
         call: Origin {
             index: history.index(number),
             ..Origin::default()
@@ -54,7 +55,7 @@ fn operation(history: &CompactHistory, number: usize) -> NumberedRow {
     }
 }
 
-/// An object, and where it is written what operations ask of it.
+/// A model, and the columns from which its operations are decoded.
 struct InColumns<'h, B> {
     object: &'h B,
     history: &'h CompactHistory,

@@ -23,7 +23,7 @@ use crate::spec::verdict::Reason;
 pub(super) struct Rest<'a> {
     history: &'a CompactHistory,
     keys: &'a Keys,
-    /// Whether a key is among them, by its number.
+    /// By key number: whether the key is to be judged here.
     chosen: &'a [bool],
     /// Where the search of each key's rows gave up.
     stalls: &'a [Option<Stall>],
@@ -40,10 +40,10 @@ impl<'a> Rest<'a> {
     ) -> Self {
         let mut numbers = Vec::new();
         if chosen.contains(&true) {
-            let is_one =
+            let is_chosen =
                 |row: &Row| row.fate != Fate::Failed && chosen[keys.number(row.key) as usize];
             let rows = (0..).zip(history.rows());
-            numbers.extend(rows.filter_map(|(number, row)| is_one(row).then_some(number)));
+            numbers.extend(rows.filter_map(|(number, row)| is_chosen(row).then_some(number)));
         }
         Rest {
             history,
@@ -54,8 +54,8 @@ impl<'a> Rest<'a> {
         }
     }
 
-    /// Decides them. Orders are by number in the history, and have been replayed; an operation that
-    /// nothing gets past is by place in `numbers`.
+    /// Decides the chosen keys. Orders have been replayed, and number operations as the history
+    /// does. An operation that no order gets past is given as an index into `numbers`.
     pub(super) fn solve(
         &self,
         initial: Option<&Value>,
@@ -124,13 +124,13 @@ impl<'a> Rest<'a> {
         Ok(parts)
     }
 
-    /// Says which operations come after which although positions do not.
+    /// Sets the `after` links, which order a client's calls where their positions do not.
     fn link<I, O>(&self, ops: &mut [Op<I, O>]) {
         let numbers = ops.iter().map(|op| self.numbers[op.source as usize]);
         let numbers: Vec<u32> = numbers.collect();
         for (at, &number) in numbers.iter().enumerate() {
             let before = self.history.linked_among(number, &numbers);
-            // An unknown one may take effect late.
+            // An operation of unknown outcome may take effect late, so nothing is linked after it.
             ops[at].after = before.filter(|&before| ops[before as usize].returned.is_some());
         }
     }
@@ -142,8 +142,10 @@ impl<'a> Rest<'a> {
         let is_odd =
             |row: &Row| row.fate.happened() && (row.returned == NEVER || row.returned < row.called);
         too_many(self.numbers.len()).or_else(|| {
-            let odd = rows.any(is_odd);
-            odd.then(|| malformed(&self.history.select(&self.numbers)))?
+            if !rows.any(is_odd) {
+                return None;
+            }
+            malformed(&self.history.select(&self.numbers))
         })
     }
 }

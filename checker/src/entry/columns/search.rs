@@ -1,4 +1,4 @@
-//! Searches the keys of a history where their rows lie.
+//! Searches the keys of a history directly on its rows, without making operations of them.
 
 use testimony_history::compact::{CompactHistory, Fate};
 
@@ -36,7 +36,10 @@ pub(super) fn search(
     let parts = by_key(history, keys, chosen);
     let bytes = budget.bytes / parallel::memory_shares(parts.len());
     let found = parallel::map(threads, &parts, |numbers| {
-        let numbers = numbers.as_ref().filter(|_| !budget.stopped())?;
+        let numbers = numbers.as_ref()?;
+        if budget.stopped() {
+            return None;
+        }
         let steps = first_steps(numbers.len()).min(budget.steps);
         search_key(
             object,

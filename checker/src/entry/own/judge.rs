@@ -39,6 +39,8 @@ impl Judge<Call, Answer> for OwnJudge<'_> {
     }
 
     fn solve(&self, history: &RecordedHistory, budget: &Budget) -> Result<Solution, String> {
+        // Reads are first taken as pure. That is wrong if a step forks, and the search is then
+        // repeated.
         let model = &OwnStates::of(self.0.model, true);
         let first = TypedJudge { model }.solve(history, budget)?;
         let has_reads = || {
@@ -140,7 +142,8 @@ impl Judge<Call, Answer> for OwnJudge<'_> {
 }
 
 impl Reductions for OwnJudge<'_> {
-    /// An update that is made unknown stays in the counterexample, and only blurs its story.
+    /// Updates keep their answers. One that is made unknown would stay in the counterexample
+    /// anyway, and only make it harder to read.
     fn keeps_answer(&self, operations: &[Recorded], place: usize) -> bool {
         !self.is_pure(&operations[place])
     }

@@ -83,8 +83,8 @@ pub(super) fn late_starts(
 }
 
 impl Sweep<'_> {
-    /// The last cuts, and the return that nothing gets past; or the last return, since links are
-    /// left aside. `None` if that takes too long.
+    /// Returns the last cuts, and the return that no order gets past. The sweep ignores links, so
+    /// it may get through; then that is the last return. `None` if it takes too long.
     fn run(mut self) -> Option<(VecDeque<Cut>, Position)> {
         let mut returns: Vec<usize> = (0..self.operations.len())
             .filter(|&op| self.end(op) != NEVER)
@@ -131,16 +131,14 @@ impl Sweep<'_> {
             }
             self.called += 1;
         }
-        let slot = self
-            .open
-            .iter()
-            .position(|&op| op == returning)
-            .filter(|_| self.open.len() <= 128)?;
+        // Each open operation needs a bit of a `u128`.
+        if self.open.len() > 128 {
+            return None;
+        }
+        let slot = self.open.iter().position(|&op| op == returning)?;
         let waits: Vec<u128> = self.open.iter().map(|&op| self.alike_before(op)).collect();
-        let (mut left, mut seen) = (
-            std::mem::take(&mut self.configurations),
-            FxHashSet::default(),
-        );
+        let mut left = std::mem::take(&mut self.configurations);
+        let mut seen = FxHashSet::default();
         while let Some((state, mut done)) = left.pop() {
             if seen.len() > MOST_CONFIGURATIONS || self.steps > MOST_STEPS || self.budget.stopped()
             {
@@ -158,6 +156,7 @@ impl Sweep<'_> {
                 continue;
             }
             if done >> slot & 1 == 1 {
+                // Remove the returning operation's bit, and shift the higher bits down.
                 let below = (1 << slot) - 1;
                 self.configurations
                     .push((state, done & below | done >> 1 & !below));
@@ -178,7 +177,8 @@ impl Sweep<'_> {
         Some(())
     }
 
-    /// The open operations that are equal to one and return earlier; they may as well go first.
+    /// A bit for each open operation that equals `op` and returns earlier. Those may as well go
+    /// first.
     fn alike_before(&self, op: usize) -> u128 {
         let said = |op: usize| (&self.operations[op].input, &self.operations[op].outcome);
         let goes_first =
@@ -199,7 +199,8 @@ impl Sweep<'_> {
 }
 
 impl Cut {
-    /// The operations from here on, and the index of the one that stands for the others.
+    /// The operations from this cut on, with the index of the one that is rewritten to set the
+    /// cut's states.
     fn since(
         &self,
         states: &OwnStates<'_>,

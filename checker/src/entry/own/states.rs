@@ -33,7 +33,7 @@ impl<'m> OwnStates<'m> {
         self.has_forked.load(Ordering::Relaxed)
     }
 
-    /// "1 or 2".
+    /// Some states in words, such as "1 or 2".
     pub(super) fn in_words(&self, states: &[u32]) -> String {
         const MOST: usize = 4;
         let mut words: Vec<String> = states
@@ -67,7 +67,8 @@ impl Model for OwnStates<'_> {
     }
 
     fn step(&self, states: &Vec<u32>, call: &Call, seen: Option<&Answer>) -> Option<Vec<u32>> {
-        let (mut next, seen) = (Vec::new(), seen.map(told));
+        let mut next = Vec::new();
+        let seen = seen.map(told);
         if let (START, Some(Value::List(given))) = (call.f.name(), &call.value) {
             next.extend(given.iter().map(|state| self.model.number(state)));
         } else {

@@ -29,8 +29,11 @@ fn drawn(seed: u64, state: &Value, f: &str) -> Vec<Transition> {
     (0..=seed % 2).map(transition).collect()
 }
 
-/// Fails at the second time of asking.
-struct Once(u64, FxHashSet<(Value, String)>);
+/// A random model that panics if it is asked for a transition twice.
+struct Once {
+    seed: u64,
+    asked: FxHashSet<(Value, String)>,
+}
 
 impl Program for Once {
     fn transitions(
@@ -39,20 +42,27 @@ impl Program for Once {
         f: &str,
         _: &Value,
     ) -> Result<Vec<Transition>, String> {
-        assert!(self.1.insert((state.clone(), f.to_owned())));
-        Ok(drawn(self.0, state, f))
+        assert!(self.asked.insert((state.clone(), f.to_owned())));
+        Ok(drawn(self.seed, state, f))
     }
 }
 
 fn model(seed: u64) -> OwnModel {
-    OwnModel::new(Box::new(Once(seed, FxHashSet::default())), &Value::Int(0))
-        .with_read("look")
-        .with_overwrite("reset")
+    OwnModel::new(
+        Box::new(Once {
+            seed,
+            asked: FxHashSet::default(),
+        }),
+        &Value::Int(0),
+    )
+    .with_read("look")
+    .with_overwrite("reset")
 }
 
 /// A run of the model, in which the state jumps with some probability.
 fn history(seed: u64, count: u32, jumps: f64) -> RecordedHistory {
-    let (rng, mut state) = (&mut ChaCha8Rng::seed_from_u64(seed), Value::Int(0));
+    let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+    let mut state = Value::Int(0);
     let mut operations = Vec::new();
     for moment in 4..4 + count {
         if rng.random_bool(jumps) {
@@ -111,7 +121,8 @@ fn has_order(seed: u64, state: &Value, left: &[&Recorded]) -> bool {
 
 #[test]
 fn verdicts_are_those_of_brute_force_and_each_transition_is_asked_once() {
-    let (mut legal, mut illegal) = (0, 0);
+    let mut legal = 0;
+    let mut illegal = 0;
     for seed in history_seeds(100, 40) {
         let history = history(seed, 12, 0.3);
         let expected = has_order(
@@ -178,7 +189,7 @@ fn a_false_declaration_and_a_full_memory_give_no_verdict() {
             .conclude()
             .verdict;
         assert!(
-            matches!(&verdict, Verdict::Undecided(it) if it.reason.to_string().contains(why)),
+            matches!(&verdict, Verdict::Undecided(end) if end.reason.to_string().contains(why)),
             "{verdict:?}"
         );
     }

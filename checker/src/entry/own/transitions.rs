@@ -111,7 +111,8 @@ impl OwnModel {
         self.table().number(state)
     }
 
-    /// After a failure there are none, which ends every search soon.
+    /// The transitions of a call from a state. Once the program has failed there are none, which
+    /// ends every search soon.
     pub(super) fn transitions(&self, state: u32, call: &Call) -> Known {
         let mut table = self.table();
         let known = table.ask(state, call);
@@ -152,14 +153,14 @@ impl Table {
         if let Some(known) = self.known.get(&question) {
             return Arc::clone(known);
         }
-        let told =
-            match self
-                .program
-                .transitions(self.states.get(state), call.f.name(), &question.2)
-            {
-                Ok(told) => told,
-                Err(why) => return self.fail(state, call, &format!("has no answer: {why}")),
-            };
+        let (_, _, argument) = &question;
+        let told = match self
+            .program
+            .transitions(self.states.get(state), call.f.name(), argument)
+        {
+            Ok(told) => told,
+            Err(why) => return self.fail(state, call, &format!("has no answer: {why}")),
+        };
         self.bytes += told
             .iter()
             .map(|(answer, _)| ENTRY_BYTES + owned_bytes(answer))
@@ -184,7 +185,7 @@ impl Table {
     }
 }
 
-/// `push(3)`, `pop()`.
+/// A call in words, such as `push(3)` or `pop()`.
 pub(super) fn in_words(call: &Call) -> String {
     format!(
         "{}({})",
