@@ -1,7 +1,7 @@
 //! Why a counterexample cannot be explained, in words and as data.
 //!
-//! Every sentence is a true statement about the history that the counterexample is from. "Once",
-//! "nothing else" and "again" are not true of a history because they are of a part of it.
+//! Every sentence must be true of the whole history that the counterexample is from. Words such as
+//! "once", "nothing else" and "again" need care: they may hold only for the excerpt.
 
 pub(crate) mod frontier;
 pub(crate) mod scene;
@@ -26,7 +26,7 @@ impl Explanation {
         }
     }
 
-    /// The same contradiction, where all that happened before the anchor was left out.
+    /// Adds that the explanation starts at the anchor, if all that happened before it was left out.
     fn after(mut self, named: NameAnchor, words: &Words<'_>) -> Explained {
         let Some(anchor) = words.anchor() else {
             return self.into();
@@ -56,7 +56,12 @@ pub(crate) fn explain_recorded(
     otherwise: &dyn Fn() -> Explanation,
 ) -> Explained {
     let is_small = scene.operations.len() <= wording.most_operations;
-    match is_small.then(|| (wording.contradiction)(scene)).flatten() {
+    let known = if is_small {
+        (wording.contradiction)(scene)
+    } else {
+        None
+    };
+    match known {
         Some(known) if wording.anchor == NameAnchor::UnlessKnown => known.into(),
         known => known
             .unwrap_or_else(otherwise)
@@ -92,7 +97,8 @@ pub(crate) fn by_orders<B: Decode>(
     );
     // The order above may skip an operation that had returned, and would look wrong without this.
     let is_weakened = |op| {
-        let (recorded, relaxed) = (words.recorded(op), words.relaxed(op));
+        let recorded = words.recorded(op);
+        let relaxed = words.relaxed(op);
         recorded.returned.is_some() && relaxed.returned.is_none()
     };
     if (0..ops.len()).any(is_weakened) {

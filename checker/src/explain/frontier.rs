@@ -11,8 +11,8 @@ use crate::sorting::Sorting;
 use crate::spec::explanation::{ALL_STUCK, Explanation, TRIED_STUCK};
 use crate::spec::operations::answer;
 
-/// The most configurations looked at, and the most work, where one takes the cube of the
-/// operations.
+/// The limits of the search: on configurations, and on work. One configuration costs the cube of
+/// the number of operations.
 const MOST_TRIED: usize = 5_000;
 const MOST_WORK: usize = 200_000_000;
 
@@ -29,7 +29,7 @@ type Reached = HashSet<(Vec<usize>, u32)>;
 #[derive(Clone)]
 struct PartialOrdering {
     order: Vec<usize>,
-    /// Completed operations in it.
+    /// How many operations of the order completed.
     completed: usize,
     state: u32,
 }
@@ -50,7 +50,8 @@ pub(crate) fn explain<S: Eq + Hash, I, O>(
     states.borrow_mut().intern(initial);
     let model = |state, op| {
         let next = apply(states.borrow().get(state), op)?;
-        Some(states.borrow_mut().intern(next).0)
+        let (number, _) = states.borrow_mut().intern(next);
+        Some(number)
     };
     let state = |some: &[u32]| clause(either(some, &|state| in_words(states.borrow().get(state))));
     by_numbers(&model, operations, sentence, step, &state)
@@ -99,7 +100,7 @@ fn by_numbers<I, O>(
             },
         ),
     };
-    let mut sentences = vec![way(&best.order, step, &state(&[best.state]))];
+    let mut sentences = vec![describe_order(&best.order, step, &state(&[best.state]))];
     for &op in stuck.iter().take(TOLD_MOST) {
         let clause = sentence(op);
         sentences.push(format!("This cannot come next: {clause}."));
@@ -154,8 +155,9 @@ fn either(states: &[u32], in_words: &dyn Fn(u32) -> String) -> String {
     states.join(" or ")
 }
 
-/// How far an order gets, and where that leads. Of a long one the end is told.
-fn way(order: &[usize], step: impl Fn(usize) -> String, state: &str) -> String {
+/// A sentence that lists a legal order and the state after it. Only the end of a long order is
+/// listed.
+fn describe_order(order: &[usize], step: impl Fn(usize) -> String, state: &str) -> String {
     if order.is_empty() {
         return format!("At the start {state}.");
     }

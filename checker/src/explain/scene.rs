@@ -58,7 +58,7 @@ impl Scene<'_> {
     pub(crate) fn place_of(&self, operation: &Operation<Call, Answer>) -> Option<usize> {
         self.operations
             .iter()
-            .position(|it| it.call == operation.call)
+            .position(|shown| shown.call == operation.call)
     }
 
     /// The object's initial elements.
@@ -76,7 +76,7 @@ impl Scene<'_> {
         self.words.deed_at(op)
     }
 
-    /// The contradiction that these operations are.
+    /// An explanation with this headline, and a sentence for each operation in `involved`.
     pub(crate) fn tell(&self, headline: String, involved: &[usize]) -> Explanation {
         let mut involved = involved.to_vec();
         involved.sort_unstable();
@@ -90,7 +90,7 @@ impl Scene<'_> {
         }
     }
 
-    /// One operation ended before another began, but must take effect after it.
+    /// The cycle in which `first` ended before `then` began, but must take effect after it.
     pub(crate) fn cycle(&self, first: usize, then: usize) -> Option<Vec<CycleEdge>> {
         let edge = |from, to, why| CycleEdge {
             from: self.index(from),
@@ -113,7 +113,7 @@ pub(crate) fn count(values: &[Value], value: &Value) -> usize {
     values.iter().filter(|other| *other == value).count()
 }
 
-/// So often, in words.
+/// A count as "once", "twice" or "3 times".
 pub(crate) fn times(count: usize) -> String {
     match count {
         1 => "once".to_owned(),
@@ -122,7 +122,7 @@ pub(crate) fn times(count: usize) -> String {
     }
 }
 
-/// Two different things out of many, each pair in both orders.
+/// All ordered pairs of different elements of `of`.
 pub(crate) fn pairs(of: &[usize]) -> impl Iterator<Item = (usize, usize)> {
     of.iter()
         .flat_map(move |&a| of.iter().map(move |&b| (a, b)))

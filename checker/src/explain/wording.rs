@@ -9,7 +9,7 @@ use crate::spec::explanation::Explanation;
 /// How to speak of one kind of object.
 #[derive(Clone, Copy)]
 pub(crate) struct Wording {
-    /// "queue", as in "the queue".
+    /// The noun for the object, such as "queue".
     pub(crate) noun: &'static str,
     /// Whether the key alone names the object: "x", not "the key x".
     pub(crate) named_by_key: bool,
@@ -31,9 +31,10 @@ pub(crate) struct Wording {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NameAnchor {
     Always,
-    /// Not if it takes part in the contradiction, whose sentence then names it.
+    /// The anchor is named unless it takes part in the contradiction, whose sentence then names it.
     UnlessMarked,
-    /// Not of a known contradiction, whose sentence is true of the whole recording.
+    /// The anchor is named unless the contradiction is a known one, whose sentence is true of the
+    /// whole recording.
     UnlessKnown,
 }
 

@@ -19,7 +19,7 @@ pub(crate) use values::{plain, short};
 pub(crate) struct Words<'a> {
     wording: Wording,
     operations: Vec<&'a Operation<Call, Answer>>,
-    /// The same as they are in the counterexample.
+    /// The operations as the counterexample has them.
     relaxed: &'a [Operation<Call, Answer>],
     /// The whole history that they are from.
     original: &'a [Operation<Call, Answer>],
@@ -27,7 +27,7 @@ pub(crate) struct Words<'a> {
     anchor: Option<u64>,
     /// Decimals of a second; `None` where times cannot be trusted and events are named instead.
     decimals: Option<usize>,
-    /// How events are named then.
+    /// How events are named where their times cannot be used.
     naming: Naming,
 }
 
@@ -70,12 +70,12 @@ impl<'a> Words<'a> {
         }
     }
 
-    /// The same, where an operation stands for all before it.
+    /// Sets the anchor: the index of the operation that stands for all before it.
     pub(crate) fn anchored_at(self, anchor: Option<u64>) -> Self {
         Words { anchor, ..self }
     }
 
-    /// The same for one operation of the original.
+    /// Words in the same style for a single operation of the original history.
     pub(crate) fn of_one(&self, operation: &'a Operation<Call, Answer>) -> Self {
         Words {
             operations: vec![operation],
@@ -169,7 +169,7 @@ impl<'a> Words<'a> {
     /// Whether answers are shown without some of their elements.
     fn elides_answers(&self) -> bool {
         let lists = |op: usize| {
-            let value = |it: &'a Operation<Call, Answer>| match &it.outcome {
+            let value = |operation: &'a Operation<Call, Answer>| match &operation.outcome {
                 Outcome::Completed(answer) => answer.value.as_ref(),
                 Outcome::Failed | Outcome::Unknown => None,
             };
@@ -212,17 +212,19 @@ impl<'a> Words<'a> {
         })
     }
 
-    /// The same of one among operations that are told in an order that works. A compare-and-set
-    /// that the counterexample takes as a write need not fit there.
+    /// The sentence for an operation as a step of a legal order. A compare-and-set that the
+    /// counterexample takes as a write is told as such, since its comparison need not fit there.
     pub(crate) fn step(&self, op: usize) -> String {
-        let (recorded, relaxed) = (self.operations[op], &self.relaxed[op]);
+        let recorded = self.operations[op];
+        let relaxed = &self.relaxed[op];
         let is_write = recorded.input.f == Function::Cas && relaxed.input.f == Function::Write;
-        match relaxed.input.value.as_ref().filter(|_| is_write) {
-            Some(value) => {
-                let (doing, value) = (self.doing(op), self.value(op, value));
+        match relaxed.input.value.as_ref() {
+            Some(value) if is_write => {
+                let doing = self.doing(op);
+                let value = self.value(op, value);
                 format!("{doing}, taken as a write of {value}")
             }
-            None => self.sentence(op),
+            _ => self.sentence(op),
         }
     }
 
@@ -257,7 +259,7 @@ impl<'a> Words<'a> {
         let call = &self.operations[op].input;
         let nothing = Value::Null;
         let argument = call.value.as_ref().unwrap_or(&nothing);
-        let it = self.it(op);
+        let object = self.it(op);
         let noun = match (&call.f, &self.operations[op].outcome) {
             (
                 Function::Read,
@@ -271,16 +273,16 @@ impl<'a> Words<'a> {
             (Function::Cas, _) => match argument {
                 Value::List(pair) if pair.len() == 2 => {
                     format!(
-                        "swap of {it} from {} to {}",
+                        "swap of {object} from {} to {}",
                         short(&pair[0]),
                         short(&pair[1])
                     )
                 }
-                _ => format!("swap of {it}"),
+                _ => format!("swap of {object}"),
             },
-            (Function::Append, _) => format!("append of {} to {it}", short(argument)),
-            (Function::Add, _) => format!("addition of {} to {it}", short(argument)),
-            (f, _) => format!("{f} of {it}"),
+            (Function::Append, _) => format!("append of {} to {object}", short(argument)),
+            (Function::Add, _) => format!("addition of {} to {object}", short(argument)),
+            (f, _) => format!("{f} of {object}"),
         };
         format!("{}'s {noun}", self.process(op))
     }
@@ -290,12 +292,12 @@ impl<'a> Words<'a> {
         self.time(&self.operations[op].call)
     }
 
-    /// "p3 read x=1 at 1.900 s".
+    /// An operation with the time of its call: "p3 read x=1 at 1.900 s".
     pub(crate) fn deed_at(&self, op: usize) -> String {
         format!("{} at {}", self.deed(op), self.began(op))
     }
 
-    /// "(returned at 1.950 s)".
+    /// The time of an operation's return: "(returned at 1.950 s)".
     pub(crate) fn returned(&self, op: usize) -> String {
         format!("(returned at {})", self.ended(op))
     }
@@ -330,7 +332,7 @@ impl<'a> Words<'a> {
         seconds(time, self.decimals.unwrap_or(exact))
     }
 
-    /// "x=1" with a key, "1" without.
+    /// A value in words: "x=1" if the operation has a key, and else "1".
     pub(crate) fn value(&self, op: usize, value: &Value) -> String {
         match &self.operations[op].input.key {
             Some(key) => format!("{}={}", plain(key), short(value)),
@@ -353,70 +355,73 @@ impl<'a> Words<'a> {
             Outcome::Failed | Outcome::Unknown => None,
         };
         let told = answer.and_then(|answer| answer.result.as_ref());
-        let it = self.it(op);
+        let object = self.it(op);
         match &call.f {
             Function::Read => self.read(op, answer),
             Function::Write => format!("wrote {}", self.value(op, argument)),
             Function::Cas => self.cas(op, argument, answer),
             Function::Contains => match told {
-                Some(Value::Bool(true)) => format!("found {it} present"),
-                Some(_) => format!("found {it} absent"),
-                None => format!("asked whether {it} is present"),
+                Some(Value::Bool(true)) => format!("found {object} present"),
+                Some(_) => format!("found {object} absent"),
+                None => format!("asked whether {object} is present"),
             },
             Function::Remove => match told {
-                Some(Value::Bool(true)) => format!("removed {it}, which was present"),
-                Some(Value::Bool(false)) => format!("removed {it}, which was absent"),
-                _ => format!("removed {it}"),
+                Some(Value::Bool(true)) => format!("removed {object}, which was present"),
+                Some(Value::Bool(false)) => format!("removed {object}, which was absent"),
+                _ => format!("removed {object}"),
             },
             Function::Append => match told {
                 Some(offset) if *offset != Value::Null => {
-                    format!("appended {shown} to {it} at offset {offset}")
+                    format!("appended {shown} to {object} at offset {offset}")
                 }
-                _ => format!("appended {shown} to {it}"),
+                _ => format!("appended {shown} to {object}"),
             },
-            Function::Add => with_result(format!("added {shown} to {it}"), told),
-            Function::Increment => with_result(format!("added 1 to {it}"), told),
-            Function::Decrement => with_result(format!("added -1 to {it}"), told),
-            Function::Enqueue => format!("enqueued {shown} to {it}"),
+            Function::Add => with_result(format!("added {shown} to {object}"), told),
+            Function::Increment => with_result(format!("added 1 to {object}"), told),
+            Function::Decrement => with_result(format!("added -1 to {object}"), told),
+            Function::Enqueue => format!("enqueued {shown} to {object}"),
             Function::Dequeue => match answer.and_then(|answer| answer.value.as_ref()) {
-                Some(Value::Null) => format!("found {it} empty"),
-                Some(value) => format!("dequeued {} from {it}", short(value)),
-                None => format!("dequeued from {it}"),
+                Some(Value::Null) => format!("found {object} empty"),
+                Some(value) => format!("dequeued {} from {object}", short(value)),
+                None => format!("dequeued from {object}"),
             },
             Function::Acquire => match (answer, told) {
-                (_, Some(Value::Bool(false))) => format!("found {it} locked"),
-                (_, Some(token @ Value::Int(_))) => format!("acquired {it} with token {token}"),
-                (None, _) => format!("tried to acquire {it}"),
-                _ => format!("acquired {it}"),
+                (_, Some(Value::Bool(false))) => format!("found {object} locked"),
+                (_, Some(token @ Value::Int(_))) => format!("acquired {object} with token {token}"),
+                (None, _) => format!("tried to acquire {object}"),
+                _ => format!("acquired {object}"),
             },
-            Function::Release if answer.is_none() => format!("tried to release {it}"),
-            Function::Renew if answer.is_none() => format!("tried to renew {it}"),
-            Function::Release => format!("released {it}"),
+            Function::Release if answer.is_none() => format!("tried to release {object}"),
+            Function::Renew if answer.is_none() => format!("tried to renew {object}"),
+            Function::Release => format!("released {object}"),
             _ => self.did_besides(op, answer),
         }
     }
 
-    /// The same for leases, streams, ids and echoes.
+    /// The predicate for an operation on a lease, a stream, a source of ids or an echo service.
     fn did_besides(&self, op: usize, answer: Option<&Answer>) -> String {
-        let (call, it) = (&self.operations[op].input, self.it(op));
+        let call = &self.operations[op].input;
+        let object = self.it(op);
         let argument = call.value.as_ref().map_or_else(String::new, short);
-        let told = answer.and_then(|it| it.result.as_ref().or(it.value.as_ref()));
+        let told = answer.and_then(|answer| answer.result.as_ref().or(answer.value.as_ref()));
         match (&call.f, told.map(short)) {
             (Function::Renew, _) if told == Some(&Value::Bool(false)) => {
-                format!("was refused a renewal of {it}")
+                format!("was refused a renewal of {object}")
             }
-            (Function::Renew, _) => format!("renewed {it}"),
+            (Function::Renew, _) => format!("renewed {object}"),
             (Function::Generate, Some(id)) => format!("was given the id {id}"),
             (Function::Echo, Some(echo)) => format!("said {argument} and was answered {echo}"),
-            (Function::Send, Some(offset)) => format!("sent {argument} to {it} at offset {offset}"),
-            (Function::Send, None) => format!("sent {argument} to {it}"),
+            (Function::Send, Some(offset)) => {
+                format!("sent {argument} to {object} at offset {offset}")
+            }
+            (Function::Send, None) => format!("sent {argument} to {object}"),
             (Function::Poll, Some(messages)) if call.value.is_some() => {
                 format!("polled {messages} from offset {argument} on")
             }
             (Function::Poll, Some(messages)) => format!("polled {messages}"),
-            (Function::CommitOffset, _) => format!("committed offset {argument} of {it}"),
+            (Function::CommitOffset, _) => format!("committed offset {argument} of {object}"),
             (Function::CommittedOffset, Some(offset)) => {
-                format!("found {it} committed up to offset {offset}")
+                format!("found {object} committed up to offset {offset}")
             }
             (word, _) => word.to_string(),
         }
@@ -468,8 +473,8 @@ impl<'a> Words<'a> {
         Some(format!("[{}]", shown.join(", ")))
     }
 
-    /// The elements that the counterexample has of what a read saw. Where all before it was
-    /// dropped, it stands there as what was done to the one element that matters.
+    /// The elements of a read's answer that the counterexample keeps. A read that became the anchor
+    /// appears there as an add or a remove of the one element that matters.
     fn kept(&self, op: usize) -> Option<&'a [Value]> {
         let relaxed = &self.relaxed[op];
         match relaxed.input.f {
@@ -493,21 +498,21 @@ impl<'a> Words<'a> {
             }
             other => short(other),
         };
-        let it = self.it(op);
+        let object = self.it(op);
         match answer {
             Some(Answer {
                 swapped: Some(true),
                 ..
-            }) => format!("swapped {it} from {pair}"),
+            }) => format!("swapped {object} from {pair}"),
             Some(Answer {
                 actual: Some(actual),
                 ..
             }) => {
                 let actual = short(actual);
-                format!("tried to swap {it} from {pair} and found {actual}")
+                format!("tried to swap {object} from {pair} and found {actual}")
             }
-            Some(_) => format!("tried to swap {it} from {pair} and found another value"),
-            None => format!("tried to swap {it} from {pair}"),
+            Some(_) => format!("tried to swap {object} from {pair} and found another value"),
+            None => format!("tried to swap {object} from {pair}"),
         }
     }
 }

@@ -4,7 +4,8 @@ use testimony_history::{Answer, Call, Operation};
 
 /// Nanoseconds as seconds, cut (not rounded, so that order survives) to some decimals.
 pub(super) fn seconds(nanoseconds: u64, decimals: usize) -> String {
-    let (whole, rest) = (nanoseconds / 1_000_000_000, nanoseconds % 1_000_000_000);
+    let whole = nanoseconds / 1_000_000_000;
+    let rest = nanoseconds % 1_000_000_000;
     let digits = format!("{rest:09}");
     format!("{whole}.{} s", &digits[..decimals])
 }

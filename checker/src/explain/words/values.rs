@@ -29,7 +29,8 @@ pub(crate) fn short(value: &Value) -> String {
 /// if [`short`] shows both whole.
 pub(crate) fn first_difference(one: &str, other: &str) -> Option<[String; 2]> {
     let place = one.chars().zip(other.chars()).position(|(a, b)| a != b)?;
-    let (from, to) = (place.saturating_sub(CONTEXT), place + 1 + CONTEXT);
+    let from = place.saturating_sub(CONTEXT);
+    let to = place + 1 + CONTEXT;
     let excerpt = |text: &str| {
         let before = (from > 0).then_some('…');
         let after = text.chars().nth(to).map(|_| '…');
@@ -49,8 +50,8 @@ pub(crate) fn plain(key: &Value) -> String {
     }
 }
 
-/// The elements of a list that were kept, with dots in the place of others; `None` if they stand
-/// there in another order. Where they can stand in several places there are others on both sides.
+/// Writes the list `whole` with dots in the place of all elements but `kept`; `None` if `kept` is
+/// no subsequence of it. If `kept` fits in several ways, the dots stand at both ends.
 pub(crate) fn with_gaps(whole: &[Value], kept: &[Value]) -> Option<String> {
     let first = places(whole.iter(), kept.iter())?;
     let mut last = places(whole.iter().rev(), kept.iter().rev())?;
@@ -62,11 +63,15 @@ pub(crate) fn with_gaps(whole: &[Value], kept: &[Value]) -> Option<String> {
     if first == last {
         let mut next = 0;
         for (place, element) in first.into_iter().zip(shown) {
-            parts.extend((place > next).then(|| GAP.to_owned()));
+            if place > next {
+                parts.push(GAP.to_owned());
+            }
             parts.push(element);
             next = place + 1;
         }
-        parts.extend((next < whole.len()).then(|| GAP.to_owned()));
+        if next < whole.len() {
+            parts.push(GAP.to_owned());
+        }
     } else {
         parts.push(GAP.to_owned());
         parts.extend(shown);
@@ -75,13 +80,16 @@ pub(crate) fn with_gaps(whole: &[Value], kept: &[Value]) -> Option<String> {
     Some(format!("[{}]", parts.join(", ")))
 }
 
-/// Where elements stand, one after the other, as early as possible.
+/// The earliest indices at which `kept` occurs in `whole` as a subsequence.
 fn places<'a>(
     whole: impl Iterator<Item = &'a Value>,
     kept: impl Iterator<Item = &'a Value>,
 ) -> Option<Vec<usize>> {
     let mut whole = whole.enumerate();
-    let mut place = |element| Some(whole.find(|(_, other)| *other == element)?.0);
+    let mut place = |element| {
+        let (place, _) = whole.find(|(_, other)| *other == element)?;
+        Some(place)
+    };
     kept.map(&mut place).collect()
 }
 
@@ -94,7 +102,7 @@ mod tests {
         let list = |numbers: &[i32]| {
             numbers
                 .iter()
-                .map(|it| Value::from(*it))
+                .map(|number| Value::from(*number))
                 .collect::<Vec<_>>()
         };
         let shown = |kept: &[i32]| with_gaps(&list(&[1, 2, 2, 3, 4]), &list(kept));
