@@ -41,10 +41,11 @@ pub(crate) type EventId = u64;
 ///
 /// let mut stream = Stream::new(Model::Register, None, StreamLimits::default())?;
 /// let read = Call { f: Function::Read, key: None, value: None };
-/// let nobody_wrote = Answer { value: Some(Value::Int(7)), ..Answer::default() };
+/// let unwritten = Answer { value: Some(Value::Int(7)), ..Answer::default() };
 /// let ticket = stream.call(1, &read, &[]);
-/// stream.end(ticket, &read, &Outcome::Completed(nobody_wrote), Origin { line: 3,
-/// ..Origin::default() }); stream.catch_up();
+/// let origin = Origin { line: 3, ..Origin::default() };
+/// stream.end(ticket, &read, &Outcome::Completed(unwritten), origin);
+/// stream.catch_up();
 /// assert_eq!(stream.violation().unwrap().event.line, 3);
 /// # Ok::<(), String>(())
 /// ```
@@ -111,13 +112,13 @@ impl StreamVerdict {
 /// How much a stream holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StreamSize {
-    /// Keys met.
+    /// How many keys the stream has seen.
     pub keys: usize,
     /// Events held, or values and reads of registers that are watched by zones.
     pub events: usize,
     /// Configurations, over all keys.
     pub configurations: usize,
-    /// Bytes, about.
+    /// The approximate memory in bytes.
     pub bytes: usize,
 }
 
@@ -190,7 +191,7 @@ impl Stream {
         }
     }
 
-    /// Why some key is undecided, if one is: the smallest of those.
+    /// Why the smallest undecided key is undecided, if there is one.
     fn undecided(&self) -> Option<Exhausted> {
         let lost = self.keys.lost().iter();
         let undecided: Vec<Lost> = lost.filter_map(|key| self.keys.why_lost(*key)).collect();
@@ -214,7 +215,7 @@ pub(crate) trait Watched: Send {
     fn call(&mut self, process: u64, call: &Call, after: &[Ticket]) -> Ticket;
     fn end(&mut self, ticket: Ticket, call: &Call, outcome: &Outcome<Answer>, event: Origin);
     fn catch_up(&mut self);
-    /// From now on a key is easier to judge than to follow.
+    /// Stops following a key event by event, and judges it whole from now on, if that is possible.
     fn judge_whole(&mut self, _key: u32) {}
     /// Decides whether everything is legal; nothing more is told.
     fn finish(&mut self) {
@@ -224,16 +225,16 @@ pub(crate) trait Watched: Send {
     fn found(&self) -> Option<&(EventId, Violation)>;
     /// The keys that were given up, by number.
     fn lost(&self) -> &[u32];
-    /// Why one of them is undecided, if it still is.
+    /// Why a key that was given up is undecided, if it still is.
     fn why_lost(&self, key: u32) -> Option<Lost>;
     fn size(&self) -> StreamSize;
 }
 
-/// One that knows every state its keys can be in.
+/// A stream that tracks every state that its keys can be in.
 pub(crate) trait Following: Watched {
     /// Steps spent on a key.
     fn steps(&self, key: u32) -> u64;
-    /// Gives a key up that another check judges with less.
+    /// Stops following a key, because another check judges it more cheaply.
     fn give_up(&mut self, key: u32);
 }
 

@@ -12,24 +12,24 @@ use crate::spec::verdict::Reason;
 /// Where an operation stands among the others of its object, while a history is being written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Place {
-    /// Its number, in the order of the calls.
+    /// The operation's number, in the order of the calls.
     pub(crate) op: u64,
     /// The last return before its call, by number.
     pub(crate) since: u64,
-    /// Its own return; the greatest number if none is known.
+    /// The number of the operation's own return; `u64::MAX` if none is known.
     pub(crate) until: u64,
 }
 
 /// A model that a stream can follow. The provided methods are right for every model.
 pub(crate) trait Follow: Decode {
-    /// An input that says where its operation stands among others, for an object that leaves open
-    /// in which order some of them came. All others take it as it is.
+    /// Adds an operation's place to its input, for a model whose state leaves the order of some
+    /// operations open. Other models return the input unchanged.
     fn placed<'a>(&self, input: &'a Self::Input, _place: Place) -> Cow<'a, Self::Input> {
         Cow::Borrowed(input)
     }
 
-    /// The same operation where it happens only for the sake of others that return before it, for
-    /// an object that can tell whether they need that.
+    /// The variant of an operation to use when it takes effect early, only for the sake of others
+    /// that return before it. `None` if the model has no such variant.
     fn ahead(
         _input: &Self::Input,
         _seen: Option<&Self::Output>,
@@ -37,8 +37,8 @@ pub(crate) trait Follow: Decode {
         None
     }
 
-    /// Whether it can matter to another operation that one happens before it, other than by what
-    /// that [needs](Follow::needs).
+    /// Whether it can matter to `other` that `input` takes effect before it, apart from what
+    /// `other` [needs](Follow::needs).
     fn matters(_input: &Self::Input, _other: &Self::Input) -> bool {
         true
     }
@@ -70,7 +70,7 @@ pub(crate) trait FastPath<M: Model>: Send {
     fn trim(&mut self, window: usize) -> Result<(), Reason>;
     /// Whether an operation that hung for too long did return in the end.
     fn is_late(&self) -> bool;
-    /// How much it holds.
+    /// How many events, configurations and bytes the fast path holds.
     fn size(&self) -> StreamSize;
     /// A short history that allows the same future as the one so far.
     fn hand_over(&self) -> Handover<M>;
@@ -86,7 +86,7 @@ pub(crate) enum Judged {
 
 /// The state from which the search continues where a [`FastPath`] stopped.
 pub(crate) struct Handover<M: Model> {
-    /// In the order of their calls, each with its number if it is still open.
+    /// The operations of the short history in call order, each with its number if it is still open.
     pub(crate) earlier: Vec<(Option<u64>, Earlier<M>)>,
     /// Open operations that are known to have taken effect.
     pub(crate) done: Vec<u64>,
@@ -108,6 +108,6 @@ pub(crate) enum Fate<O> {
     Open,
     Completed(O),
     Failed,
-    /// Also of one that was open for too long.
+    /// The outcome is unknown, or the operation was open for too long.
     Unknown,
 }

@@ -27,14 +27,14 @@ pub(super) struct TooMany;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
     pub(super) configurations: usize,
-    /// Bytes of their states.
+    /// The most bytes for the states of all configurations.
     pub(super) bytes: usize,
     /// Steps at one return.
     pub(super) steps: u64,
 }
 
-/// An operation's number, and what its own process does at the same time: positions do not order
-/// that.
+/// An operation's number, and its order among its process's calls at the same time, which positions
+/// do not show.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Link {
     pub(super) op: u64,
@@ -57,14 +57,14 @@ pub(super) struct Frontier {
 struct Slot {
     op: u64,
     label: MachineLabel,
-    /// The same where another returns first.
+    /// The label to use if the operation takes effect at another operation's return.
     ahead: MachineLabel,
     pure: bool,
     /// The event of its return.
     returns: u64,
     /// The slot of the operation that must come before, until that has returned.
     after: Option<usize>,
-    /// Whether it is part of such a pair, either way.
+    /// Whether the operation is linked after another one, or another one after it.
     linked: bool,
 }
 
@@ -75,12 +75,12 @@ struct FrontierClass {
     label: MachineLabel,
     available: u32,
     after: Option<usize>,
-    /// Whether others may join it.
+    /// Whether the class is closed to further operations, because it was created with a link.
     alone: bool,
 }
 
 impl Frontier {
-    /// The object as it starts.
+    /// The frontier of an object in its initial state.
     pub(super) fn start() -> Self {
         let mut rows = Rows::new(1, 0);
         rows.insert(&[NONE, 0, 0], true);
@@ -122,7 +122,7 @@ impl Frontier {
         self.slots[slot] = Some(Slot {
             op: link.op,
             label,
-            // Another may need no more than that it has happened.
+            // A linked successor may need nothing of this operation but that it has happened.
             ahead: if linked { label } else { machine.ahead(label) },
             pure: machine.is_pure(label),
             returns,
@@ -132,7 +132,8 @@ impl Frontier {
         if !machine.is_pure(label) {
             return;
         }
-        let (slots, rows) = (&self.slots, &mut self.rows);
+        let slots = &self.slots;
+        let rows = &mut self.rows;
         for row in rows.iter_mut() {
             absorb(slots, machine, row);
         }
@@ -237,7 +238,7 @@ impl Frontier {
         }
     }
 
-    /// Moves to another machine.
+    /// Renumbers the labels and states for a new machine.
     pub(super) fn move_to<M: Follow>(&mut self, to: &mut Migration<'_, M>) {
         for slot in self.slots.iter_mut().flatten() {
             slot.label = to.label(slot.label);
@@ -252,9 +253,10 @@ impl Frontier {
     }
 }
 
-/// Lets every open pure operation happen that is legal. Whether there was one.
+/// Lets every open pure operation happen that is legal in `row`, and returns whether there was one.
 fn absorb(slots: &[Option<Slot>], machine: &mut dyn Steps, row: &mut [u32]) -> bool {
-    let (mut again, mut any) = (true, false);
+    let mut again = true;
+    let mut any = false;
     while std::mem::take(&mut again) {
         for (number, slot) in slots.iter().enumerate() {
             let Some(slot) = slot.as_ref().filter(|slot| slot.pure) else {

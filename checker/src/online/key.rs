@@ -2,11 +2,11 @@
 //! from then on.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Origin, Outcome};
+use testimony_history::Outcome;
 
 use super::follow::{FastPath, Follow, Handover, Judged};
 use super::machine::{Machine, Migration};
-use super::watch::{Watch, WatchState};
+use super::watch::{EndEvent, Watch, WatchState};
 use super::{EventId, StreamLimits};
 use crate::spec::model::Model;
 use crate::spec::verdict::Reason;
@@ -16,9 +16,6 @@ pub(crate) enum Key<M: Follow> {
     Fast(Box<dyn FastPath<M>>),
     BySearch(Box<Watch<M>>, WatchNumbers),
 }
-
-/// An event: its number, and the caller's name for it.
-type At = (EventId, Origin);
 
 impl<M: Follow> Key<M> {
     /// A key before its first call.
@@ -44,7 +41,7 @@ impl<M: Follow> Key<M> {
         }
     }
 
-    /// Whether following it alone cannot show that it is linearizable.
+    /// Whether the stream can no longer show that this key is linearizable.
     pub(super) fn is_lost(&self) -> bool {
         matches!(self.standing(), WatchState::GivenUp(_)) || self.is_late()
     }
@@ -57,7 +54,7 @@ impl<M: Follow> Key<M> {
         }
     }
 
-    /// Events that are held, or what takes their place.
+    /// How many events, or entries of the fast path, are held.
     pub(super) fn held(&self) -> usize {
         match self {
             Key::Fast(fast) => fast.size().events,
@@ -100,7 +97,7 @@ impl<M: Follow> Key<M> {
         machine: &mut Machine<M>,
         op: u64,
         outcome: Outcome<M::Output>,
-        at: At,
+        at: EndEvent,
         limits: &StreamLimits,
     ) {
         let mut illegal = false;
@@ -108,7 +105,7 @@ impl<M: Follow> Key<M> {
             match fast.end(op, &outcome) {
                 Judged::Legal => {
                     if let Err(reason) = fast.trim(limits.window) {
-                        self.give_up(reason, at.0);
+                        self.give_up(reason, at.id);
                     }
                     return;
                 }
@@ -116,7 +113,7 @@ impl<M: Follow> Key<M> {
                 Judged::NotCovered => {}
             }
         }
-        let (watch, numbers) = self.by_search(at.0 - 1);
+        let (watch, numbers) = self.by_search(at.id - 1);
         match numbers.end(op) {
             Number::Watched(op) => watch.end(machine, op, outcome, at, limits),
             Number::Done
@@ -142,10 +139,11 @@ impl<M: Follow> Key<M> {
 
     /// Gives up, saying why. The last event was `last`.
     pub(super) fn give_up(&mut self, reason: Reason, last: EventId) {
-        self.by_search(last).0.give_up(reason);
+        let (watch, _) = self.by_search(last);
+        watch.give_up(reason);
     }
 
-    /// Moves to another machine.
+    /// Renumbers the labels and states for a new machine.
     pub(super) fn move_to(&mut self, to: &mut Migration<'_, M>) {
         match self {
             Key::Fast(..) => {}
@@ -158,7 +156,7 @@ impl<M: Follow> Key<M> {
         if let Key::Fast(fast) = self {
             let handover = fast.hand_over();
             let numbers = WatchNumbers::after(&handover, fast.is_late());
-            let earlier = handover.earlier.into_iter().map(|(_, it)| it).collect();
+            let earlier = handover.earlier.into_iter().map(|(_, past)| past).collect();
             *self = Key::BySearch(Box::new(Watch::resume(earlier, last)), numbers);
         }
         match self {
@@ -168,17 +166,17 @@ impl<M: Follow> Key<M> {
     }
 }
 
-/// Holds a contradiction that the fast path found against the search.
+/// Has the search confirm a contradiction that the fast path found.
 fn confirm<M: Follow>(
     watch: &mut Watch<M>,
     machine: &mut Machine<M>,
-    at: At,
+    at: EndEvent,
     limits: &StreamLimits,
 ) {
     watch.catch_up(machine, limits);
     match watch.standing() {
         WatchState::Illegal(..) => {}
-        // The search finds it too hard; the fast path never does.
+        // If the search runs out of steps, the fast path's verdict stands.
         WatchState::GivenUp(Reason::Steps) => watch.condemn(at),
         WatchState::GivenUp(_) => {}
         WatchState::Fine => watch.give_up(Reason::EvidenceFailed(
@@ -187,24 +185,26 @@ fn confirm<M: Follow>(
     }
 }
 
-/// How the operations that a caller was told of are numbered by the watch that took over.
+/// Maps the operation numbers that the caller knows to those of the search that took over from a
+/// fast path.
 #[derive(Debug, Default)]
 pub(crate) struct WatchNumbers {
-    /// Those that were open then; `None` if the watch takes them for done.
+    /// The operations that were open at the handover; `None` if the search takes one as done.
     open: FxHashMap<u64, Option<u64>>,
-    /// The first that was called since, and its number.
+    /// The caller's number of the first call after the handover.
     since: u64,
+    /// The search's number of the first call after the handover.
     first: u64,
-    /// Whether one has ended that had been given up.
+    /// Whether an operation has ended that had been forgotten for being open too long.
     late: bool,
 }
 
 /// The number of an operation that ends.
 enum Number {
     Watched(u64),
-    /// It is known to have happened.
+    /// The operation is known to have taken effect.
     Done,
-    /// It was let go.
+    /// The operation was open for too long, and has been forgotten.
     Gone,
 }
 
@@ -217,7 +217,7 @@ impl WatchNumbers {
         } = handover;
         let watched = (0..)
             .zip(earlier)
-            .filter_map(|(number, past)| Some((past.0?, Some(number))));
+            .filter_map(|(number, &(open, _))| Some((open?, Some(number))));
         WatchNumbers {
             open: watched.chain(done.iter().map(|&op| (op, None))).collect(),
             since: *next,
@@ -234,7 +234,7 @@ impl WatchNumbers {
         }
     }
 
-    /// The number for the caller of an operation with this number.
+    /// Converts the search's number of a new operation to the caller's.
     fn called(&self, number: u64) -> u64 {
         number - self.first + self.since
     }

@@ -5,7 +5,7 @@ use testimony_history::{Answer, Call, Origin, Outcome, Value};
 use super::follow::Follow;
 use super::key::Key;
 use super::machine::{Machine, Migration};
-use super::watch::WatchState;
+use super::watch::{EndEvent, WatchState};
 use super::{EventId, Following, Lost, StreamLimits, StreamSize, Ticket, Violation, Watched};
 use crate::search::table::Interner;
 use crate::spec::values::canonical;
@@ -20,11 +20,11 @@ pub(crate) struct WatchedKeys<B: Follow> {
     names: Interner<Option<Value>>,
     pub(crate) objects: Vec<Key<B>>,
     notes: Vec<KeyNote>,
-    /// Keys of which something is held.
+    /// The keys with events that have not been decided yet.
     lagging: Vec<u32>,
     /// Keys that were given up.
     lost: Vec<u32>,
-    /// Operations ended.
+    /// How many operations have ended.
     ended: EventId,
     found: Option<(EventId, Violation)>,
 }
@@ -32,11 +32,11 @@ pub(crate) struct WatchedKeys<B: Follow> {
 /// The bookkeeping for one object.
 #[derive(Clone, Copy, Default)]
 struct KeyNote {
-    /// It is among those of which something is held.
+    /// Whether the key is in the list `lagging`.
     lags: bool,
-    /// It is among those that were given up.
+    /// Whether the key is in the list `lost`.
     is_lost: bool,
-    /// Steps spent on it.
+    /// The steps spent on the key.
     steps: u64,
 }
 
@@ -66,9 +66,10 @@ impl<B: Follow> WatchedKeys<B> {
         key
     }
 
-    /// Remembers that something is held of a key, or that it was given up.
+    /// Adds a key to the lists `lagging` and `lost`, where it now belongs.
     fn note(&mut self, key: u32) {
-        let (object, note) = (&self.objects[key as usize], &mut self.notes[key as usize]);
+        let object = &self.objects[key as usize];
+        let note = &mut self.notes[key as usize];
         if object.lags() && !std::mem::replace(&mut note.lags, true) {
             self.lagging.push(key);
         }
@@ -128,7 +129,10 @@ impl<B: Follow> Watched for WatchedKeys<B> {
         };
         match outcome {
             Ok(outcome) => {
-                let at = (self.ended, event);
+                let at = EndEvent {
+                    id: self.ended,
+                    origin: event,
+                };
                 object.end(&mut self.machine, ticket.op, outcome, at, &self.limits);
             }
             Err(problem) => object.give_up(Reason::NotCovered(problem), self.ended),

@@ -1,4 +1,5 @@
-//! The model seen through numbers, for histories without end: it forgets what is not in use.
+//! Numbers a model's states and operations, and caches its steps. For endless histories, it can
+//! drop those that are no longer in use.
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ pub(super) type MachineLabel = u32;
 
 const ILLEGAL: u32 = u32::MAX;
 
-/// Below so many bytes there is no point in forgetting.
+/// A machine of fewer bytes than this is never compacted.
 const SMALL: usize = 4 << 20;
 
 /// The states and operations that are in use, numbered, and the steps between them.
@@ -25,24 +26,24 @@ pub(super) struct Machine<M: Follow> {
     states: Interner<M::State>,
     steps: FxHashMap<(MachineState, MachineLabel), u32>,
     needs: FxHashMap<(MachineState, MachineLabel), Arc<[MachineLabel]>>,
-    /// How many were taken, also those that were known.
+    /// How many steps were taken, cached ones included.
     taken: u64,
     /// Bytes that the states own, as the model counts them.
     owned: usize,
-    /// Bytes at which it is time to forget.
+    /// The size in bytes above which unused states and labels are dropped.
     full: usize,
 }
 
 impl<M: Follow> Machine<M> {
     /// A machine that knows only the initial state, which has number 0.
     pub(super) fn new(model: M) -> Self {
-        let mut machine = Machine::knowing_nothing(Arc::new(model));
+        let mut machine = Machine::empty(Arc::new(model));
         let initial = machine.model.init();
         machine.state(initial);
         machine
     }
 
-    fn knowing_nothing(model: Arc<M>) -> Self {
+    fn empty(model: Arc<M>) -> Self {
         Machine {
             model,
             labels: Interner::new(),
@@ -73,6 +74,11 @@ impl<M: Follow> Machine<M> {
     ) -> MachineLabel {
         let input = self.model.placed(input, place);
         self.label(&input, seen)
+    }
+
+    fn input(&self, label: MachineLabel) -> &M::Input {
+        let (input, _) = self.labels.get(label);
+        input
     }
 
     fn compute(&mut self, state: MachineState, label: MachineLabel) -> u32 {
@@ -109,7 +115,7 @@ impl<M: Follow> Machine<M> {
             + self.steps.capacity() * step
     }
 
-    /// Whether so much has piled up that it is time to move to a successor.
+    /// Whether the machine has grown enough to be compacted by a [`Migration`].
     pub(super) fn is_full(&self) -> bool {
         self.bytes() > self.full
     }
@@ -117,9 +123,9 @@ impl<M: Follow> Machine<M> {
 
 /// A machine without its model's types, so that a frontier is compiled once for all models.
 pub(super) trait Steps {
-    /// An operation that happens for the sake of others that return before it.
+    /// The label of an operation that takes effect early; see [`Follow::ahead`].
     fn ahead(&mut self, label: MachineLabel) -> MachineLabel;
-    /// Whether it can matter to another operation that one happens before it.
+    /// Whether it can matter to `other` that `label` takes effect before it.
     fn matters(&self, label: MachineLabel, other: MachineLabel) -> bool;
     /// The labels that must precede an operation, if they are known.
     fn needs(&mut self, state: MachineState, label: MachineLabel) -> Option<Arc<[MachineLabel]>>;
@@ -142,7 +148,7 @@ impl<M: Follow> Steps for Machine<M> {
     }
 
     fn matters(&self, label: MachineLabel, other: MachineLabel) -> bool {
-        M::matters(&self.labels.get(label).0, &self.labels.get(other).0)
+        M::matters(self.input(label), self.input(other))
     }
 
     fn needs(&mut self, state: MachineState, label: MachineLabel) -> Option<Arc<[MachineLabel]>> {
@@ -157,7 +163,7 @@ impl<M: Follow> Steps for Machine<M> {
     }
 
     fn asks(&self, label: MachineLabel, need: MachineLabel) -> bool {
-        self.labels.get(label).0 == self.labels.get(need).0
+        self.input(label) == self.input(need)
     }
 
     fn is_pure(&self, label: MachineLabel) -> bool {
@@ -178,7 +184,7 @@ impl<M: Follow> Steps for Machine<M> {
     }
 }
 
-/// Moves what is in use to a machine that knows nothing else.
+/// Copies the states and labels that are in use to an empty machine.
 pub(super) struct Migration<'m, M: Follow> {
     from: &'m Machine<M>,
     to: Machine<M>,
@@ -188,7 +194,7 @@ pub(super) struct Migration<'m, M: Follow> {
 
 impl<'m, M: Follow> Migration<'m, M> {
     pub(super) fn from(from: &'m Machine<M>) -> Self {
-        let mut to = Machine::knowing_nothing(Arc::clone(&from.model));
+        let mut to = Machine::empty(Arc::clone(&from.model));
         to.state(from.states.get(0).clone());
         Migration {
             from,

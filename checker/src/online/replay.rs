@@ -10,10 +10,10 @@ use super::{Stream, StreamLimits, Ticket, Watched};
 use crate::spec::budget::Budget;
 use crate::spec::partition::narrow;
 
-/// So many events are told before the budget is asked again.
+/// How many events are fed to the stream between two checks of the stop flag.
 const AT_ONCE: usize = 4096;
 
-/// Giving up early costs little: a judge that takes longer is there already.
+/// Small limits suffice, because bisection takes over if the stream gives up.
 const LIMITS: StreamLimits = StreamLimits {
     configurations: 1 << 10,
     bytes: 4 << 20,
@@ -22,8 +22,13 @@ const LIMITS: StreamLimits = StreamLimits {
     past: 0,
 };
 
-/// A call or a return, by position and then calls first, of an operation by number.
-type ReplayEvent = (Position, bool, u32);
+/// The call or the end of operation `number`. Events sort by position, and then calls first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct ReplayEvent {
+    position: Position,
+    is_end: bool,
+    number: u32,
+}
 
 /// The end of the shortest illegal prefix of operations, if a stream finds one before it gives up.
 /// O(n log n) time, and that of the search for each event.
@@ -35,7 +40,12 @@ pub(crate) fn first_illegal(
     let mut stream = Stream::of(watcher(LIMITS));
     let mut tickets: Vec<Ticket> = Vec::with_capacity(operations.len());
     for events in events(operations).chunks(AT_ONCE) {
-        for &(position, is_end, number) in events {
+        for &ReplayEvent {
+            position,
+            is_end,
+            number,
+        } in events
+        {
             let op = &operations[number as usize];
             if is_end {
                 let origin = Origin {
@@ -68,8 +78,16 @@ fn is_completed(op: &Operation<Call, Answer>) -> bool {
 fn events(operations: &[Operation<Call, Answer>]) -> Vec<ReplayEvent> {
     let mut events: Vec<ReplayEvent> = Vec::with_capacity(2 * operations.len());
     for (number, op) in operations.iter().enumerate() {
-        events.push((op.called, false, narrow(number)));
-        events.extend(op.returned.map(|returned| (returned, true, narrow(number))));
+        events.push(ReplayEvent {
+            position: op.called,
+            is_end: false,
+            number: narrow(number),
+        });
+        events.extend(op.returned.map(|returned| ReplayEvent {
+            position: returned,
+            is_end: true,
+            number: narrow(number),
+        }));
     }
     events.sort_unstable();
     events

@@ -23,16 +23,17 @@ use crate::spec::partition::{Op, Partition, narrow, retain};
 use crate::spec::values::{canonical, owned_bytes};
 use crate::spec::verdict::Reason;
 
-/// A key is judged when it has grown by one part in so many since the last time.
+/// A key is judged again when it has grown by `1 / PARTS` since the last time.
 const PARTS: usize = 32;
 /// The most steps that a judgement takes, and how many times more when the history is over.
 const STEPS: u64 = 1 << 21;
 const IN_THE_END: u64 = 32;
-/// Following takes much if it took one part in so many of what one return may take, and one in so
-/// many for each operation of the usual size. What is larger leaves no room sooner, and then only a
-/// check that follows it could go on.
-const MUCH: u64 = 8;
-const MUCH_EACH: u64 = 1 << 15;
+/// Following a key counts as costly once it has taken `1 / COSTLY_BASE` of the steps that one
+/// return may take, plus `1 / COSTLY_EACH` of them for every `USUAL_BYTES` of its log. Large
+/// operations raise the threshold, because their log is dropped sooner, and then only following can
+/// go on.
+const COSTLY_BASE: u64 = 8;
+const COSTLY_EACH: u64 = 1 << 15;
 const USUAL_BYTES: usize = 128;
 /// How much more memory a judgement may take than the states of a key that is followed.
 const MORE_BYTES: u64 = 8;
@@ -43,8 +44,8 @@ pub(super) struct Reviewed<B: Decode> {
     object: Reviewer<B>,
     limits: StreamLimits,
     /// The recorded operations of each key, by its number; `None` if they were too many to keep.
-    stories: Vec<Option<Story<B>>>,
-    /// Operations ended.
+    logs: Vec<Option<KeyLog<B>>>,
+    /// How many operations have ended.
     ended: EventId,
     bytes: usize,
     found: Option<(EventId, Violation)>,
@@ -57,22 +58,23 @@ struct Reviewer<B: Decode> {
 }
 
 /// The recorded operations of one key.
-struct Story<B: Decode> {
+struct KeyLog<B: Decode> {
     key: Option<Value>,
     told: Vec<LoggedOperation<B::Input, B::Output>>,
-    /// Those that have not ended, by the number in their ticket.
+    /// The index of each open operation, by the number in its ticket.
     open: FxHashMap<u64, u32>,
     bytes: usize,
     standing: WatchState,
-    /// Everything until then is legal.
+    /// The position up to which the key is known to be legal.
     legal: Position,
-    /// So many events had been told when it was judged last.
+    /// How many events the key had when it was last judged.
     judged: usize,
-    /// So many times more than much may be spent on following it: to judge it was no easier.
+    /// A factor on the threshold for costly following. It grows whenever judging the key whole
+    /// fails too.
     patience: u64,
 }
 
-/// An operation that was told of.
+/// An operation in a key's log.
 struct LoggedOperation<I, O> {
     input: I,
     fate: Fate<O>,
@@ -94,36 +96,36 @@ impl<B: Decode> Reviewed<B> {
             followed,
             object: Reviewer { model, hints },
             limits,
-            stories: Vec::new(),
+            logs: Vec::new(),
             ended: 0,
             bytes: 0,
             found: None,
         }
     }
 
-    fn story(&mut self, ticket: Ticket) -> Option<&mut Story<B>> {
-        self.stories.get_mut(ticket.key as usize)?.as_mut()
+    fn log(&mut self, ticket: Ticket) -> Option<&mut KeyLog<B>> {
+        self.logs.get_mut(ticket.key as usize)?.as_mut()
     }
 
-    /// Remembers a call, and what it is about to say.
+    /// Adds a call to its key's log, and starts that log if the key is new and there is room.
     fn remember(&mut self, ticket: Ticket, process: u64, call: &Call, after: &[Ticket]) {
-        if ticket.key as usize == self.stories.len() {
+        if ticket.key as usize == self.logs.len() {
             let is_room = self.bytes < self.limits.past;
-            let story = is_room.then(|| Story::of(call.key.as_ref().map(canonical)));
-            self.stories.push(story);
+            let log = is_room.then(|| KeyLog::of(call.key.as_ref().map(canonical)));
+            self.logs.push(log);
         }
         let called = event_position(self.ended).map(|ended| ended + 1);
-        let Some(story) = self.story(ticket) else {
+        let Some(log) = self.log(ticket) else {
             return;
         };
         let after = after.iter().rev().find(|after| after.key == ticket.key);
-        let after = after.and_then(|after| story.open.get(&after.op).copied());
+        let after = after.and_then(|after| log.open.get(&after.op).copied());
         match (B::decode_call(process, call), called) {
             (Ok(input), Some(called)) => {
-                let bytes = story.call(ticket.op, input, after, called);
+                let bytes = log.call(ticket.op, input, after, called);
                 self.count(ticket, bytes + call.value.as_ref().map_or(0, owned_bytes));
             }
-            // That cannot be judged.
+            // A call that cannot be decoded or given a position makes the log useless.
             _ => self.forget(ticket.key),
         }
     }
@@ -136,7 +138,7 @@ impl<B: Decode> Reviewed<B> {
         event: Origin,
     ) {
         let ended = event_position(self.ended);
-        let Some(story) = self.story(ticket) else {
+        let Some(log) = self.log(ticket) else {
             return;
         };
         let (fate, bytes) = match outcome {
@@ -150,36 +152,36 @@ impl<B: Decode> Reviewed<B> {
         };
         match (fate, ended) {
             (Ok(fate), Some(ended)) => {
-                story.end(ticket.op, fate, ended, event);
+                log.end(ticket.op, fate, ended, event);
                 self.count(ticket, bytes);
             }
             _ => self.forget(ticket.key),
         }
     }
 
-    /// Counts what was remembered. If it is too much, only what cannot be followed is kept, and if
-    /// that is too much, nothing.
+    /// Adds to the size of a key's log. Above the limit, it drops the logs of the keys that are
+    /// still followed, and if that is not enough, all logs.
     fn count(&mut self, ticket: Ticket, bytes: usize) {
         self.bytes += bytes;
-        if let Some(story) = self.story(ticket) {
-            story.bytes += bytes;
+        if let Some(log) = self.log(ticket) {
+            log.bytes += bytes;
         }
         if self.bytes <= self.limits.past {
             return;
         }
         let lost: FxHashSet<u32> = self.followed.lost().iter().copied().collect();
-        for key in (0..narrow(self.stories.len())).filter(|key| !lost.contains(key)) {
+        for key in (0..narrow(self.logs.len())).filter(|key| !lost.contains(key)) {
             self.forget(key);
         }
-        // Or else there would soon be too much again.
+        // Free at least half, or the limit would soon be reached again.
         if self.bytes > self.limits.past / 2 {
             lost.into_iter().for_each(|key| self.forget(key));
         }
     }
 
     fn forget(&mut self, key: u32) {
-        if let Some(story) = self.stories[key as usize].take() {
-            self.bytes -= story.bytes;
+        if let Some(log) = self.logs[key as usize].take() {
+            self.bytes -= log.bytes;
         }
     }
 
@@ -187,33 +189,33 @@ impl<B: Decode> Reviewed<B> {
     fn review(&mut self, in_the_end: bool) {
         let budget = self.budget(if in_the_end { IN_THE_END } else { 1 });
         for key in self.followed.lost() {
-            if let Some(story) = &mut self.stories[*key as usize]
-                && story.is_due(in_the_end)
+            if let Some(log) = &mut self.logs[*key as usize]
+                && log.is_due(in_the_end)
             {
-                story.judge(&self.object, &budget);
-                note(&mut self.found, story);
+                log.judge(&self.object, &budget);
+                note(&mut self.found, log);
             }
         }
     }
 
-    /// Gives up following a key that takes much of it, if judging it takes little.
-    fn relieve(&mut self, key: u32) {
-        let Some(story) = &self.stories[key as usize] else {
+    /// Stops following a key if that has become costly, and judging it whole succeeds.
+    fn stop_following_if_costly(&mut self, key: u32) {
+        let Some(log) = &self.logs[key as usize] else {
             return;
         };
         let steps = self.limits.steps;
-        let much = steps / MUCH + steps / MUCH_EACH * (story.bytes / USUAL_BYTES) as u64;
-        if self.followed.steps(key) < much.saturating_mul(story.patience) {
+        let costly = steps / COSTLY_BASE + steps / COSTLY_EACH * (log.bytes / USUAL_BYTES) as u64;
+        if self.followed.steps(key) < costly.saturating_mul(log.patience) {
             return;
         }
         let budget = self.budget(1);
-        if let Some(story) = &mut self.stories[key as usize] {
-            story.judge(&self.object, &budget);
-            note(&mut self.found, story);
-            if matches!(story.standing, WatchState::GivenUp(_)) {
-                story.patience *= 4;
+        if let Some(log) = &mut self.logs[key as usize] {
+            log.judge(&self.object, &budget);
+            note(&mut self.found, log);
+            if matches!(log.standing, WatchState::GivenUp(_)) {
+                log.patience *= 4;
             } else {
-                story.patience = u64::MAX;
+                log.patience = u64::MAX;
                 self.followed.give_up(key);
             }
         }
@@ -230,11 +232,11 @@ impl<B: Decode> Reviewed<B> {
 }
 
 /// Notes the violation of a key, if it has one and it is the earliest.
-fn note<B: Decode>(found: &mut Option<(EventId, Violation)>, story: &Story<B>) {
-    if let WatchState::Illegal(at, event) = story.standing
+fn note<B: Decode>(found: &mut Option<(EventId, Violation)>, log: &KeyLog<B>) {
+    if let WatchState::Illegal(at, event) = log.standing
         && found.as_ref().is_none_or(|(first, _)| at < *first)
     {
-        let key = story.key.clone();
+        let key = log.key.clone();
         *found = Some((at, Violation { key, event }));
     }
 }
@@ -246,9 +248,9 @@ fn event_position(ended: EventId) -> Option<Position> {
         .filter(|position| *position < Position::MAX)
 }
 
-impl<B: Decode> Story<B> {
+impl<B: Decode> KeyLog<B> {
     fn of(key: Option<Value>) -> Self {
-        Story {
+        KeyLog {
             key,
             told: Vec::new(),
             open: FxHashMap::default(),
@@ -260,7 +262,7 @@ impl<B: Decode> Story<B> {
         }
     }
 
-    /// How many bytes that takes.
+    /// Logs a call, and returns the bytes that its entry takes.
     fn call(&mut self, op: u64, input: B::Input, after: Option<u32>, called: Position) -> usize {
         self.open.insert(op, narrow(self.told.len()));
         self.told.push(LoggedOperation {
@@ -277,7 +279,9 @@ impl<B: Decode> Story<B> {
     fn end(&mut self, op: u64, fate: Fate<B::Output>, ended: Position, event: Origin) {
         if let Some(number) = self.open.remove(&op) {
             let told = &mut self.told[number as usize];
-            (told.fate, told.ended, told.event) = (fate, ended, event);
+            told.fate = fate;
+            told.ended = ended;
+            told.event = event;
         }
     }
 
@@ -290,7 +294,7 @@ impl<B: Decode> Story<B> {
         let grown = self.events() - self.judged;
         match self.standing {
             WatchState::Illegal(..) => false,
-            // More may be spent then.
+            // The final judgement has a larger budget, so it may succeed.
             WatchState::GivenUp(_) if in_the_end => true,
             _ => grown > 0 && (in_the_end || grown >= self.judged / PARTS),
         }
@@ -311,14 +315,15 @@ impl<B: Decode> Story<B> {
         };
     }
 
-    /// The event that made it illegal. Where a prefix cannot be decided a later one is named, which
-    /// is illegal for certain.
+    /// Finds by bisection the event that made the key illegal. If a prefix cannot be decided, it
+    /// names a later event, at which the key is certainly illegal.
     fn first_illegal(&self, object: &Reviewer<B>, budget: &Budget) -> WatchState {
         let is_new =
             |op: &&LoggedOperation<_, _>| op.ended > self.legal && op.ended < Position::MAX;
         let mut ends: Vec<&LoggedOperation<_, _>> = self.told.iter().filter(is_new).collect();
         ends.order_by(|op| op.ended);
-        let (mut legal, mut illegal) = (0, ends.len().saturating_sub(1));
+        let mut legal = 0;
+        let mut illegal = ends.len().saturating_sub(1);
         while legal < illegal {
             let middle = legal + (illegal - legal) / 2;
             match self.is_legal(object, ends[middle].ended, budget) {
@@ -407,7 +412,7 @@ impl<B: Decode> Watched for Reviewed<B> {
         self.ended += 1;
         self.followed.end(ticket, call, outcome, event);
         self.remember_end(ticket, call, outcome, event);
-        self.relieve(ticket.key);
+        self.stop_following_if_costly(ticket.key);
     }
 
     fn catch_up(&mut self) {
@@ -416,7 +421,7 @@ impl<B: Decode> Watched for Reviewed<B> {
     }
 
     fn judge_whole(&mut self, key: u32) {
-        if self.stories[key as usize].is_some() {
+        if self.logs[key as usize].is_some() {
             self.followed.give_up(key);
         }
     }
@@ -437,9 +442,9 @@ impl<B: Decode> Watched for Reviewed<B> {
 
     fn why_lost(&self, key: u32) -> Option<Lost> {
         let lost = self.followed.why_lost(key)?;
-        match &self.stories[key as usize] {
+        match &self.logs[key as usize] {
             None => Some(lost),
-            Some(story) => match &story.standing {
+            Some(log) => match &log.standing {
                 WatchState::Fine | WatchState::Illegal(..) => None,
                 WatchState::GivenUp(reason) => Some(Lost {
                     reason: reason.clone(),

@@ -16,7 +16,7 @@ pub(crate) const NONE: u32 = u32::MAX;
 /// Where the mask starts.
 const MASK: usize = 2;
 
-/// Up to so many rows are looked through one by one.
+/// Fewer rows than this are scanned linearly, without the hash index.
 const FEW: usize = 16;
 
 /// Rows of one width.
@@ -25,7 +25,7 @@ pub(super) struct Rows {
     mask_words: usize,
     used_words: usize,
     words: Vec<u32>,
-    /// The rows with a hash, as soon as there are more than a few.
+    /// The row numbers by hash, once there are [`FEW`] rows.
     index: FxHashMap<u64, Vec<u32>>,
 }
 
@@ -69,7 +69,7 @@ impl Rows {
         self.words.chunks_exact(self.width())
     }
 
-    /// For changes that keep the rows distinct.
+    /// The rows, for changing in place. The changes must keep them distinct.
     pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = &mut [u32]> {
         let width = self.width();
         self.index.clear();
@@ -140,7 +140,7 @@ impl Rows {
         FxBuildHasher.hash_one(&row[..MASK + self.mask_words])
     }
 
-    /// The same rows with more room for slots, and for classes of optional operations.
+    /// Makes room in every row for more slots, and for more classes of optional operations.
     pub(super) fn widen(&mut self, mask_words: usize, used_words: usize) {
         let mut wider = Rows::new(mask_words, used_words);
         for row in self.iter() {
@@ -157,7 +157,7 @@ impl Rows {
         *self = wider;
     }
 
-    /// The same rows without a class that all of them have used up.
+    /// Removes from every row the count of a class that all rows have used up.
     pub(super) fn drop_class(&mut self, class: usize) {
         let mut narrower = Rows::new(self.mask_words, self.used_words - 1);
         let at = MASK + self.mask_words + class;
@@ -174,7 +174,7 @@ impl Rows {
     }
 }
 
-/// How a row stands to those there are.
+/// Whether a new row is dominated by a stored row, dominates one, or neither.
 enum Relation {
     Dominated,
     Dominates(usize),
@@ -201,7 +201,7 @@ pub(super) fn have_all(row: &[u32], mask: &[u32]) -> bool {
     mask.iter().zip(done).all(|(mask, done)| mask & !done == 0)
 }
 
-/// Lets the operation in a slot have happened.
+/// Marks the operation in a slot as having happened.
 pub(super) fn set(row: &mut [u32], slot: usize) {
     row[MASK + slot / 32] |= 1 << (slot % 32);
 }

@@ -68,13 +68,30 @@ fn read_something_else(operations: &mut [Operation<Call, Answer>], rng: &mut imp
     }
 }
 
-/// Calls before ends where positions are equal; an unknown outcome is learnt at once or never.
-fn told(history: &RecordedHistory) -> Vec<(Position, bool, usize)> {
+/// The call or the end of operation `number`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct FedEvent {
+    at: Position,
+    is_end: bool,
+    number: usize,
+}
+
+/// The events of a history in order.
+/// Calls come first where positions are equal; an unknown outcome is learnt at once or never.
+fn told(history: &RecordedHistory) -> Vec<FedEvent> {
     let mut events = Vec::new();
     for (number, op) in history.operations().iter().enumerate() {
-        events.push((op.called, false, number));
+        events.push(FedEvent {
+            at: op.called,
+            is_end: false,
+            number,
+        });
         if op.returned.is_some() || number % 2 == 0 {
-            events.push((op.returned.unwrap_or(op.called), true, number));
+            events.push(FedEvent {
+                at: op.returned.unwrap_or(op.called),
+                is_end: true,
+                number,
+            });
         }
     }
     events.sort();
@@ -82,27 +99,28 @@ fn told(history: &RecordedHistory) -> Vec<(Position, bool, usize)> {
 }
 
 /// A stream that is told of a history.
-struct Telling<'a> {
+struct FedStream<'a> {
     keys: WatchedKeys<Cell>,
     history: &'a RecordedHistory,
     tickets: Vec<Option<Ticket>>,
 }
 
-impl<'a> Telling<'a> {
+impl<'a> FedStream<'a> {
     fn new(schedule: &Schedule, history: &'a RecordedHistory, by_zones: bool) -> Self {
         let cell = Cell::starting_as(Some(&schedule.initial)).unwrap();
         let mut keys = WatchedKeys::new(cell, StreamLimits::default());
         if !by_zones {
             keys.fast = None;
         }
-        Telling {
+        FedStream {
             keys,
             history,
             tickets: vec![None; history.operations().len()],
         }
     }
 
-    fn tell(&mut self, (at, is_end, number): (Position, bool, usize)) {
+    fn tell(&mut self, event: FedEvent) {
+        let FedEvent { at, is_end, number } = event;
         let op = &self.history.operations()[number];
         if is_end {
             let origin = Origin {
@@ -157,12 +175,14 @@ fn is_legal(schedule: &Schedule, history: &RecordedHistory) -> bool {
 
 #[test]
 fn zones_say_what_the_search_says_at_every_event_and_the_batch_check_of_every_prefix() {
-    let (mut illegal, mut by_zones, mut handed_over) = (0, 0, 0);
+    let mut illegal = 0;
+    let mut by_zones = 0;
+    let mut handed_over = 0;
     for seed in 0..count() {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let (schedule, history) = drawn(&mut rng);
-        let mut zones = Telling::new(&schedule, &history, true);
-        let mut search = Telling::new(&schedule, &history, false);
+        let mut zones = FedStream::new(&schedule, &history, true);
+        let mut search = FedStream::new(&schedule, &history, false);
         let events = told(&history);
         let mut kept = true;
         for (number, &event) in events.iter().enumerate() {
@@ -171,9 +191,9 @@ fn zones_say_what_the_search_says_at_every_event_and_the_batch_check_of_every_pr
             let found = zones.keys.found();
             let name = || format!("seed {seed}, {event:?}: {schedule:?}, {history:#?}");
             assert_eq!(found, search.keys.found(), "{}", name());
-            let is_last_of_its_time = events.get(number + 1).is_none_or(|next| next.0 > event.0);
+            let is_last_of_its_time = events.get(number + 1).is_none_or(|next| next.at > event.at);
             if is_last_of_its_time && rng.random_bool(0.1) {
-                let legal = is_legal(&schedule, &prefix(&history, event.0));
+                let legal = is_legal(&schedule, &prefix(&history, event.at));
                 assert_eq!(found.is_none(), legal, "{}", name());
             }
             kept &= zones.is_by_zones();
@@ -220,19 +240,23 @@ fn saw(value: i64) -> Outcome<Answer> {
 }
 
 /// A register, told of one operation after the other.
-struct FedRegister(WatchedKeys<Cell>);
+struct FedRegister {
+    keys: WatchedKeys<Cell>,
+}
 
 impl FedRegister {
     fn new() -> Self {
-        FedRegister(WatchedKeys::new(Cell::default(), StreamLimits::default()))
+        FedRegister {
+            keys: WatchedKeys::new(Cell::default(), StreamLimits::default()),
+        }
     }
 
     fn call(&mut self, call: &Call) -> Ticket {
-        self.0.call(1, call, &[])
+        self.keys.call(1, call, &[])
     }
 
     fn end(&mut self, ticket: Ticket, call: &Call, outcome: &Outcome<Answer>) {
-        self.0.end(ticket, call, outcome, Origin::default());
+        self.keys.end(ticket, call, outcome, Origin::default());
     }
 
     fn wrote(&mut self, value: i64) {
@@ -250,7 +274,7 @@ impl FedRegister {
     }
 
     fn is_by_zones(&self) -> bool {
-        matches!(self.0.objects[0], Key::Fast(..))
+        matches!(self.keys.objects[0], Key::Fast(..))
     }
 }
 
@@ -259,12 +283,12 @@ fn a_value_that_was_overwritten_long_ago_is_forgotten_and_may_not_be_read() {
     let mut register = FedRegister::new();
     for value in 0..1000 {
         register.wrote(value);
-        assert!(register.0.size().events < 8);
+        assert!(register.keys.size().events < 8);
     }
     register.read(999);
-    assert_eq!(register.0.found(), None);
+    assert_eq!(register.keys.found(), None);
     register.read(3);
-    assert!(register.0.found().is_some());
+    assert!(register.keys.found().is_some());
 }
 
 #[test]
@@ -275,9 +299,9 @@ fn a_value_that_was_overwritten_may_be_written_again_without_a_search() {
         register.read(value % 5);
     }
     assert!(register.is_by_zones());
-    assert_eq!(register.0.found(), None);
+    assert_eq!(register.keys.found(), None);
     register.read(3);
-    assert!(register.0.found().is_some());
+    assert!(register.keys.found().is_some());
 }
 
 #[test]
@@ -289,10 +313,10 @@ fn a_value_that_is_written_while_it_may_still_be_there_is_left_to_the_search() {
     register.wrote(2);
     assert!(!register.is_by_zones());
     register.read(2);
-    assert_eq!(register.0.found(), None);
+    assert_eq!(register.keys.found(), None);
     register.read(1);
-    register.0.catch_up();
-    assert!(register.0.found().is_some());
+    register.keys.catch_up();
+    assert!(register.keys.found().is_some());
 }
 
 #[test]
@@ -303,12 +327,12 @@ fn a_write_that_hangs_holds_nothing_and_may_be_read_at_any_time() {
         register.wrote(value);
         register.read(value);
     }
-    assert!(register.0.size().events < 8);
+    assert!(register.keys.size().events < 8);
     register.read(-1);
     register.wrote(1000);
-    assert_eq!(register.0.found(), None);
+    assert_eq!(register.keys.found(), None);
     register.end(hanging, &write(-1), &Outcome::Failed);
-    assert!(register.0.found().is_some());
+    assert!(register.keys.found().is_some());
 }
 
 #[test]
@@ -320,7 +344,7 @@ fn a_read_that_hangs_is_held_against_all_that_it_may_have_seen() {
             register.wrote(value);
         }
         register.end(hanging, &read(), &saw(seen));
-        assert_eq!(register.0.found().is_none(), legal, "{seen}");
-        assert!(!legal || register.0.size().events < 8);
+        assert_eq!(register.keys.found().is_none(), legal, "{seen}");
+        assert!(!legal || register.keys.size().events < 8);
     }
 }

@@ -10,7 +10,8 @@ use super::{Stream, Ticket};
 pub struct Tickets(FxHashMap<u64, Ticket>);
 
 impl Tickets {
-    /// Tells the stream what was paired; how many operations completed.
+    /// Drains the calls and outcomes in `paired` into the stream, and returns how many operations
+    /// completed.
     pub fn tell(&mut self, stream: &mut Stream, paired: &mut Vec<Paired>) -> u64 {
         let mut completed = 0;
         let mut ended = Vec::new();

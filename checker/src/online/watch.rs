@@ -49,7 +49,15 @@ use crate::spec::verdict::Reason;
 /// Fewer events than this are held without a probe.
 const HELD: usize = 256;
 
-/// One object.
+/// An event that ends an operation.
+#[derive(Clone, Copy)]
+pub(super) struct EndEvent {
+    pub(super) id: EventId,
+    /// The caller's name for the event.
+    pub(super) origin: Origin,
+}
+
+/// The search that follows one key.
 pub(crate) struct Watch<M: Follow> {
     standing: WatchState,
     /// Explains everything before the first event held, and rests on nothing that is not known to
@@ -61,11 +69,11 @@ pub(crate) struct Watch<M: Follow> {
     events: VecDeque<HeldEvent>,
     /// The operations called in the events held, in order.
     ops: VecDeque<Tracked<M::Input, M::Output>>,
-    /// The number of the first of them.
+    /// The number of the first operation in `ops`.
     first: u64,
     /// The last event up to which the prefix is known to be legal.
     legal: EventId,
-    /// So many events are held when the next probe is due.
+    /// The number of held events at which the next probe is due.
     due: usize,
     late: bool,
 }
@@ -77,7 +85,7 @@ pub(super) enum WatchState {
     Fine,
     /// This event made the prefix illegal.
     Illegal(EventId, Origin),
-    /// It is unknown, and will stay so.
+    /// The verdict is unknown, and will stay so.
     GivenUp(Reason),
 }
 
@@ -105,7 +113,7 @@ struct Tracked<I, O> {
     before_another: bool,
 }
 
-/// An event that a frontier has not survived, or a limit.
+/// Why a frontier cannot go on: it has become empty, or it has exceeded a limit.
 #[derive(Clone, Copy)]
 enum Trouble {
     Dead,
@@ -171,7 +179,7 @@ impl<M: Follow> Watch<M> {
     pub(super) fn call(&mut self, input: M::Input, after: Option<u64>, since: EventId) -> u64 {
         let op = self.first + self.ops.len() as u64;
         if self.standing != WatchState::Fine {
-            // Any other check that follows the object counts on as well.
+            // Numbers must keep rising, because another check of the key may use them.
             self.first += 1;
             return op;
         }
@@ -196,7 +204,7 @@ impl<M: Follow> Watch<M> {
         machine: &mut Machine<M>,
         op: u64,
         outcome: Outcome<M::Output>,
-        (at, origin): (EventId, Origin),
+        event: EndEvent,
         limits: &StreamLimits,
     ) {
         if self.standing != WatchState::Fine {
@@ -207,6 +215,7 @@ impl<M: Follow> Watch<M> {
             self.late |= !is_unknown;
             return;
         };
+        let EndEvent { id: at, origin } = event;
         tracked.ended = at;
         tracked.fate = match outcome {
             Outcome::Completed(output) => Fate::Completed(output),
@@ -222,7 +231,7 @@ impl<M: Follow> Watch<M> {
         self.settle(machine, limits);
         if self.events.len() >= self.due {
             self.catch_up(machine, limits);
-            self.let_go(machine, limits);
+            self.abandon_hanging_operations(machine, limits);
             self.due = HELD.max(self.events.len() * 2);
         }
     }
@@ -328,7 +337,8 @@ impl<M: Follow> Watch<M> {
     fn probe(
         &self,
         machine: &mut Machine<M>,
-        (mut frontier, from): (Frontier, usize),
+        mut frontier: Frontier,
+        from: usize,
         limit: EventId,
         limits: &StreamLimits,
     ) -> Result<(), Trouble> {
@@ -350,11 +360,11 @@ impl<M: Follow> Watch<M> {
         let Some(last) = last.filter(|&last| last > self.legal) else {
             return;
         };
-        let from = match &self.settled {
+        let (frontier, from) = match &self.settled {
             Some(settled) => (settled.clone(), self.played),
             None => (self.checkpoint.clone(), 0),
         };
-        match self.probe(machine, from, last, limits) {
+        match self.probe(machine, frontier, from, last, limits) {
             Ok(()) => {
                 self.legal = last;
                 self.move_checkpoint();
@@ -380,12 +390,13 @@ impl<M: Follow> Watch<M> {
         self.ops.drain(..calls);
         self.first += calls as u64;
         if self.events.is_empty() {
-            (self.events, self.ops) = (VecDeque::new(), VecDeque::new());
+            self.events = VecDeque::new();
+            self.ops = VecDeque::new();
         }
     }
 
     /// Takes operations that have been open for too long as unknown for good.
-    fn let_go(&mut self, machine: &mut Machine<M>, limits: &StreamLimits) {
+    fn abandon_hanging_operations(&mut self, machine: &mut Machine<M>, limits: &StreamLimits) {
         while self.standing == WatchState::Fine && self.events.len() > limits.window / 2 {
             let Some(hanging) = self.ops.iter_mut().find(|op| op.is_open()) else {
                 return;
@@ -399,7 +410,7 @@ impl<M: Follow> Watch<M> {
         }
     }
 
-    /// A frontier has come to an end: says at which event, or gives up.
+    /// Ends the search: finds the first illegal event if the frontier is empty, and else gives up.
     fn stop(&mut self, machine: &mut Machine<M>, trouble: Trouble, limits: &StreamLimits) {
         self.standing = match trouble {
             Trouble::TooMany => WatchState::GivenUp(Reason::Steps),
@@ -417,20 +428,24 @@ impl<M: Follow> Watch<M> {
                 HeldEvent::End { .. } | HeldEvent::Call(_) => None,
             })
             .collect();
-        let (mut legal, mut illegal) = (0, ends.len());
+        let mut legal = 0;
+        let mut illegal = ends.len();
         let mut known_illegal = false;
-        // Everything before `legal` is, and nothing from `illegal` on; the last is looked at first,
-        // since it confirms that there is anything to find.
+        // The prefixes that end before `legal` are legal, and those from `illegal` on are not. The
+        // longest is probed first, to confirm that there is a violation.
         while legal < illegal {
             let middle = if known_illegal {
                 legal + (illegal - legal) / 2
             } else {
                 ends.len() - 1
             };
-            let from = (self.checkpoint.clone(), 0);
-            match self.probe(machine, from, ends[middle].0, limits) {
+            let (limit, _) = ends[middle];
+            match self.probe(machine, self.checkpoint.clone(), 0, limit, limits) {
                 Err(Trouble::TooMany) => return WatchState::GivenUp(Reason::Steps),
-                Err(Trouble::Dead) => (illegal, known_illegal) = (middle, true),
+                Err(Trouble::Dead) => {
+                    illegal = middle;
+                    known_illegal = true;
+                }
                 Ok(()) => legal = middle + 1,
             }
         }
@@ -443,8 +458,8 @@ impl<M: Follow> Watch<M> {
     }
 
     /// Calls the object illegal from an event on, which is known from elsewhere.
-    pub(super) fn condemn(&mut self, (at, origin): (EventId, Origin)) {
-        self.standing = WatchState::Illegal(at, origin);
+    pub(super) fn condemn(&mut self, event: EndEvent) {
+        self.standing = WatchState::Illegal(event.id, event.origin);
         self.forget();
     }
 
@@ -458,11 +473,14 @@ impl<M: Follow> Watch<M> {
 
     fn forget(&mut self) {
         self.first += self.ops.len() as u64;
-        (self.events, self.ops) = (VecDeque::new(), VecDeque::new());
-        (self.checkpoint, self.settled, self.played) = (Frontier::start(), None, 0);
+        self.events = VecDeque::new();
+        self.ops = VecDeque::new();
+        self.checkpoint = Frontier::start();
+        self.settled = None;
+        self.played = 0;
     }
 
-    /// Moves to another machine.
+    /// Renumbers the labels and states for a new machine.
     pub(super) fn move_to(&mut self, to: &mut Migration<'_, M>) {
         self.checkpoint.move_to(to);
         if let Some(settled) = &mut self.settled {

@@ -1,8 +1,8 @@
 //! Explores the operations that can take effect before one return.
 //!
-//! Beside the rules of [`crate::search`], which ask what happens next, two ask what for. Cut the
-//! operations that happened into one part for each return, and among the shortest orders choose one
-//! in which operations are in parts as late as possible.
+//! Two more rules prune beside those of [`crate::search`]. For their proof, cut the operations that
+//! happened into one part for each return, and among the shortest orders choose one in which
+//! operations are in parts as late as possible.
 //!
 //! - *For another.* An operation that does not return now happens only if it can matter to another
 //!   one that is open ([`Steps::matters`]). If it matters to none of those that follow it in its
@@ -26,19 +26,19 @@ pub(super) struct Closure<'f> {
     /// The slot that returns.
     returning: usize,
     bounds: Bounds,
-    /// Configurations in which it has not happened; each is followed once.
+    /// The configurations in which the returning operation has not happened; each is expanded once.
     seen: Rows,
-    /// Those in which it has.
+    /// The configurations in which the returning operation has happened: the next frontier.
     next: Rows,
-    /// For each slot, and then for each class, to which others it matters; as far as asked.
+    /// For each slot, and then for each class, the operations that it matters to. Filled on demand.
     reasons: Vec<Option<Relevance>>,
     steps: u64,
 }
 
-/// To which other operations one matters that happens before them.
+/// The operations to which it matters that a given one happens before them.
 struct Relevance {
     slots: Vec<u32>,
-    /// Whether an optional one is among them.
+    /// Whether the operation matters to an optional operation.
     optional: bool,
 }
 
@@ -72,21 +72,22 @@ impl<'f> Closure<'f> {
             let row = self.seen.row(at).to_vec();
             self.follow(&row);
             at += 1;
-            if self.is_too_much() {
+            if self.exceeds_bounds() {
                 return Err(TooMany);
             }
         }
         Ok(self.next)
     }
 
-    fn is_too_much(&self) -> bool {
+    fn exceeds_bounds(&self) -> bool {
         let configurations = self.seen.len() + self.next.len();
         self.steps > self.bounds.steps
             || configurations > self.bounds.configurations
             || configurations * self.machine.bytes_of_a_state() > self.bounds.bytes
     }
 
-    /// A configuration that has been reached.
+    /// Files a configuration: in the next frontier if the returning operation has happened, and
+    /// else for expansion.
     fn reach(&mut self, row: &[u32]) {
         if rows::has(row, self.returning) {
             self.next.insert(row, true);
@@ -97,7 +98,8 @@ impl<'f> Closure<'f> {
 
     /// Lets one more operation happen, in each way that the rules allow.
     fn follow(&mut self, row: &[u32]) {
-        let (slots, classes) = (self.slots, self.classes);
+        let slots = self.slots;
+        let classes = self.classes;
         for (number, slot) in slots.iter().enumerate() {
             let Some(slot) = slot else { continue };
             if !may_happen(row, number, slot.after) {
@@ -155,7 +157,8 @@ impl<'f> Closure<'f> {
 
     fn apply(&mut self, row: &[u32], number: usize, slot: &Slot) {
         self.steps += 1;
-        let (state, label) = (rows::state(row), self.label(number, slot));
+        let state = rows::state(row);
+        let label = self.label(number, slot);
         let before = Some(row[0]).filter(|&before| before != NONE);
         let Some(next) = self.machine.step(state, label) else {
             return;
@@ -166,7 +169,8 @@ impl<'f> Closure<'f> {
             return;
         }
         let mut after = row.to_vec();
-        (after[0], after[1]) = (NONE, next);
+        after[0] = NONE;
+        after[1] = next;
         rows::set(&mut after, number);
         if next != state || slot.linked {
             absorb(self.slots, self.machine, &mut after);
@@ -212,7 +216,8 @@ impl<'f> Closure<'f> {
             absorb(self.slots, self.machine, &mut row);
             return self.reach(&row);
         };
-        let (slots, classes) = (self.slots, self.classes);
+        let slots = self.slots;
+        let classes = self.classes;
         for (number, slot) in slots.iter().enumerate() {
             if let Some(slot) = slot
                 && !slot.pure
@@ -236,8 +241,8 @@ impl<'f> Closure<'f> {
         }
     }
 
-    /// A configuration with the state after an operation, unless that is illegal or there was too
-    /// much already.
+    /// A copy of `row` with the state after an operation; `None` if that is illegal or the steps
+    /// are used up.
     fn after(&mut self, row: &[u32], label: MachineLabel) -> Option<Vec<u32>> {
         self.steps += 1;
         let next = self.machine.step(rows::state(row), label)?;
@@ -246,8 +251,8 @@ impl<'f> Closure<'f> {
         (self.steps <= self.bounds.steps).then_some(after)
     }
 
-    /// Whether it can matter to another open operation that one happens before it. Its own number
-    /// is that of its slot, or comes after all slots if it is optional.
+    /// Whether it can matter to another open operation that this one happens first. `own` is this
+    /// operation's slot, or the number of slots plus its class if it is optional.
     fn has_reason(&mut self, row: &[u32], own: usize, label: MachineLabel) -> bool {
         let returning = self.slots[self.returning].as_ref();
         if returning.is_some_and(|returning| self.machine.matters(label, returning.label)) {
@@ -268,8 +273,10 @@ impl<'f> Closure<'f> {
     fn reasons_of(&self, own: usize, label: MachineLabel) -> Relevance {
         let mut slots = vec![0; self.seen.mask_words()];
         for (number, slot) in self.slots.iter().enumerate() {
-            let other = slot.as_ref().filter(|_| number != own);
-            if other.is_some_and(|other| self.machine.matters(label, other.label)) {
+            if number != own
+                && let Some(other) = slot
+                && self.machine.matters(label, other.label)
+            {
                 slots[number / 32] |= 1 << (number % 32);
             }
         }
@@ -291,11 +298,12 @@ impl<'f> Closure<'f> {
     /// not have come before it to the same effect.
     fn affects_another(&mut self, row: &[u32], class: usize, next: MachineState) -> bool {
         let state = rows::state(row);
-        let (slots, classes) = (self.slots, self.classes);
+        let slots = self.slots;
+        let classes = self.classes;
         for (number, slot) in slots.iter().enumerate() {
             let Some(slot) = slot else { continue };
             if may_happen(row, number, slot.after)
-                && self.is_affected(self.label(number, slot), slot.pure, (state, next))
+                && self.is_affected(self.label(number, slot), slot.pure, state, next)
             {
                 return true;
             }
@@ -305,18 +313,21 @@ impl<'f> Closure<'f> {
             let may = used < other.available
                 && other.after.is_none_or(|after| rows::has(row, after))
                 && self.machine.step(next, other.label) != Some(next);
-            if may && self.is_affected(other.label, false, (state, next)) {
+            if may && self.is_affected(other.label, false, state, next) {
                 return true;
             }
         }
         false
     }
 
+    /// Whether an operation is legal in the state `next`, and in `before` would be illegal or lead
+    /// elsewhere.
     fn is_affected(
         &mut self,
         label: MachineLabel,
         pure: bool,
-        (before, next): (MachineState, MachineState),
+        before: MachineState,
+        next: MachineState,
     ) -> bool {
         self.steps += 1;
         let Some(after) = self.machine.step(next, label) else {

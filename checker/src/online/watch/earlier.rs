@@ -1,4 +1,4 @@
-//! Watching an object that others have watched before.
+//! Starts the search of a key from the short history that its fast path hands over.
 
 use testimony_history::Origin;
 
