@@ -18,7 +18,7 @@ use std::time::Instant;
 use std::{fs, io};
 
 use database::Workload;
-use reading::{followed, scanned};
+use reading::{Followed, followed, scanned};
 use testimony_checker::Budget;
 use testimony_checker::transactions::{Follower, Question, Standing, Survey};
 use testimony_history::{Header, Level, Transactions};
@@ -26,7 +26,7 @@ use testimony_history::{Header, Level, Transactions};
 fn main() -> io::Result<()> {
     let words: Vec<String> = std::env::args()
         .skip(1)
-        .filter(|it| it != "--bench")
+        .filter(|word| word != "--bench")
         .collect();
     if let [command, file] = &words[..]
         && command == "write"
@@ -34,12 +34,13 @@ fn main() -> io::Result<()> {
         let mut history = Workload::lists(1_000_000).history(1);
         return io::copy(&mut history, &mut fs::File::create(file)?).map(drop);
     }
-    let wants = |name: &str| words.is_empty() || words.iter().any(|it| name.starts_with(it));
+    let wants = |name: &str| words.is_empty() || words.iter().any(|word| name.starts_with(word));
     // The peak of memory only rises, so the two cases that report it come first.
     if wants("online") {
         let history = Workload::lists(10_000_000).history(1);
         measure("online, with simulating and parsing", || {
-            let (verdict, window) = followed(history, Follower::new(Level::StrictSerializable));
+            let Followed { verdict, window } =
+                followed(history, Follower::new(Level::StrictSerializable));
             format!(
                 "{verdict:?}, window {window}, peak {} MB",
                 peak() / 1_000_000
@@ -133,12 +134,12 @@ fn judge(history: &Transactions, has_real_time: bool) -> String {
     let open = found
         .levels
         .iter()
-        .filter(|it| it.1 == Standing::Undecided)
+        .filter(|&&(_, standing)| standing == Standing::Undecided)
         .count();
     let shown = found
         .contradictions
         .iter()
-        .map(|it| (it.name, it.evidence.operations.operations().len()));
+        .map(|found| (found.name, found.evidence.operations.operations().len()));
     format!(
         "{:?} {:?}, {open} undecided, {} steps",
         found.strongest,
@@ -148,9 +149,11 @@ fn judge(history: &Transactions, has_real_time: bool) -> String {
 }
 
 fn measure(name: &str, work: impl FnOnce() -> String) {
-    let (start, before) = (Instant::now(), processor_seconds());
+    let start = Instant::now();
+    let before = processor_seconds();
     let said = work();
-    let (wall, processor) = (start.elapsed().as_secs_f64(), processor_seconds() - before);
+    let wall = start.elapsed().as_secs_f64();
+    let processor = processor_seconds() - before;
     println!("{name}: {wall:.2} s, {processor:.2} s of CPU; {said}");
 }
 
@@ -171,5 +174,9 @@ fn peak() -> u64 {
     let mut words = status
         .split_whitespace()
         .skip_while(|word| *word != "VmHWM:");
-    words.nth(1).and_then(|it| it.parse().ok()).unwrap_or(0) * 1024
+    words
+        .nth(1)
+        .and_then(|kilobytes| kilobytes.parse().ok())
+        .unwrap_or(0)
+        * 1024
 }

@@ -22,16 +22,16 @@ use crate::{grid, memory};
 /// The result of one checker on the histories of one row.
 #[derive(Clone, Debug)]
 pub(crate) enum Measured {
-    /// It decided.
+    /// The checker decided every history.
     Decided {
         /// The median time of a run.
         time: Duration,
         /// The most memory beyond the history itself, in bytes.
         peak: usize,
     },
-    /// Its time ran out.
+    /// The checker gave up after this time.
     OutOfTime(Duration),
-    /// It was not asked, for this reason.
+    /// The checker was not run, for this reason.
     Skipped(&'static str),
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct Row {
     pub(crate) verdict: String,
     pub(crate) steps: u64,
     pub(crate) ours: Measured,
-    /// Shrinking and explaining, of which the peer does nothing.
+    /// The time for shrinking and explaining, which the peer does not do.
     pub(crate) concluding: Option<Duration>,
     pub(crate) peer: Measured,
 }
@@ -137,12 +137,12 @@ impl Judge {
         if !self.given_up.contains(&(series.to_owned(), "peer")) {
             row.peer = self.peer(items);
         }
-        for (who, measured) in [("ours", &row.ours), ("peer", &row.peer)] {
+        for (checker, measured) in [("ours", &row.ours), ("peer", &row.peer)] {
             if !matches!(
                 measured,
                 Measured::Decided { .. } | Measured::Skipped(MODEL)
             ) {
-                self.given_up.insert((series.to_owned(), who));
+                self.given_up.insert((series.to_owned(), checker));
             }
         }
         row
@@ -171,7 +171,8 @@ impl Judge {
         let times = illegal.map(|item| {
             let watchdog = Watchdog::start(self.time);
             let decision = item.decide(&budget(&watchdog));
-            timed(|| decision.conclude()).1
+            let (_, time) = timed(|| decision.conclude());
+            time
         });
         let short = |item: &Item| item.history.len() <= self.concluded_most;
         items.iter().all(short).then(|| times.sum())
@@ -208,7 +209,7 @@ impl Judge {
             prepared.iter().all(|(history, legal)| {
                 let verdict = history.judge(limit);
                 assert!(
-                    verdict.is_none_or(|it| it == *legal),
+                    verdict.is_none_or(|verdict| verdict == *legal),
                     "the peer's verdict is another"
                 );
                 verdict.is_some()
@@ -216,7 +217,7 @@ impl Judge {
         })
     }
 
-    /// Runs something up to seven times; it says whether it came to an end.
+    /// Takes the median time of up to seven calls of `run`, which returns whether it decided.
     fn measure(&self, run: impl Fn() -> bool) -> Measured {
         let ((decided, first), peak) = memory::peak(|| timed(&run));
         if !decided {

@@ -11,7 +11,7 @@ use crate::load::Load;
 
 /// The elements that clients use; the impossible answer is about the next one.
 const ELEMENTS: i64 = 16;
-/// A text is overwritten once in so many operations, so that reads stay short.
+/// A text is overwritten once in this many operations, so that reads stay short.
 const OVERWRITES: u32 = 20;
 
 /// The state of whichever object is called.
@@ -116,11 +116,15 @@ impl Object {
 
 /// The history of a load's clients on an object of a model; for `kv` one text that starts empty.
 pub(crate) fn history(model: Model, load: &Load) -> RecordedHistory {
-    let (rng, mut object) = (&mut ChaCha8Rng::seed_from_u64(load.seed), Object::default());
+    let rng = &mut ChaCha8Rng::seed_from_u64(load.seed);
+    let mut object = Object::default();
     let mut clients: Vec<_> = (1..=load.processes as u64)
         .map(|process| (process, Client::Idle))
         .collect();
-    let (mut history, mut begun, mut ended, mut lost) = (History::builder(), 0, 0, 0);
+    let mut history = History::builder();
+    let mut begun = 0;
+    let mut ended = 0;
+    let mut lost = 0;
     let key = (model == Model::Kv).then(|| Value::str("text"));
     let keyed = |call| Call {
         key: key.clone(),
@@ -153,7 +157,8 @@ pub(crate) fn history(model: Model, load: &Load) -> RecordedHistory {
                 let is_due = ended * (load.unknown + 1) > (lost + 1) * load.operations;
                 if is_due && answer == Answer::default() {
                     history.unknown(op);
-                    (lost, *process) = (lost + 1, *process + load.processes as u64);
+                    lost += 1;
+                    *process += load.processes as u64;
                 } else {
                     history.complete(op, answer);
                 }

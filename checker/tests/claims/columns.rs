@@ -14,9 +14,11 @@ fn judge(model: Model, initial: &Value, history: &RecordedHistory) -> Judgement 
     decide_compact(Some(initial), &compact, &Budget::for_tests()).conclude()
 }
 
-/// Judges in both forms, and checks the evidence. Whether it is linearizable.
+/// Judges a history as operations and in columns, checks the evidence, and returns whether it is
+/// linearizable.
 fn agrees(schedule: &Schedule, history: &RecordedHistory, seed: u64) -> bool {
-    let (model, initial) = (schedule.model, &schedule.initial);
+    let model = schedule.model;
+    let initial = &schedule.initial;
     let expected = check_recorded(model, Some(initial), history, &Budget::for_tests());
     let name = || format!("model {model}, seed {seed}: {history:#?}");
     let judgement = judge(model, initial, history);
@@ -90,7 +92,8 @@ fn values_may_recur_under_other_keys() {
             keys: 1,
             ..schedule(Model::Register, 100, rng)
         };
-        simulate(&schedule, rng).0
+        let (history, _) = simulate(&schedule, rng);
+        history
     };
     let mut operations = Vec::new();
     for key in ["a", "b"] {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use testimony_checker::{Budget, Judgement, Verdict, check_recorded, verify_recorded};
 use testimony_history::{Conventions, Model, ReadOptions, RecordedHistory, Value, read_by};
 
-/// The most steps that any of these may take: they are decided in a blink.
+/// The most steps that a history of the corpus may take.
 const STEPS_MOST: u64 = 1_000_000;
 
 struct Judged {
@@ -100,7 +100,7 @@ fn every_history_of_the_corpus_is_judged_as_its_folder_says() {
             .into_owned();
         match &*verdict {
             "linearizable" | "illegal" => {}
-            // For readers: nothing in it is a history.
+            // These files test the parsers, and hold no valid history.
             "malformed" => continue,
             _ => panic!("{} is no verdict", folder.display()),
         }
@@ -117,7 +117,7 @@ fn every_history_of_the_corpus_is_judged_as_its_folder_says() {
     assert!(judged > 0, "the corpus is empty");
 }
 
-/// For a reviewer: is each sentence true of what the file is about?
+/// Pins the headline of each illegal history, so that a reviewer can check that it is true.
 #[test]
 fn each_contradiction_of_the_corpus_is_told_as_it_is() {
     let mut told = String::new();
@@ -127,7 +127,8 @@ fn each_contradiction_of_the_corpus_is_told_as_it_is() {
         };
         let name = file.file_stem().unwrap_or_default().to_string_lossy();
         let few = found.operations.operations().len();
-        let (all, headline) = (found.original_operations, &found.explanation.headline);
+        let all = found.original_operations;
+        let headline = &found.explanation.headline;
         writeln!(told, "{name}: {few} of {all}\n  {headline}").expect("a string takes it");
     }
     insta::assert_snapshot!(told);

@@ -56,7 +56,7 @@ fn small(model: Model, rng: &mut impl Rng) -> Schedule {
     }
 }
 
-/// Mostly empty.
+/// A random initial value, which is usually null.
 fn initial(model: Model, rng: &mut impl Rng) -> Value {
     if rng.random_bool(0.7) {
         return Value::Null;
@@ -83,10 +83,9 @@ fn mutate(history: &RecordedHistory, rng: &mut impl Rng) -> RecordedHistory {
             .take()
             .map(|value| other.value.clone().unwrap_or(value));
         answer.swapped = answer.swapped.map(|swapped| swapped ^ rng.random_bool(0.5));
-        answer.actual = answer
-            .actual
-            .take()
-            .filter(|_| answer.swapped == Some(false));
+        if answer.swapped != Some(false) {
+            answer.actual = None;
+        }
         answer.result = answer
             .result
             .take()
@@ -100,8 +99,8 @@ fn mutate(history: &RecordedHistory, rng: &mut impl Rng) -> RecordedHistory {
     History::from_operations(operations)
 }
 
-/// Makes the history odd: an operation open from the first event to the last, a key on which
-/// nothing surely happened. Whatever explained it still does only if the former.
+/// Sometimes keeps one operation open from the first event to the last, or fails all completed
+/// operations on a key. Also returns whether a legal history certainly stays legal.
 fn odd(model: Model, history: RecordedHistory, rng: &mut impl Rng) -> (RecordedHistory, bool) {
     match rng.random_range(0..10) {
         // The holder of a mutex is known by its process, which does one thing at a time.
@@ -111,7 +110,7 @@ fn odd(model: Model, history: RecordedHistory, rng: &mut impl Rng) -> (RecordedH
     }
 }
 
-/// Every operation on some key failed, or is unknown.
+/// Fails every operation on one random key, except those of unknown outcome.
 fn with_an_empty_key(history: RecordedHistory, rng: &mut impl Rng) -> RecordedHistory {
     let mut operations = history.into_operations();
     let at = rng.random_range(0..operations.len());
@@ -134,8 +133,9 @@ fn judge(
     history: &RecordedHistory,
     truth: Option<bool>,
     seed: u64,
-) -> (bool, Vec<Algorithm>) {
-    let (model, initial) = (schedule.model, Some(&schedule.initial));
+) -> Checked {
+    let model = schedule.model;
+    let initial = Some(&schedule.initial);
     let name = || format!("model {model}, seed {seed}: {history:#?}");
     let expected = oracle::judge_recorded(model, initial, history).expect("it can be read");
     let expected = expected.expect("it is small");
@@ -155,10 +155,19 @@ fn judge(
         algorithms.extend(judgement.algorithms);
     }
     algorithms.dedup();
-    (expected, algorithms)
+    Checked {
+        is_linearizable: expected,
+        algorithms,
+    }
 }
 
-/// A verdict is the one expected, and has evidence.
+/// The verdict on a history, and the algorithms that reached it.
+struct Checked {
+    is_linearizable: bool,
+    algorithms: Vec<Algorithm>,
+}
+
+/// Asserts that a verdict is the expected one, and that its evidence holds.
 fn holds(
     schedule: &Schedule,
     history: &RecordedHistory,
@@ -166,7 +175,8 @@ fn holds(
     expected: bool,
     name: &impl Fn() -> String,
 ) {
-    let (model, initial) = (schedule.model, Some(&schedule.initial));
+    let model = schedule.model;
+    let initial = Some(&schedule.initial);
     match &judgement.verdict {
         Verdict::Linearizable(witness) => {
             assert!(expected, "no order exists, {}", name());
@@ -194,13 +204,13 @@ struct Tally {
 }
 
 impl Tally {
-    fn count(&mut self, (linearizable, by): (bool, Vec<Algorithm>)) {
-        *(if linearizable {
-            &mut self.linearizable
+    fn count(&mut self, checked: Checked) {
+        if checked.is_linearizable {
+            self.linearizable += 1;
         } else {
-            &mut self.illegal
-        }) += 1;
-        for algorithm in by {
+            self.illegal += 1;
+        }
+        for algorithm in checked.algorithms {
             *self.by.entry(algorithm).or_default() += 1;
         }
     }
@@ -213,7 +223,8 @@ impl Tally {
                 .iter()
                 .map(|(by, count)| format!("{} {count}", by.name()));
             let by: Vec<String> = by.collect();
-            let (linearizable, illegal) = (self.linearizable, self.illegal);
+            let linearizable = self.linearizable;
+            let illegal = self.illegal;
             eprintln!(
                 "cross-check: {model}: {linearizable} linearizable, {illegal} illegal; {}",
                 by.join(", ")
@@ -269,8 +280,7 @@ fn a_fair_share_of_the_histories_is_illegal() {
     }
 }
 
-/// Of a history without operations, without any that happened, and of one with an empty key beside
-/// a full one.
+/// A history is linearizable if it has no operations, or none that completed.
 #[test]
 fn where_nothing_happened_everything_is_explained() {
     for model in Model::ALL {
@@ -285,8 +295,8 @@ fn where_nothing_happened_everything_is_explained() {
         let (history, _) = simulate(&schedule, &mut rng);
         let failed = with_an_empty_key(history, &mut rng);
         for history in [nothing, failed] {
-            let (explained, _) = judge(&schedule, &history, Some(true), 3);
-            assert!(explained, "{model}");
+            let checked = judge(&schedule, &history, Some(true), 3);
+            assert!(checked.is_linearizable, "{model}");
         }
     }
 }

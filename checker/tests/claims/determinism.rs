@@ -67,14 +67,14 @@ fn the_judgement_is_the_same_on_any_number_of_threads() {
         ] {
             let mut rng = ChaCha8Rng::seed_from_u64(11);
             let (history, _) = simulate(&keyed(model, fault), &mut rng);
-            // Budgets that end everything, some partitions, and nothing early.
+            // These budgets run out in all partitions, in some, and in none.
             for steps in [1, 40, 50_000] {
                 verdicts.push(agreed(model, &history, steps));
             }
         }
     }
     for verdict in ["linearizable", "illegal", "undecided"] {
-        let count = verdicts.iter().filter(|it| *it == verdict).count();
+        let count = verdicts.iter().filter(|found| *found == verdict).count();
         assert!(
             count >= 8,
             "only {count} of {} are {verdict}",

@@ -38,12 +38,13 @@ fn small(rng: &mut impl Rng) -> Schedule {
     }
 }
 
-/// Several tests look at the same histories, and examining takes most of their time.
+/// Examines the history of a seed, and caches the result: several tests use the same histories, and
+/// examining takes most of their time.
 fn asked(seed: u64, schedule: &Schedule, history: &RecordedHistory) -> Examination {
     static SAID: [OnceLock<Examination>; 6_000] = [const { OnceLock::new() }; 6_000];
     let ask = || examine(schedule.model, Some(&schedule.initial), history).expect("it is covered");
     let said = usize::try_from(seed).ok().and_then(|seed| SAID.get(seed));
-    said.map_or_else(ask, |it| it.get_or_init(ask).clone())
+    said.map_or_else(ask, |cached| cached.get_or_init(ask).clone())
 }
 
 /// Calls `test` with random histories and what is said of each.
@@ -218,7 +219,8 @@ fn is_swap(
 fn a_fair_share_of_the_histories_breaks_each_promise() {
     let mut broken = [0; 5];
     let mut held = [0; 5];
-    let (mut stale, mut delta) = (0, 0);
+    let mut stale = 0;
+    let mut delta = 0;
     for seed in 0..2_000 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let schedule = small(&mut rng);
@@ -259,10 +261,10 @@ fn recorded(rows: &[Row]) -> RecordedHistory {
     };
     let events = (0..).zip(rows).map(event).collect();
     let recording = Recording::from_events(Default::default(), events);
-    recording
+    let (history, _) = recording
         .history(Model::Register)
-        .expect("it is well formed")
-        .0
+        .expect("it is well formed");
+    history
 }
 
 use Function::{Read, Write};
@@ -344,7 +346,7 @@ fn a_process_that_reads_the_old_value_again_breaks_monotonic_reads() {
 }
 
 #[test]
-fn who_reads_back_and_forth_is_not_said_to_be_stale() {
+fn reads_that_go_back_and_forth_are_not_called_stale() {
     let said = examine(
         Model::Register,
         None,
@@ -371,7 +373,7 @@ fn who_reads_back_and_forth_is_not_said_to_be_stale() {
 }
 
 #[test]
-fn an_unknown_write_replaces_nothing_until_somebody_sees_it() {
+fn an_unknown_write_replaces_nothing_until_it_is_read() {
     let rows = [
         (1, Invoke, Write, Some(1), Some(0)),
         (1, Done, Write, None, Some(1)),
@@ -436,7 +438,7 @@ fn values_written_twice_are_counted_and_left_out() {
 }
 
 #[test]
-fn a_value_that_nobody_wrote_is_wrong_but_not_stale() {
+fn an_unwritten_value_is_wrong_but_not_stale() {
     let said = examine(
         Model::Register,
         None,

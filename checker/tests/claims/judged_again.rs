@@ -51,7 +51,8 @@ fn judges(model: Model) -> HashMap<ConfirmedBy, u64> {
     by
 }
 
-/// By brute force, or a search without prunings; one of five hundred may be too hard for that.
+/// Asserts that brute force or a search without prunings confirms the counterexamples. One in five
+/// hundred may be too hard for that.
 fn assert_plainly_judged(model: Model) {
     let mut by = judges(model);
     let plain = [
@@ -70,7 +71,7 @@ fn registers_and_maps_are_judged_by_a_simpler_program() {
     assert_plainly_judged(Model::Kv);
 }
 
-/// Their counterexamples stay large where values repeat: hundreds of operations.
+/// Where values repeat, the counterexamples of queues keep hundreds of operations.
 #[test]
 fn queues_are_judged_by_a_simpler_program() {
     assert_plainly_judged(Model::Queue);

@@ -4,36 +4,36 @@
 mod brute;
 mod columns;
 mod corpus;
+mod counterexample_size;
 mod cross_check;
 mod determinism;
-mod drained;
 mod examination;
+mod examination_of_collections;
 mod followed;
-mod growing;
-mod incremented;
+mod increments;
 mod judged_again;
-mod large;
+mod large_histories;
 mod load;
-#[cfg(feature = "slow-tests")]
-mod long;
 mod metamorphic;
 mod one_pass;
 mod promised;
 mod promises;
+mod queue_drains;
 mod ranked;
 mod relaxed;
 mod released_api;
 mod scripted;
 mod shrink_log;
-mod simulated;
-mod small;
 #[cfg(feature = "slow-tests")]
-mod stopping;
+mod shrinking_long_histories;
+mod simulated;
+#[cfg(feature = "slow-tests")]
+mod stop_flag;
 mod streaming;
 mod timeless;
 mod timeouts;
 mod transactions;
 mod updates;
-mod watched;
+mod watches;
 mod wide;
 mod work;

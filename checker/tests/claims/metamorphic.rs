@@ -16,7 +16,7 @@ use crate::simulated::{Fault, Schedule, simulate};
 fn schedule(model: Model, rng: &mut impl Rng) -> Schedule {
     let faults = [Fault::Stale, Fault::Lost, Fault::Twice];
     let fault = faults[rng.random_range(0..3)];
-    // Of a mutex, little can be lost: most calls are refused.
+    // A mutex needs more faults, because most of its calls are refused and change nothing.
     let chance = if model == Model::Mutex { 0.1 } else { 0.01 };
     Schedule {
         processes: rng.random_range(2..=10),
@@ -87,24 +87,27 @@ impl Tally {
 /// Compares a history with its relaxation, `weak`.
 fn compare(
     model: Model,
-    (strong, weak): (&RecordedHistory, &RecordedHistory),
+    strong: &RecordedHistory,
+    weak: &RecordedHistory,
     legal: bool,
     tally: &mut Tally,
     name: &str,
 ) {
-    let verdicts = (judge(model, strong), judge(model, weak));
+    let of_strong = judge(model, strong);
+    let of_weak = judge(model, weak);
+    let verdicts = (of_strong, of_weak);
     assert!(
         !matches!(verdicts, (Some(true), Some(false))),
         "{name}: an explained history became illegal: {strong:#?}, {weak:#?}"
     );
-    let wrong = legal && (verdicts.0 == Some(false) || verdicts.1 == Some(false));
+    let wrong = legal && (of_strong == Some(false) || of_weak == Some(false));
     assert!(
         !wrong,
         "{name}: nothing was wrong: {verdicts:?}, {strong:#?}, {weak:#?}"
     );
     tally.pairs += 1;
-    tally.decided += u64::from(verdicts.0.is_some() && verdicts.1.is_some());
-    tally.illegal += u64::from(verdicts.0 == Some(false));
+    tally.decided += u64::from(of_strong.is_some() && of_weak.is_some());
+    tally.illegal += u64::from(of_strong == Some(false));
 }
 
 fn relaxes(model: Model) {
@@ -116,13 +119,13 @@ fn relaxes(model: Model) {
             let relax: Relaxation = relax;
             if let Some(weak) = relax(model, &history, &mut rng) {
                 let name = format!("{model}, seed {seed}, {name}");
-                compare(model, (&history, &weak), !faulty, &mut tally, &name);
+                compare(model, &history, &weak, !faulty, &mut tally, &name);
             }
         }
         let weak = relaxed::with_one_open_throughout(&history, &mut rng);
         if model != Model::Mutex {
             let name = format!("{model}, seed {seed}, one operation is always open");
-            compare(model, (&history, &weak), !faulty, &mut tally, &name);
+            compare(model, &history, &weak, !faulty, &mut tally, &name);
         }
     }
     tally.assert_meaningful(model.name());
@@ -136,14 +139,14 @@ fn strengthens(model: Model) {
         for strengthen in [narrowed, with_a_read_more, with_unknown_outcomes_learnt] {
             if let Some(strong) = strengthen(model, &history, &mut rng) {
                 let name = format!("{model}, seed {seed}");
-                compare(model, (&strong, &history), false, &mut tally, &name);
+                compare(model, &strong, &history, false, &mut tally, &name);
             }
         }
     }
     tally.assert_meaningful(model.name());
 }
 
-/// Some operations take less time.
+/// Strengthens a history by shortening the intervals of some operations.
 fn narrowed(_: Model, given: &RecordedHistory, rng: &mut dyn Rng) -> Option<RecordedHistory> {
     let mut ops = given.operations().to_vec();
     let tied: Vec<usize> = ops
@@ -151,10 +154,10 @@ fn narrowed(_: Model, given: &RecordedHistory, rng: &mut dyn Rng) -> Option<Reco
         .filter_map(|op| Some(op.after? as usize))
         .collect();
     for (at, op) in ops.iter_mut().enumerate() {
-        let Some(returned) = op.returned.filter(|_| !tied.contains(&at)) else {
+        let Some(returned) = op.returned else {
             continue;
         };
-        if rng.random_bool(0.1) {
+        if !tied.contains(&at) && rng.random_bool(0.1) {
             op.called = rng.random_range(op.called..returned);
             op.returned = Some(rng.random_range(op.called + 1..=returned));
         }
@@ -213,7 +216,8 @@ fn with_unknown_outcomes_learnt(
             continue;
         };
         last += 1;
-        (op.outcome, op.returned) = (Outcome::Completed(answer), Some(last));
+        op.outcome = Outcome::Completed(answer);
+        op.returned = Some(last);
         any = true;
     }
     any.then(|| relaxed::history(ops))

@@ -14,16 +14,18 @@ use crate::scripted::{Step, broker, oracles, recorded, steps};
 
 const AT_ONCE: Option<Duration> = Some(Duration::ZERO);
 
-/// `is_exact` says of which histories every violation has to be found.
+/// Compares the check of a promise with the brute force `keeps` on random histories. The check may
+/// miss a violation only where `is_exact` is false.
 fn agrees(
-    (model, promise): (Model, Promise),
+    model: Model,
+    promise: Promise,
     keeps: &dyn Fn(&[Step]) -> bool,
     is_exact: fn(&[Step]) -> bool,
 ) {
     let mut counts = [0, 0];
     for seed in history_seeds(200, 8) {
         let mut steps = steps(model, seed);
-        steps.retain(|it| promise != Promise::SetFull || it.f != F::Remove);
+        steps.retain(|step| promise != Promise::SetFull || step.f != F::Remove);
         let history = CompactHistory::of(model, &recorded(model, &steps));
         let mut circumstances = Circumstances::default();
         let (judgement, census) = judge(&history, promise, circumstances);
@@ -32,8 +34,8 @@ fn agrees(
                 counts[1] += 1;
                 circumstances.final_from = census.final_from;
                 let again = CompactHistory::of(model, &found.operations);
-                let again = judge(&again, promise, circumstances).0.verdict;
-                !keeps(&steps) && matches!(again, Verdict::Illegal(_))
+                let (again, _) = judge(&again, promise, circumstances);
+                !keeps(&steps) && matches!(again.verdict, Verdict::Illegal(_))
             }
             Verdict::Undecided(why) if !matches!(why.reason, Reason::Untested(_)) => false,
             verdict => {
@@ -44,26 +46,30 @@ fn agrees(
         let verdict = judgement.verdict;
         assert!(agrees, "{promise}, seed {seed}:\n{steps:#?}\n{verdict:?}");
     }
-    assert!(counts.iter().all(|it| *it >= 10), "{promise}: {counts:?}");
+    assert!(
+        counts.iter().all(|count| *count >= 10),
+        "{promise}: {counts:?}"
+    );
 }
 
 #[test]
 fn sets_counters_and_registers_converge_as_defined() {
     for model in [Model::Set, Model::Counter, Model::Register] {
         let keeps = |steps: &[Step]| oracles::converges(model, steps);
-        agrees((model, Promise::Eventual(AT_ONCE)), &keeps, |_| true);
+        agrees(model, Promise::Eventual(AT_ONCE), &keeps, |_| true);
     }
 }
 
 #[test]
 fn set_full_is_judged_as_defined() {
-    agrees((Model::Set, Promise::SetFull), &oracles::is_full, |_| true);
+    agrees(Model::Set, Promise::SetFull, &oracles::is_full, |_| true);
 }
 
 #[test]
 fn ids_are_judged_as_defined() {
     agrees(
-        (Model::UniqueIds, Promise::Unique),
+        Model::UniqueIds,
+        Promise::Unique,
         &oracles::are_unique,
         |_| true,
     );
@@ -76,22 +82,28 @@ fn streams_are_judged_as_defined() {
         let sends = || {
             steps
                 .iter()
-                .filter(|it| it.f == F::Send && it.ending != Kind::Fail)
+                .filter(|step| step.f == F::Send && step.ending != Kind::Fail)
         };
         let is_shown = |message: Value| {
-            let ends_with_it = |it: &Value| matches!(it, Value::List(pair) if pair[1] == message);
+            let ends_with_it =
+                |polled: &Value| matches!(polled, Value::List(pair) if pair[1] == message);
             steps
                 .iter()
-                .any(|it| oracles::items(&it.answer).iter().any(ends_with_it))
+                .any(|step| oracles::items(&step.answer).iter().any(ends_with_it))
         };
-        sends().filter(|it| it.answer == Value::Null).all(|send| {
-            let message = send.argument.map(Value::Int).unwrap_or_default();
-            sends().filter(|it| it.argument == send.argument).count() == 1
-                && (send.ending == Kind::Info || is_shown(message))
-        })
+        sends()
+            .filter(|step| step.answer == Value::Null)
+            .all(|send| {
+                let message = send.argument.map(Value::Int).unwrap_or_default();
+                sends()
+                    .filter(|step| step.argument == send.argument)
+                    .count()
+                    == 1
+                    && (send.ending == Kind::Info || is_shown(message))
+            })
     };
     let promise = Promise::Stream(AT_ONCE);
-    agrees((Model::Stream, promise), &oracles::streams, is_placed);
+    agrees(Model::Stream, promise, &oracles::streams, is_placed);
 }
 
 #[test]
@@ -102,7 +114,7 @@ fn a_correct_broker_is_never_accused() {
         let (judgement, _) = judge(&history, Promise::Stream(None), Circumstances::default());
         let found = judgement.verdict.counterexample();
         assert_eq!(
-            found.map(|it| &it.explanation.headline),
+            found.map(|found| &found.explanation.headline),
             None,
             "seed {seed}"
         );
@@ -120,12 +132,13 @@ fn a_check_in_one_pass_keeps_to_its_budget() {
     ] {
         let history = CompactHistory::of(model, &recorded(model, &steps(model, 1)));
         let [mut stopped, mut small] = [(); 2].map(|()| Budget::for_tests());
-        (stopped.stop, small.bytes) = (Some(Arc::new(true.into())), 100);
+        stopped.stop = Some(Arc::new(true.into()));
+        small.bytes = 100;
         for (budget, reason) in [(stopped, Reason::Stopped), (small, Reason::Bytes)] {
             let mut circumstances = Circumstances::default();
             circumstances.budget = Some(&budget);
-            let verdict = judge(&history, promise, circumstances).0.verdict;
-            assert!(matches!(verdict, Verdict::Undecided(why) if why.reason == reason));
+            let (judgement, _) = judge(&history, promise, circumstances);
+            assert!(matches!(judgement.verdict, Verdict::Undecided(why) if why.reason == reason));
         }
     }
 }
@@ -133,7 +146,8 @@ fn a_check_in_one_pass_keeps_to_its_budget() {
 /// The shortcut may leave a lease to the inquiry, but decides every queue.
 #[test]
 fn the_shortcut_finds_what_an_inquiry_finds() {
-    let (budget, lease) = (Budget::for_tests(), Promise::Lease(Duration::from_nanos(3)));
+    let budget = Budget::for_tests();
+    let lease = Promise::Lease(Duration::from_nanos(3));
     for (model, promise) in [
         (Model::Mutex, lease),
         (Model::Queue, Promise::AtLeastOnce),
@@ -142,8 +156,8 @@ fn the_shortcut_finds_what_an_inquiry_finds() {
         let mut decided = 0;
         for seed in history_seeds(150, 4) {
             let mut steps = steps(model, seed);
-            let releases = steps.iter_mut().filter(|it| it.f == F::Release);
-            releases.step_by(2).for_each(|it| it.f = F::Renew);
+            let releases = steps.iter_mut().filter(|step| step.f == F::Release);
+            releases.step_by(2).for_each(|step| step.f = F::Renew);
             let history = recorded(model, &steps);
             let columns = CompactHistory::of(model, &history);
             let Some(short) = shortcut(&columns, promise, Circumstances::default(), &budget) else {
@@ -152,11 +166,11 @@ fn the_shortcut_finds_what_an_inquiry_finds() {
             };
             decided += 1;
             let inquiry = Inquiry::of(model, None, &history, &budget);
-            let [short, long] = [short.judgement, inquiry.judge(promise)].map(|it| {
-                let found = it.verdict.counterexample();
+            let [short, long] = [short.judgement, inquiry.judge(promise)].map(|judgement| {
+                let found = judgement.verdict.counterexample();
                 (
-                    it.verdict.holds(),
-                    found.map(|it| it.explanation.headline.clone()),
+                    judgement.verdict.holds(),
+                    found.map(|found| found.explanation.headline.clone()),
                 )
             });
             assert_eq!(short, long, "{promise}, seed {seed}:\n{steps:#?}");
@@ -170,7 +184,7 @@ fn the_shortcut_finds_what_an_inquiry_finds() {
 #[test]
 fn locks_with_several_holds_are_linearizable_unless_they_are_accused() {
     let is_plain = |steps: &[Step]| {
-        let is_plain = |it: &Step| it.ending != Kind::Info && it.answer != Value::Bool(false);
+        let is_plain = |step: &Step| step.ending != Kind::Info && step.answer != Value::Bool(false);
         steps.iter().all(is_plain)
     };
     for promise in [
@@ -179,6 +193,6 @@ fn locks_with_several_holds_are_linearizable_unless_they_are_accused() {
         Promise::Reentrant,
     ] {
         let keeps = |steps: &[Step]| oracles::locks(promise, steps);
-        agrees((Model::Mutex, promise), &keeps, is_plain);
+        agrees(Model::Mutex, promise, &keeps, is_plain);
     }
 }

@@ -20,12 +20,13 @@ fn agrees_with_the_definitions(model: Model) {
         Model::Queue | Model::Mutex => Promise::all_for(model).split_off(1),
         _ => Promise::all_for(model),
     };
-    promises.retain(|it| !testimony_checker::promises::one_pass::covers(*it));
+    promises.retain(|promise| !testimony_checker::promises::one_pass::covers(*promise));
     // For each promise: histories that keep it without being linearizable, and that break it.
     let mut counts = vec![[0, 0]; promises.len()];
     for seed in history_seeds(60, promises.len() as u64) {
         let (initial, history) = history(model, seed);
-        let (budget, error) = (Budget::for_tests(), clock_error(seed));
+        let budget = Budget::for_tests();
+        let error = clock_error(seed);
         let inquiry = Inquiry::with_clock_error(model, Some(&initial), &history, &budget, error);
         for (promise, counts) in promises.iter().zip(&mut counts) {
             let promise = match *promise {
@@ -35,12 +36,7 @@ fn agrees_with_the_definitions(model: Model) {
             };
             let verdict = inquiry.judge(promise).verdict;
             let keeps = |part: &RecordedHistory| {
-                keeps(
-                    model,
-                    &initial,
-                    (&history, part.operations()),
-                    (promise, error),
-                )
+                keeps(model, &initial, &history, part.operations(), promise, error)
             };
             let agrees = match &verdict {
                 Verdict::Linearizable(witness) => {
@@ -90,8 +86,9 @@ fn promises_of_maps_are_judged_as_defined() {
 #[test]
 fn an_append_without_an_answer_has_no_view_under_a_session_guarantee() {
     let (initial, history) = history(Model::Kv, 1024);
-    let (promise, whole) = (Promise::MonotonicReads, (&history, history.operations()));
-    assert!(keeps(Model::Kv, &initial, whole, (promise, 0)));
+    let promise = Promise::MonotonicReads;
+    let whole = history.operations();
+    assert!(keeps(Model::Kv, &initial, &history, whole, promise, 0));
     let inquiry = Inquiry::of(Model::Kv, Some(&initial), &history, &Budget::for_tests());
     assert!(inquiry.judge(promise).verdict.holds());
 }
@@ -125,11 +122,13 @@ fn promises_of_locks_are_judged_as_defined() {
 fn the_work_on_unique_values_grows_with_the_length_of_a_history() {
     for promise in [Promise::Sequential, Promise::Causal] {
         let judge = |operations, has_bug| {
-            let history = replicated(promise, (operations, 10), has_bug);
+            let history = replicated(promise, operations, 10, has_bug);
             Inquiry::of(Model::Kv, None, &history, &Budget::for_tests()).judge(promise)
         };
         let [short, long] = [1_000, 10_000].map(|operations| judge(operations, false));
-        assert!(matches!(&long.verdict, Verdict::Linearizable(it) if it.partitions.is_empty()));
+        assert!(
+            matches!(&long.verdict, Verdict::Linearizable(witness) if witness.partitions.is_empty())
+        );
         assert!(
             long.steps < 15 * short.steps,
             "{promise}: {} and {}",
@@ -138,7 +137,8 @@ fn the_work_on_unique_values_grows_with_the_length_of_a_history() {
         );
         let broken = judge(10_000, true);
         let found = broken.verdict.counterexample().expect("a key was emptied");
-        let (shown, steps) = (found.operations.operations().len(), broken.steps);
+        let shown = found.operations.operations().len();
+        let steps = broken.steps;
         assert!(shown <= 4 && steps < 2 * long.steps, "{shown}, {steps}");
     }
 }
@@ -146,7 +146,7 @@ fn the_work_on_unique_values_grows_with_the_length_of_a_history() {
 #[test]
 fn the_work_on_unique_values_does_not_grow_with_the_number_of_keys() {
     let [few, many] = [10, 300].map(|keys| {
-        let history = replicated(Promise::Causal, (3_000, keys), false);
+        let history = replicated(Promise::Causal, 3_000, keys, false);
         Inquiry::of(Model::Kv, None, &history, &Budget::for_tests()).judge(Promise::Causal)
     });
     assert!(few.verdict.holds() && many.verdict.holds());
@@ -160,7 +160,7 @@ fn the_work_on_unique_values_does_not_grow_with_the_number_of_keys() {
 
 #[test]
 fn an_inquiry_that_was_stopped_before_its_first_key_keeps_no_promise() {
-    let history = replicated(Promise::Causal, (100, 10), false);
+    let history = replicated(Promise::Causal, 100, 10, false);
     let budget = Budget {
         stop: Some(Arc::new(AtomicBool::new(true))),
         ..Budget::for_tests()
@@ -174,7 +174,9 @@ fn an_inquiry_that_was_stopped_before_its_first_key_keeps_no_promise() {
 
 #[test]
 fn an_examination_says_of_each_promise_what_its_decider_does() {
-    let (mut seen, mut open, seeds) = (BTreeSet::new(), 0, history_seeds(30, 5));
+    let mut seen = BTreeSet::new();
+    let mut open = 0;
+    let seeds = history_seeds(30, 5);
     let models = [
         Model::CasRegister,
         Model::Kv,
@@ -209,7 +211,7 @@ fn an_examination_says_of_each_promise_what_its_decider_does() {
         }
     }
     assert!(2 * open < seeds.count(), "{open} are open");
-    seen.retain(|it| it.1 != Standing::Undecided.name());
+    seen.retain(|&(_, standing)| standing != Standing::Undecided.name());
     assert_eq!(seen.len(), 10, "each promise held and broke: {seen:?}");
 }
 

@@ -21,11 +21,9 @@ fn reads(numbers: &[i128]) -> History<CounterInput, CounterOutput> {
 
 #[test]
 fn the_passes_account_for_every_operation() {
-    let (model, history, budget) = (
-        Counter::new(0),
-        reads(&[1, 1, 0, 1, 1, 1]),
-        Budget::for_tests(),
-    );
+    let model = Counter::new(0);
+    let history = reads(&[1, 1, 0, 1, 1, 1]);
+    let budget = Budget::for_tests();
     let (judgement, log) = decide(&model, &history, &budget).conclude_with_log();
     assert_eq!(
         format!("{judgement:?}"),
@@ -55,7 +53,8 @@ fn the_passes_account_for_every_operation() {
 
 #[test]
 fn a_stopped_shrinker_says_so() {
-    let (model, history) = (Counter::new(0), reads(&[1, 0, 1]));
+    let model = Counter::new(0);
+    let history = reads(&[1, 0, 1]);
     let stop = Arc::new(AtomicBool::new(false));
     let budget = Budget {
         stop: Some(stop.clone()),

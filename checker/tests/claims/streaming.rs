@@ -22,7 +22,7 @@ fn all() -> Range<u64> {
     history_seeds(250, 16)
 }
 
-/// One in so many of them.
+/// The first `1 / of` of all seeds.
 fn part(of: u64) -> Range<u64> {
     let Range { start, end } = all();
     start..start + (end - start).div_ceil(of)
@@ -62,7 +62,7 @@ const REMEMBERING: StreamLimits = StreamLimits {
     configurations: 1,
     ..LIMITS
 };
-/// A stream that soon finds that following takes much.
+/// A stream with so few steps that it soon judges keys whole instead of following them.
 const HASTY: StreamLimits = StreamLimits {
     steps: 1 << 8,
     ..LIMITS
@@ -70,7 +70,7 @@ const HASTY: StreamLimits = StreamLimits {
 const LIMITS: StreamLimits = StreamLimits::DEFAULT;
 
 /// A stream, and the operations that it has been told of.
-struct Telling<'a> {
+struct FedStream<'a> {
     stream: Stream,
     history: &'a RecordedHistory,
     tickets: HashMap<usize, Ticket>,
@@ -78,14 +78,14 @@ struct Telling<'a> {
     impatient: bool,
 }
 
-impl<'a> Telling<'a> {
+impl<'a> FedStream<'a> {
     fn new(
         schedule: &Schedule,
         history: &'a RecordedHistory,
         limits: StreamLimits,
         impatient: bool,
     ) -> Self {
-        Telling {
+        FedStream {
             stream: Stream::new(schedule.model, Some(&schedule.initial), limits)
                 .expect("the initial value is right"),
             history,
@@ -151,7 +151,8 @@ fn prefix(history: &RecordedHistory, end: Position) -> RecordedHistory {
     let known = all.iter().filter(|op| op.called <= end).map(|op| {
         let mut op = op.clone();
         if !is_known(&op) {
-            (op.outcome, op.returned) = (Outcome::Unknown, None);
+            op.outcome = Outcome::Unknown;
+            op.returned = None;
         }
         // Each key is watched by itself: what the same process does to another at that time, and is
         // still to be told of, hides nothing that came before it.
@@ -230,8 +231,8 @@ fn agrees_with_brute_force(model: Model, limits: StreamLimits, seeds: Range<u64>
         illegal += u64::from(expected.is_some());
         let name = || format!("{model}, seed {seed}: {history:#?}");
 
-        let mut patient = Telling::new(&schedule, &history, limits, false);
-        let mut impatient = Telling::new(&schedule, &history, limits, true);
+        let mut patient = FedStream::new(&schedule, &history, limits, false);
+        let mut impatient = FedStream::new(&schedule, &history, limits, true);
         for event in stream_events(&history) {
             patient.tell(event);
             impatient.tell(event);
@@ -242,8 +243,8 @@ fn agrees_with_brute_force(model: Model, limits: StreamLimits, seeds: Range<u64>
             let due = expected.filter(|&first| first <= now);
             assert_eq!(impatient.violation(), due, "at {now}, {}", name());
         }
-        for telling in [patient, impatient] {
-            match (telling.stream.finish(), expected) {
+        for fed in [patient, impatient] {
+            match (fed.stream.finish(), expected) {
                 (StreamVerdict::Linearizable, None) => {}
                 (StreamVerdict::Illegal(violation), Some(first)) => {
                     assert_eq!(violation.event.index, u64::from(first), "{}", name());
@@ -300,17 +301,18 @@ fn medium(model: Model, rng: &mut impl Rng) -> Schedule {
 #[test]
 fn long_histories_are_judged_as_by_the_search_and_so_are_their_prefixes() {
     for model in Model::ALL {
-        let (mut illegal, mut undecided) = (0, 0);
+        let mut illegal = 0;
+        let mut undecided = 0;
         let seeds = part(100);
         let count = seeds.end - seeds.start;
         for seed in seeds {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let schedule = medium(model, &mut rng);
             let (history, _) = simulate(&schedule, &mut rng);
-            let mut telling = Telling::new(&schedule, &history, FOLLOWING, false);
+            let mut fed = FedStream::new(&schedule, &history, FOLLOWING, false);
             stream_events(&history)
                 .into_iter()
-                .for_each(|event| telling.tell(event));
+                .for_each(|event| fed.tell(event));
             let judged = |history: &RecordedHistory| {
                 let budget = Budget::for_tests();
                 check_recorded(model, Some(&schedule.initial), history, &budget).verdict
@@ -318,7 +320,7 @@ fn long_histories_are_judged_as_by_the_search_and_so_are_their_prefixes() {
             let name = format!("{model}, seed {seed}");
             // Positions leave the order of some enqueues open until the values come out.
             let is_tied = model == Model::Queue && schedule.tie > 0.0;
-            match telling.stream.finish() {
+            match fed.stream.finish() {
                 StreamVerdict::Linearizable => {
                     let verdict = judged(&history);
                     assert!(matches!(verdict, Verdict::Linearizable(_)), "{name}");
@@ -404,7 +406,8 @@ fn an_operation_that_hangs_delays_no_verdict_and_is_judged_in_the_end() {
     for (hanging_saw, legal) in [(500, true), (5000, false)] {
         let mut stream = Stream::new(Model::Register, None, StreamLimits::default())
             .expect("a register starts empty");
-        let (look, hanging) = (call(Function::Read, None), 999);
+        let look = call(Function::Read, None);
+        let hanging = 999;
         let ticket = stream.call(hanging, &look, &[]);
         for value in 0..1000 {
             let write = call(Function::Write, Some(value));
@@ -498,7 +501,7 @@ mod slow {
             ..small(model, &mut rng)
         };
         let (history, _) = simulate(&schedule, &mut rng);
-        let mut telling = Telling::new(&schedule, &history, FOLLOWING, false);
+        let mut fed = FedStream::new(&schedule, &history, FOLLOWING, false);
         if hanging {
             // A client that died in the middle of it: open across the whole history.
             let write = Call {
@@ -506,19 +509,19 @@ mod slow {
                 key: Some(Value::from("k0")),
                 value: Some(Value::Int(-1)),
             };
-            telling.stream.call(1_000_000, &write, &[]);
+            fed.stream.call(1_000_000, &write, &[]);
         }
         let mut most = StreamSize::default();
         for (number, event) in stream_events(&history).into_iter().enumerate() {
-            telling.tell(event);
+            fed.tell(event);
             if number % 64 == 0 {
-                let size = telling.stream.size();
+                let size = fed.stream.size();
                 most.events = most.events.max(size.events);
                 most.configurations = most.configurations.max(size.configurations);
                 most.bytes = most.bytes.max(size.bytes);
             }
         }
-        assert_eq!(telling.stream.finish(), StreamVerdict::Linearizable);
+        assert_eq!(fed.stream.finish(), StreamVerdict::Linearizable);
         most
     }
 

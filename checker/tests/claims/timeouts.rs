@@ -49,7 +49,7 @@ fn registers_with_many_time_outs_are_decided_in_linear_steps() {
     }
 }
 
-/// The first attempt spends some of them too early.
+/// The first attempt of the search uses some unknown updates too early.
 #[test]
 fn unknown_updates_may_take_effect_thousands_of_calls_later() {
     for seed in 1..=3 {

@@ -60,7 +60,7 @@ fn known(model: Model, history: &RecordedHistory, judgement: &Judgement) -> Opti
     }
 }
 
-/// These are illegal for certain.
+/// A planted stale read is certainly illegal, so the verdict may be undecided but never wrong.
 #[test]
 fn one_stale_read_is_never_explained_where_it_is_wide() {
     let mut illegal = 0;
@@ -74,7 +74,8 @@ fn one_stale_read_is_never_explained_where_it_is_wide() {
                 stale,
                 seed: 1,
             };
-            let (model, history) = (load.model(), load.history());
+            let model = load.model();
+            let history = load.history();
             assert!(width(&history) > if processes == 110 { 64 } else { 128 });
             let verdict = known(model, &history, &judge(model, &history, 1));
             assert_ne!(verdict, Some(stale), "{load:?}");

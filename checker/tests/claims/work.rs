@@ -107,7 +107,7 @@ fn described(judgement: &Judgement) -> String {
     let algorithms: Vec<&str> = judgement
         .algorithms
         .iter()
-        .map(|it| Algorithm::name(*it))
+        .map(|algorithm| Algorithm::name(*algorithm))
         .collect();
     format!(
         "{:>7} steps, {:>6} stored, {verdict} ({})",

@@ -82,7 +82,8 @@ fn number(value: Option<&Value>) -> Option<i64> {
 }
 
 pub(super) fn asked(kind: Kind, process: u64, call: &Call, told: Option<&Answer>) -> Option<Asked> {
-    let (argument, process) = (number(call.value.as_ref()), process.cast_signed());
+    let argument = number(call.value.as_ref());
+    let process = process.cast_signed();
     let truth = told.map(|answer| answer.result == Some(Value::Bool(true)));
     Some(match call.f {
         Function::Read => Asked::Read(number(told?.value.as_ref())?),

@@ -1,4 +1,4 @@
-//! One key, told in the plainest way: loops over loops.
+//! The stale reads of one register, found by brute force.
 
 use std::collections::BTreeMap;
 
@@ -49,6 +49,12 @@ fn pair(op: &Op) -> (Value, Value) {
     }
 }
 
+/// The value that a compare-and-set expects.
+fn expected(op: &Op) -> Value {
+    let (old, _) = pair(op);
+    old
+}
+
 fn time(origin: testimony_history::Origin) -> i64 {
     i64::try_from(origin.time.expect("simulated events have times"))
         .expect("simulated histories are small and whole")
@@ -61,8 +67,13 @@ fn made(op: &Op) -> Option<Value> {
         _ if op.outcome == Outcome::Failed => None,
         Function::Write => op.input.value.clone(),
         Function::Cas if answer.is_some_and(|answer| answer.swapped == Some(false)) => None,
-        Function::Cas => Some(pair(op).1).filter(|new| *new != pair(op).0),
-        Function::Remove if answer.is_some_and(|it| it.result == Some(false.into())) => None,
+        Function::Cas => {
+            let (old, new) = pair(op);
+            (new != old).then_some(new)
+        }
+        Function::Remove if answer.is_some_and(|answer| answer.result == Some(false.into())) => {
+            None
+        }
         Function::Remove => Some(Value::Null),
         _ => None,
     }
@@ -71,12 +82,12 @@ fn made(op: &Op) -> Option<Value> {
 /// The value seen.
 fn saw(op: &Op) -> Option<Value> {
     if op.input.f == Function::Cas && op.outcome == Outcome::Unknown {
-        return Some(pair(op).0);
+        return Some(expected(op));
     }
     let answer = completed(op)?;
     match op.input.f {
         Function::Read => answer.value.clone(),
-        Function::Cas if answer.swapped == Some(true) => Some(pair(op).0),
+        Function::Cas if answer.swapped == Some(true) => Some(expected(op)),
         Function::Cas => answer.actual.clone(),
         Function::Contains | Function::Remove if answer.result == Some(false.into()) => {
             Some(Value::Null)
@@ -85,10 +96,10 @@ fn saw(op: &Op) -> Option<Value> {
     }
 }
 
-/// A comparison that did not match what it expected and found.
+/// Whether a compare-and-set failed to match although it found the value that it expected.
 fn is_absurd(op: &Op) -> bool {
     let actual = completed(op).and_then(|answer| answer.actual.clone());
-    op.input.f == Function::Cas && actual == Some(pair(op).0)
+    op.input.f == Function::Cas && actual == Some(expected(op))
 }
 
 /// Whether a history has appends, which the loops here know nothing of.
@@ -137,7 +148,7 @@ impl Key {
         for (act, op) in acts.iter_mut().zip(happened) {
             let Some(value) = saw(op) else { continue };
             if let Some([only]) = makers.get(&value).map(Vec::as_slice) {
-                act.saw = Some(*only).filter(|_| !is_absurd(op));
+                act.saw = (!is_absurd(op)).then_some(*only);
             }
             if let Some(made) = act.made {
                 versions[made].before = act.saw;
@@ -149,7 +160,8 @@ impl Key {
         key
     }
 
-    /// Repeats the two rules until nothing changes.
+    /// Applies two rules until nothing changes: a version existed when a read of it ended, and it
+    /// existed before the version that a swap made from it.
     fn settle(&mut self) {
         let mut changed = true;
         while changed {
@@ -178,7 +190,8 @@ impl Key {
     }
 
     fn sees(&self, act: &Act) -> Option<(usize, i64)> {
-        let (saw, end) = (act.saw?, act.end?);
+        let saw = act.saw?;
+        let end = act.end?;
         (self.versions[saw].start <= end).then_some((saw, end))
     }
 
@@ -217,7 +230,7 @@ impl Key {
             .expect("simulated histories are small and whole");
         let there = self.versions[act.saw.expect("simulated histories are small and whole")].effect;
         let newer = self.versions.iter().skip(1);
-        let newer = newer.filter(|it| it.start > there && it.effect < act.start);
+        let newer = newer.filter(|version| version.start > there && version.effect < act.start);
         newer.count() as u64
     }
 
@@ -310,7 +323,8 @@ pub(crate) fn with_origins(initial: &Value, operations: &[Op], all: &[Op]) -> Re
         });
     }
     for (number, op) in (0..).zip(&mut all) {
-        (op.called, op.after) = (2 * number, None);
+        op.called = 2 * number;
+        op.after = None;
         op.returned = op.returned.map(|_| 2 * number + 1);
     }
     History::from_operations(all)

@@ -1,4 +1,4 @@
-//! Events as a stream is told them.
+//! Feeds a list of events to a [`Stream`].
 
 use std::collections::HashMap;
 
@@ -7,7 +7,8 @@ use testimony_history::{Columns, Event, Model, OnlinePairing, Paired, PlacedEven
 
 /// The verdict of a stream that is told the events as they come.
 pub(crate) fn followed(model: Model, events: &[Event], limits: StreamLimits) -> StreamVerdict {
-    let (mut pairing, mut paired) = (OnlinePairing::new(model), Vec::new());
+    let mut pairing = OnlinePairing::new(model);
+    let mut paired = Vec::new();
     for (line, event) in (2..).zip(events) {
         let event = PlacedEvent {
             event: event.clone(),

@@ -21,16 +21,28 @@ struct Pending {
     op: OpId,
     cell: usize,
     request: Request,
-    /// The answer, once the call has taken effect: the value read, and whether it swapped.
-    answer: Option<(Option<i64>, bool)>,
+    /// The answer, once the call has taken effect.
+    answer: Option<CellAnswer>,
     /// Whether its outcome will be unknown.
     lost: bool,
 }
 
-/// How far the one stale read is.
+#[derive(Clone, Copy, Default)]
+struct CellAnswer {
+    /// The value that a read found.
+    value: Option<i64>,
+    swapped: bool,
+}
+
+struct LoadClient {
+    process: u64,
+    open: Option<Pending>,
+}
+
+/// The progress of planting the one stale read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stale {
-    /// Not yet, or not at all.
+    /// The stale read is not due yet, or the load has none.
     Waiting,
     /// This client overwrites what its next read will answer: the value, in this cell.
     Overwriting {
@@ -50,7 +62,7 @@ struct Clients<'l> {
     /// The value of the last write that returned, by cell.
     returned: Vec<Option<i64>>,
     /// Each client's process, and what it has called.
-    clients: Vec<(u64, Option<Pending>)>,
+    clients: Vec<LoadClient>,
     /// Updates that may take effect although no client waits for them.
     limbo: Vec<(usize, Request)>,
     begun: usize,
@@ -78,7 +90,10 @@ pub(super) fn run(load: &Load) -> RecordedHistory {
         cells: vec![None; cells],
         returned: vec![None; cells],
         clients: (0..load.processes as u64)
-            .map(|process| (process, None))
+            .map(|process| LoadClient {
+                process,
+                open: None,
+            })
             .collect(),
         limbo: Vec::new(),
         begun: 0,
@@ -105,7 +120,7 @@ impl Clients<'_> {
     fn run(&mut self) {
         while self.begun < self.load.operations || self.open > 0 || self.overwriting().is_some() {
             let client = self.next();
-            match self.clients[client].1 {
+            match self.clients[client].open {
                 None => self.begin(client),
                 Some(Pending { answer: None, .. }) => self.take_effect(client),
                 Some(pending) => self.end(client, pending),
@@ -118,9 +133,10 @@ impl Clients<'_> {
         }
     }
 
-    /// Any client; but a stale read follows at once on the write that makes it stale.
+    /// Picks the client that acts next: a random one, unless the stale read is due right after its
+    /// overwrite.
     fn next(&mut self) -> usize {
-        let idle = |&client: &usize| self.clients[client].1.is_none();
+        let idle = |&client: &usize| self.clients[client].open.is_none();
         self.overwriting()
             .filter(idle)
             .unwrap_or_else(|| self.rng.random_range(0..self.clients.len()))
@@ -142,7 +158,15 @@ impl Clients<'_> {
             && by == client
         {
             self.stale = Stale::Done;
-            return self.call(client, cell, Request::Read, Some((value, false)));
+            return self.call(
+                client,
+                cell,
+                Request::Read,
+                Some(CellAnswer {
+                    value,
+                    swapped: false,
+                }),
+            );
         }
         if self.begun >= self.load.operations {
             return;
@@ -164,7 +188,8 @@ impl Clients<'_> {
     /// The value of a cell that a read may answer with once another write has been called and has
     /// returned: no pending operation can bring it back.
     fn overwritten(&self, cell: usize) -> Option<Option<i64>> {
-        let (operations, processes) = (self.load.operations, self.load.processes);
+        let operations = self.load.operations;
+        let processes = self.load.processes;
         let late = self.begun + (operations / 100).max(4 * processes + 10) >= operations;
         if !self.load.stale || self.stale != Stale::Waiting || !late {
             return None;
@@ -172,24 +197,18 @@ impl Clients<'_> {
         let Object::CasRegister(values) = self.load.object else {
             return Some(self.returned[cell]);
         };
-        let brings_back = |client: &(u64, Option<Pending>)| {
+        let brings_back = |client: &LoadClient| {
             client
-                .1
+                .open
                 .is_some_and(|pending| written(pending.request) == Some(values))
         };
         let free = !self.clients.iter().any(brings_back);
         free.then_some(Some(values))
     }
 
-    fn call(
-        &mut self,
-        client: usize,
-        cell: usize,
-        request: Request,
-        answer: Option<(Option<i64>, bool)>,
-    ) {
+    fn call(&mut self, client: usize, cell: usize, request: Request, answer: Option<CellAnswer>) {
         let lost = self.to_be_lost(request);
-        let (process, open) = &mut self.clients[client];
+        let LoadClient { process, open } = &mut self.clients[client];
         let call = called(self.keys[cell].clone(), request);
         let op = self.history.invoke(*process, call);
         *open = Some(Pending {
@@ -199,7 +218,8 @@ impl Clients<'_> {
             answer,
             lost,
         });
-        (self.begun, self.open) = (self.begun + 1, self.open + 1);
+        self.begun += 1;
+        self.open += 1;
         self.lost += usize::from(lost);
     }
 
@@ -218,45 +238,57 @@ impl Clients<'_> {
     }
 
     fn take_effect(&mut self, client: usize) {
-        let Some(pending) = self.clients[client].1 else {
+        let Some(pending) = self.clients[client].open else {
             return;
         };
         let answer = if pending.lost && self.rng.random_bool(0.5) {
             self.limbo.push((pending.cell, pending.request));
-            (None, false)
+            CellAnswer::default()
         } else {
             self.apply(pending.cell, pending.request)
         };
         if pending.lost {
             self.history.unknown(pending.op);
-            self.clients[client] = (self.next_process, None);
-            (self.next_process, self.open) = (self.next_process + 1, self.open - 1);
+            self.clients[client] = LoadClient {
+                process: self.next_process,
+                open: None,
+            };
+            self.next_process += 1;
+            self.open -= 1;
         } else {
-            self.clients[client].1 = Some(Pending {
+            self.clients[client].open = Some(Pending {
                 answer: Some(answer),
                 ..pending
             });
         }
     }
 
-    fn apply(&mut self, cell: usize, request: Request) -> (Option<i64>, bool) {
+    fn apply(&mut self, cell: usize, request: Request) -> CellAnswer {
         let cell = &mut self.cells[cell];
         match request {
-            Request::Read => return (*cell, false),
+            Request::Read => {
+                return CellAnswer {
+                    value: *cell,
+                    swapped: false,
+                };
+            }
             Request::Write(value) => *cell = Some(value),
             Request::Cas(old, new) => {
                 let swaps = *cell == old;
                 if swaps {
                     *cell = Some(new);
                 }
-                return (None, swaps);
+                return CellAnswer {
+                    value: None,
+                    swapped: swaps,
+                };
             }
         }
-        (None, false)
+        CellAnswer::default()
     }
 
     fn end(&mut self, client: usize, pending: Pending) {
-        let (value, swapped) = pending.answer.unwrap_or_default();
+        let CellAnswer { value, swapped } = pending.answer.unwrap_or_default();
         let mut answer = Answer::default();
         match pending.request {
             Request::Read => answer.value = Some(number(value)),
@@ -264,7 +296,7 @@ impl Clients<'_> {
             Request::Cas(..) => answer.swapped = Some(swapped),
         }
         self.history.complete(pending.op, answer);
-        self.clients[client].1 = None;
+        self.clients[client].open = None;
         self.open -= 1;
     }
 
@@ -291,7 +323,8 @@ impl Clients<'_> {
             self.written += 1;
             return self.written;
         };
-        let (operations, processes) = (self.load.operations, self.load.processes);
+        let operations = self.load.operations;
+        let processes = self.load.processes;
         let quiet = self.begun + (operations / 50).max(8 * processes + 20) >= operations;
         let most = values - i64::from(self.load.stale && quiet);
         self.rng.random_range(1..=most)

@@ -1,5 +1,5 @@
-//! Histories of an exact size and shape, in linear time: so many operations, processes and unknown
-//! outcomes, and either linearizable by construction or with exactly one stale read near the end.
+//! Generates histories in linear time, with exact numbers of operations, processes and unknown
+//! outcomes. Each is linearizable by construction, or has exactly one stale read near the end.
 //!
 //! Every process calls again as soon as it has an answer. An operation takes effect at one random
 //! instant between its call and its return; one with an unknown outcome then, or much later, or
@@ -15,10 +15,10 @@ use testimony_history::{Model, RecordedHistory};
 pub(crate) enum Object {
     /// A register; every value is written once.
     Register,
-    /// A register with compare-and-set, and so many different values. A comparison that does not
+    /// A register with compare-and-set, and this many different values. A comparison that does not
     /// match says no more than that.
     CasRegister(i64),
-    /// So many registers, called alike often; every value is written once.
+    /// This many registers, each called equally often; every value is written once.
     Map(usize),
 }
 

@@ -13,18 +13,18 @@ type Op = Operation<Call, Answer>;
 pub(crate) fn keeps(
     model: Model,
     initial: &Value,
-    (history, operations): (&RecordedHistory, &[Op]),
-    (promise, clock_error): (Promise, u64),
+    history: &RecordedHistory,
+    operations: &[Op],
+    promise: Promise,
+    clock_error: u64,
 ) -> bool {
     let mut choices: Vec<Vec<&Op>> = vec![Vec::new()];
     for op in operations.iter().filter(|op| op.outcome != Outcome::Failed) {
         let without = choices.clone();
-        choices.iter_mut().for_each(|it| it.push(op));
-        choices.extend(
-            without
-                .into_iter()
-                .filter(|_| op.outcome == Outcome::Unknown),
-        );
+        choices.iter_mut().for_each(|choice| choice.push(op));
+        if op.outcome == Outcome::Unknown {
+            choices.extend(without);
+        }
     }
     choices.into_iter().any(|ops| {
         World {
@@ -49,14 +49,12 @@ fn told(op: &Op) -> Answer {
     }
 }
 
-/// Whether the things have an order in which each may follow those before it.
+/// Whether `left` can follow `done` in some order of which `fits` accepts every prefix.
 fn some_order(done: &[usize], left: &[usize], fits: &dyn Fn(&[usize], &[usize]) -> bool) -> bool {
     left.is_empty()
         || left.iter().any(|&next| {
-            let (done, left) = (
-                [done, &[next]].concat(),
-                Vec::from_iter(left.iter().copied().filter(|&it| it != next)),
-            );
+            let done = [done, &[next]].concat();
+            let left = Vec::from_iter(left.iter().copied().filter(|&other| other != next));
             fits(&done, &left) && some_order(&done, &left, fits)
         })
 }
@@ -106,18 +104,19 @@ impl World<'_> {
     }
 
     fn answers(&self, seen: &[usize], op: usize) -> bool {
-        let seen = seen.iter().filter(|&&it| self.is_update(it));
-        let seen: Vec<&Call> = seen.map(|&it| &self.ops[it].input).collect();
-        let (right, told) = (
-            reply(self.model, self.initial, &seen, &self.ops[op].input),
-            told(self.ops[op]),
-        );
+        let seen = seen.iter().filter(|&&update| self.is_update(update));
+        let seen: Vec<&Call> = seen.map(|&update| &self.ops[update].input).collect();
+        let right = reply(self.model, self.initial, &seen, &self.ops[op].input);
+        let told = told(self.ops[op]);
         let parts = [
             (told.value, right.value),
             (told.result, right.result),
             (told.actual, right.actual),
         ];
-        told.swapped == right.swapped && parts.iter().all(|it| it.0.is_none() || it.0 == it.1)
+        told.swapped == right.swapped
+            && parts
+                .iter()
+                .all(|(told, right)| told.is_none() || told == right)
     }
 
     fn keeps(&self) -> bool {
@@ -125,7 +124,7 @@ impl World<'_> {
         let in_one_order = |before: &dyn Fn(usize, usize) -> bool| {
             some_order(&[], &all, &|done, left| {
                 let (&last, seen) = done.split_last().expect("one was added");
-                !left.iter().any(|&it| before(it, last)) && self.answers(seen, last)
+                !left.iter().any(|&other| before(other, last)) && self.answers(seen, last)
             })
         };
         match self.promise {
@@ -145,16 +144,16 @@ impl World<'_> {
             Promise::Lease(lease) => some_order(&[], &all, &|done, left| {
                 !left
                     .iter()
-                    .any(|&it| self.precedes(it, done[done.len() - 1]))
+                    .any(|&other| self.precedes(other, done[done.len() - 1]))
                     && self.locks(done, lease.as_nanos())
             }),
             promise if promise.is_of_delivery() => self.all().all(|op| self.delivers(op)),
             _ => {
-                let updates = Vec::from_iter(self.all().filter(|&it| self.is_update(it)));
+                let updates = Vec::from_iter(self.all().filter(|&update| self.is_update(update)));
                 let fits = |done: &[usize], left: &[usize]| {
                     !left
                         .iter()
-                        .any(|&it| self.is_older(it, done[done.len() - 1]))
+                        .any(|&other| self.is_older(other, done[done.len() - 1]))
                         && (!left.is_empty() || self.has_views(done))
                 };
                 some_order(&[], &updates, &fits) && (!updates.is_empty() || self.has_views(&[]))
@@ -179,13 +178,14 @@ impl World<'_> {
             }
     }
 
-    /// Views are sets of bits.
+    /// Whether every operation has a view of the updates in `order` that gives its answer and keeps
+    /// the promise. A view is a bit set of operations.
     fn has_views(&self, order: &[usize]) -> bool {
         let is_causal = self.promise == Promise::Causal;
         let possible = |op: usize| {
             let is_bound = is_causal || told(self.ops[op]) != Answer::default();
             let mut views = vec![Vec::new()];
-            for &update in order.iter().take_while(|&&it| it != op && is_bound) {
+            for &update in order.iter().take_while(|&&update| update != op && is_bound) {
                 if is_causal
                     || self.share_key(update, op) && !(self.is_timed() && self.precedes(op, update))
                 {
@@ -193,7 +193,7 @@ impl World<'_> {
                         views
                             .clone()
                             .into_iter()
-                            .map(|it| [it, vec![update]].concat()),
+                            .map(|view| [view, vec![update]].concat()),
                     );
                 }
             }
@@ -202,16 +202,16 @@ impl World<'_> {
                 is_bound,
                 views
                     .iter()
-                    .map(|view| view.iter().map(|it| 1 << it).sum())
+                    .map(|view| view.iter().map(|update| 1 << update).sum())
                     .collect(),
             )
         };
         let (bound, possible): (Vec<bool>, Vec<Vec<u32>>) = self.all().map(possible).unzip();
+        if possible.iter().any(Vec::is_empty) {
+            return false;
+        }
         let mut open = vec![Vec::new()];
-        while let Some(views) = open
-            .pop()
-            .filter(|_| possible.iter().all(|it| !it.is_empty()))
-        {
+        while let Some(views) = open.pop() {
             let Some(next) = possible.get(views.len()) else {
                 return true;
             };
@@ -226,13 +226,13 @@ impl World<'_> {
         let goes_with = |needed: u32, update: usize| {
             let older = order
                 .iter()
-                .take_while(|&&it| it != update)
-                .map(|it| 1 << it)
+                .take_while(|&&other| other != update)
+                .map(|other| 1 << other)
                 .sum();
             within(needed, older)
                 && views
                     .iter()
-                    .all(|&it| !within(1 << update, it) || within(needed, it))
+                    .all(|&view| !within(1 << update, view) || within(needed, view))
         };
         (0..views.len()).all(|b| {
             (0..b).filter(|&a| self.in_session(a, b)).all(|a| {
@@ -251,16 +251,18 @@ impl World<'_> {
 
     /// Plays a lock, each operation as early as it can be.
     fn locks(&self, order: &[usize], lease: u128) -> bool {
-        let (mut now, mut holder, mut token) = (0, None::<usize>, 0);
+        let mut now = 0;
+        let mut holder = None::<usize>;
+        let mut token = 0;
         order.iter().all(|&op| {
             now = self.start(op).max(now);
             let is_legal = match (&self.ops[op].input.f, told(self.ops[op]).result) {
                 (F::Release, _) => {
-                    holder.take_if(|it| self.in_session(*it, op));
-                    self.all().any(|it| self.in_session(it, op))
+                    holder.take_if(|hold| self.in_session(*hold, op));
+                    self.all().any(|other| self.in_session(other, op))
                 }
                 (F::Renew, _) => {
-                    let held = holder.take_if(|it| self.in_session(*it, op));
+                    let held = holder.take_if(|hold| self.in_session(*hold, op));
                     holder = holder.or(held.and(Some(op)));
                     held.is_some()
                 }
@@ -268,7 +270,7 @@ impl World<'_> {
                 (_, granted) => {
                     now = holder
                         .replace(op)
-                        .map_or(0, |it| self.start(it) + lease)
+                        .map_or(0, |hold| self.start(hold) + lease)
                         .max(now);
                     match granted {
                         Some(Value::Int(new)) => new > std::mem::replace(&mut token, new),
@@ -284,20 +286,20 @@ impl World<'_> {
     fn delivers(&self, op: usize) -> bool {
         let on_key = |f: F| {
             self.all()
-                .filter(move |&it| self.share_key(it, op) && self.ops[it].input.f == f)
+                .filter(move |&other| self.share_key(other, op) && self.ops[other].input.f == f)
         };
         let added = |counts: &dyn Fn(usize) -> bool| {
-            let added = on_key(F::Enqueue).filter(|&it| counts(it));
+            let added = on_key(F::Enqueue).filter(|&enqueue| counts(enqueue));
             Vec::from_iter(
                 added
-                    .filter_map(|it| self.ops[it].input.value.clone())
+                    .filter_map(|enqueue| self.ops[enqueue].input.value.clone())
                     .chain(items(self.initial)),
             )
         };
         let (mut owed, mut unknown) = match told(self.ops[op]).value {
             None => return true,
-            Some(Value::Null) => (added(&|it| self.precedes(it, op)), 0),
-            Some(value) => return added(&|it| !self.precedes(op, it)).contains(&value),
+            Some(Value::Null) => (added(&|enqueue| self.precedes(enqueue, op)), 0),
+            Some(value) => return added(&|enqueue| !self.precedes(op, enqueue)).contains(&value),
         };
         for other in on_key(F::Dequeue) {
             match told(self.ops[other]).value {
@@ -306,7 +308,7 @@ impl World<'_> {
                 Some(_) if self.precedes(op, other) => return true,
                 Some(value) => drop(
                     owed.iter()
-                        .position(|it| *it == value)
+                        .position(|element| *element == value)
                         .map(|at| owed.remove(at)),
                 ),
             }

@@ -19,11 +19,12 @@ fn items(value: &Value) -> Vec<Value> {
 
 /// The object after an update. A compare-and-set that is an update has matched.
 fn effect(model: Model, state: &Value, call: &Call) -> Value {
-    let (value, mut list) = (call.value.clone().unwrap_or_default(), items(state));
+    let value = call.value.clone().unwrap_or_default();
+    let mut list = items(state);
     match (model, &call.f, state, &value) {
         (Model::Log, ..) => list.push(value),
         (Model::Set, f, ..) => {
-            list.retain(|it| *it != value);
+            list.retain(|element| *element != value);
             list.extend((*f == F::Add).then_some(value));
             list.sort();
         }
@@ -39,22 +40,20 @@ fn effect(model: Model, state: &Value, call: &Call) -> Value {
 
 /// The fullest answer to a call that sees these updates.
 fn reply(model: Model, initial: &Value, seen: &[&Call], call: &Call) -> Answer {
-    let seen = seen.iter().filter(|it| it.key == call.key);
-    let state = seen.fold(initial.clone(), |state, it| effect(model, &state, it));
-    let (mut answer, list) = (Answer::default(), items(&state));
+    let seen = seen.iter().filter(|update| update.key == call.key);
+    let state = seen.fold(initial.clone(), |state, update| {
+        effect(model, &state, update)
+    });
+    let mut answer = Answer::default();
+    let list = items(&state);
     match (model, &call.f, &call.value) {
         (_, F::Read, Some(Value::Int(offset))) => {
-            answer.result = Some(
-                (0..)
-                    .zip(list)
-                    .find(|it| it.0 == *offset)
-                    .unwrap_or_default()
-                    .1,
-            );
+            let found = (0..).zip(list).find(|(at, _)| at == offset);
+            answer.result = Some(found.map(|(_, element)| element).unwrap_or_default());
         }
         (_, F::Read, _) => answer.value = Some(state),
-        (Model::Set, f, Some(it)) => {
-            answer.result = Some((list.contains(it) != (*f == F::Add)).into());
+        (Model::Set, f, Some(element)) => {
+            answer.result = Some((list.contains(element) != (*f == F::Add)).into());
         }
         (Model::Log, ..) => answer.result = Some(Value::Int(list.len() as i64)),
         (_, F::Add, _) => answer.result = Some(effect(model, &state, call)),
@@ -95,10 +94,8 @@ fn call(model: Model, random: &mut ChaCha8Rng, keys: i64) -> Call {
         _ => &[F::Enqueue, F::Dequeue],
     };
     let f = functions[random.random_range(0..functions.len())].clone();
-    let (key, is_whole) = (
-        Some(Value::Int(random.random_range(0..keys))),
-        random.random_bool(0.6),
-    );
+    let key = Some(Value::Int(random.random_range(0..keys)));
+    let is_whole = random.random_bool(0.6);
     let mut some = || match model {
         Model::Kv => Value::str(["a", "b", "c", "ab", "d", ""][random.random_range(0..11) / 2]),
         Model::Counter => Value::Int([1, 1, 2, 3, -1][random.random_range(0..5)]),
@@ -130,7 +127,7 @@ fn weak_reply(
         F::Dequeue => {
             answer.value = Some(
                 seen.last()
-                    .and_then(|it| it.value.clone())
+                    .and_then(|update| update.value.clone())
                     .unwrap_or_default(),
             );
         }
@@ -139,7 +136,10 @@ fn weak_reply(
         }
         F::Acquire => answer.result = Some(random.random_bool(0.7).into()),
         F::Read | F::Contains => {}
-        _ if random.random_bool(0.6) => (answer.result, answer.actual) = (None, None),
+        _ if random.random_bool(0.6) => {
+            answer.result = None;
+            answer.actual = None;
+        }
         _ => {}
     }
     answer
@@ -148,6 +148,13 @@ fn weak_reply(
 /// The error of the clocks in a history.
 pub(crate) fn clock_error(seed: u64) -> u64 {
     u64::from(seed % 4 == 3) * (1 + seed % 3)
+}
+
+struct WeakClient {
+    process: u64,
+    open: Option<Call>,
+    /// Whether the client believes that it holds the lock.
+    holds: bool,
 }
 
 /// An initial value, and up to seven operations whose events are at most 2 ns apart. Some clocks
@@ -166,13 +173,24 @@ pub(crate) fn history(model: Model, seed: u64) -> (Value, RecordedHistory) {
         Model::Mutex => 1,
         _ => random.random_range(1..3),
     };
-    let mut clients: Vec<(u64, Option<Call>, bool)> = (0..random.random_range(2..4))
-        .map(|it| (it, None, false))
+    let mut clients: Vec<WeakClient> = (0..random.random_range(2..4))
+        .map(|process| WeakClient {
+            process,
+            open: None,
+            holds: false,
+        })
         .collect();
-    let (mut events, mut updates, mut now, mut left) = (Vec::new(), Vec::new(), 0, 7);
-    while left > 0 || clients.iter().any(|it| it.1.is_some()) {
+    let mut events = Vec::new();
+    let mut updates = Vec::new();
+    let mut now = 0;
+    let mut left = 7;
+    while left > 0 || clients.iter().any(|client| client.open.is_some()) {
         let client = random.random_range(0..clients.len());
-        let (process, open, holds) = &mut clients[client];
+        let WeakClient {
+            process,
+            open,
+            holds,
+        } = &mut clients[client];
         let (kind, asked, answer) = match open.take() {
             None if left == 0 => continue,
             None => {
@@ -191,13 +209,15 @@ pub(crate) fn history(model: Model, seed: u64) -> (Value, RecordedHistory) {
                     }
                     updates.push(asked.clone());
                 }
-                (*open, left) = (Some(asked.clone()), left - 1);
+                *open = Some(asked.clone());
+                left -= 1;
                 (Kind::Invoke, asked, Answer::default())
             }
             Some(asked) if random.random_bool(0.12) => (Kind::Info, asked, Answer::default()),
             Some(asked) if random.random_bool(0.03) => (Kind::Fail, asked, Answer::default()),
             Some(asked) => {
-                let others = Vec::from_iter(updates.iter().filter(|it| **it != asked).cloned());
+                let others =
+                    Vec::from_iter(updates.iter().filter(|update| **update != asked).cloned());
                 let answer = weak_reply(model, &initial, &others, &asked, random);
                 *holds |= asked.f == F::Acquire && is_update(&asked, &answer);
                 (Kind::Ok, asked, answer)
@@ -205,22 +225,24 @@ pub(crate) fn history(model: Model, seed: u64) -> (Value, RecordedHistory) {
         };
         now += random.random_range(u64::from(kind != Kind::Invoke)..3);
         let mut event = Event::new(Process::Client(*process), kind, asked.f);
-        (event.index, event.time) = (
-            events.len() as u64,
-            Some(now / if seed % 4 == 2 { 6 } else { 1 }),
-        );
-        (event.key, event.value) = (asked.key, answer.value.or(asked.value));
-        (event.swapped, event.actual, event.result) =
-            (answer.swapped, answer.actual, answer.result);
+        event.index = events.len() as u64;
+        event.time = Some(now / if seed % 4 == 2 { 6 } else { 1 });
+        event.key = asked.key;
+        event.value = answer.value.or(asked.value);
+        event.swapped = answer.swapped;
+        event.actual = answer.actual;
+        event.result = answer.result;
         events.push(event);
         if kind == Kind::Info && (model == Model::Mutex || seed % 8 < 4) {
-            (*process, *holds) = (*process + 3, false);
+            *process += 3;
+            *holds = false;
         }
     }
     let mut header = Header::default();
     header.set("clock-error", clock_error(seed).into());
     let paired = Recording::from_events(header, events).history(model);
-    (initial, paired.expect("the events pair").0)
+    let (history, _) = paired.expect("the events pair");
+    (initial, history)
 }
 
 /// A long history of unique values, in which some writes have unknown outcomes. Each
@@ -228,15 +250,19 @@ pub(crate) fn history(model: Model, seed: u64) -> (Value, RecordedHistory) {
 /// where every write goes there first) or of any other (`Causal`).
 pub(crate) fn replicated(
     promise: Promise,
-    (operations, keys): (i64, usize),
+    operations: i64,
+    keys: usize,
     has_bug: bool,
 ) -> RecordedHistory {
     let random = &mut ChaCha8Rng::seed_from_u64(1);
     // By replica and key: the value, which also tells the later of two writes.
-    let (mut replicas, mut processes) = (vec![vec![None::<i64>; keys]; 5], [0, 1, 2, 3, 4]);
-    let (mut history, is_central) = (RecordedHistory::builder(), promise == Promise::Sequential);
+    let mut replicas = vec![vec![None::<i64>; keys]; 5];
+    let mut processes = [0, 1, 2, 3, 4];
+    let mut history = RecordedHistory::builder();
+    let is_central = promise == Promise::Sequential;
     for number in 0..operations {
-        let (client, mut key) = (random.random_range(0..5), random.random_range(0..keys));
+        let client = random.random_range(0..5);
+        let mut key = random.random_range(0..keys);
         let other = if is_central {
             0
         } else {
@@ -249,14 +275,16 @@ pub(crate) fn replicated(
             replicas[client] = both.map(|(own, other)| *own.max(other)).collect();
         }
         if is_wrong {
-            (key, replicas[client][0]) = (0, None);
+            key = 0;
+            replicas[client][0] = None;
         }
         let call = Call {
             f: if writes { F::Write } else { F::Read },
             key: Some(Value::Int(key as i64)),
             value: writes.then_some(Value::Int(number)),
         };
-        let (op, mut answer) = (history.invoke(processes[client], call), Answer::default());
+        let op = history.invoke(processes[client], call);
+        let mut answer = Answer::default();
         if writes {
             replicas[client][key] = Some(number);
             replicas[if is_central { 0 } else { client }][key] = Some(number);

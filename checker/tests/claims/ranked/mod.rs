@@ -4,7 +4,8 @@ use testimony_history::{Answer, Call, History, Operation, Outcome, RecordedHisto
 
 type Op = Operation<Call, Answer>;
 
-/// Positions from times, calls before returns.
+/// Makes a history of operations that are given as `(start, end, operation)`. At equal times, calls
+/// come before returns.
 pub(crate) fn ranked(mut moved: Vec<(i64, i64, Op)>) -> RecordedHistory {
     moved.sort_by_key(|(start, ..)| *start);
     let mut events: Vec<(i64, bool, usize)> = Vec::new();
@@ -14,7 +15,7 @@ pub(crate) fn ranked(mut moved: Vec<(i64, i64, Op)>) -> RecordedHistory {
     }
     events.sort_unstable();
     for (position, (_, returns, number)) in (0..).zip(events) {
-        let op = &mut moved[number].2;
+        let (_, _, op) = &mut moved[number];
         if returns {
             op.returned = (op.outcome != Outcome::Unknown).then_some(position);
         } else {

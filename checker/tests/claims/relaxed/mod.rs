@@ -89,7 +89,7 @@ pub(crate) fn kept(ops: &[Op], keep: impl Fn(&Op) -> bool) -> RecordedHistory {
     history(relinked.collect())
 }
 
-/// Nothing comes after the operation any more because of its process alone.
+/// Redirects the `after` links that point to the operation `at` to its own predecessor.
 fn unlink(ops: &mut [Op], at: usize) {
     let before = ops[at].after;
     let this = u32::try_from(at).ok();
@@ -170,7 +170,8 @@ fn forget(model: Model, ops: &mut [Op], at: usize) {
     } else {
         alone(ops, at);
     }
-    (ops[at].outcome, ops[at].returned) = (Outcome::Unknown, None);
+    ops[at].outcome = Outcome::Unknown;
+    ops[at].returned = None;
 }
 
 fn with_swaps_as_writes(
@@ -232,7 +233,8 @@ fn with_wider_intervals(
     for at in 0..ops.len() {
         if rng.random_bool(0.05) {
             alone(&mut ops, at);
-            let (earlier, later) = (rng.random_range(0..20), rng.random_range(0..20));
+            let earlier = rng.random_range(0..20);
+            let later = rng.random_range(0..20);
             let op = &mut ops[at];
             op.called = op.called.saturating_sub(earlier);
             op.returned = op.returned.map(|returned| returned + later);
@@ -251,7 +253,7 @@ pub(crate) fn with_one_open_throughout(
     if !ops.is_empty() {
         let at = rng.random_range(0..ops.len());
         alone(&mut ops, at);
-        // One place is made before all others.
+        // Shift all events, to free position 0.
         for op in &mut ops {
             op.called += 1;
             op.returned = op.returned.map(|returned| returned + 1);
@@ -289,7 +291,8 @@ fn with_one_key(_: Model, given: &RecordedHistory, rng: &mut dyn Rng) -> Option<
     Some(kept(given.operations(), |op| op.input.key == key))
 }
 
-/// Of a plain register only: a comparison would see that a value is absent.
+/// Drops the writes whose value no read returned. That is sound only for a plain register: a failed
+/// comparison can depend on such a write.
 fn without_unseen_writes(
     model: Model,
     given: &RecordedHistory,

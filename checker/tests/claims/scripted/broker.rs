@@ -20,10 +20,16 @@ struct Broker {
 
 impl Broker {
     fn poll(&mut self, client: usize, stream: usize, from: Option<usize>, most: usize) -> Value {
-        let place = self.places[client][stream].filter(|_| !self.is_subscribed[client]);
+        let place = if self.is_subscribed[client] {
+            None
+        } else {
+            self.places[client][stream]
+        };
         let start = from.or(place).unwrap_or(self.committed[stream]);
         let messages = (0_u64..).zip(&self.logs[stream]).skip(start).take(most);
-        let pairs = Vec::from_iter(messages.map(|it| Value::list([it.0.into(), it.1.clone()])));
+        let pairs = Vec::from_iter(
+            messages.map(|(offset, message)| Value::list([offset.into(), message.clone()])),
+        );
         self.places[client][stream] = Some(start + pairs.len());
         if from.is_none() && !pairs.is_empty() {
             self.committed[stream] = start + pairs.len();
@@ -32,9 +38,11 @@ impl Broker {
     }
 
     fn apply(&mut self, client: usize, call: &Call, random: &mut ChaCha8Rng) -> Option<Value> {
-        let stream = KEYS.iter().position(|it| call.key == Some(Value::str(it)));
+        let stream = KEYS
+            .iter()
+            .position(|key| call.key == Some(Value::str(key)));
         let offset = call.value.as_ref().and_then(Value::to_u64);
-        let offset = offset.and_then(|it| usize::try_from(it).ok());
+        let offset = offset.and_then(|offset| usize::try_from(offset).ok());
         let most = random.random_range(0..3);
         match (&call.f, stream, &call.value) {
             (F::Send, Some(stream), Some(message)) => {
@@ -44,7 +52,8 @@ impl Broker {
             }
             (F::Poll, Some(stream), _) => return Some(self.poll(client, stream, offset, most)),
             (F::Poll, ..) => {
-                let both = [0, 1].map(|it| (KEYS[it].into(), self.poll(client, it, None, most)));
+                let both = [0, 1]
+                    .map(|stream| (KEYS[stream].into(), self.poll(client, stream, None, most)));
                 return Some(Value::Map(both.into()));
             }
             (F::CommitOffset, Some(stream), _) => self.committed[stream] = offset? + 1,
@@ -81,26 +90,34 @@ fn call(random: &mut ChaCha8Rng) -> Call {
 /// Twenty calls, one after the other, by a clock that may be too coarse to show that.
 pub(crate) fn history(seed: u64) -> RecordedHistory {
     let random = &mut ChaCha8Rng::seed_from_u64(seed);
-    let (mut broker, mut events, mut delayed) = (Broker::default(), Vec::new(), Vec::new());
+    let mut broker = Broker::default();
+    let mut events = Vec::new();
+    let mut delayed = Vec::new();
     for _ in 0..20 {
         if let Some((client, call)) = delayed.pop_if(|_| random.random_bool(0.3)) {
             broker.apply(client, &call, random);
         }
-        let (client, call) = (random.random_range(0..CLIENTS), call(random));
+        let client = random.random_range(0..CLIENTS);
+        let call = call(random);
         let (ending, result) = match random.random_range(0..10) {
             0 => (Kind::Fail, None),
             1 | 2 => (Kind::Info, None),
             _ => (Kind::Ok, broker.apply(client, &call, random)),
         };
-        delayed.extend((ending == Kind::Info).then(|| (client, call.clone())));
+        if ending == Kind::Info {
+            delayed.push((client, call.clone()));
+        }
         for (kind, result) in [(Kind::Invoke, None), (ending, result)] {
             let mut event = Event::new(Process::Client(client as u64), kind, call.f.clone());
-            (event.key, event.value, event.result) = (call.key.clone(), call.value.clone(), result);
+            event.key = call.key.clone();
+            event.value = call.value.clone();
+            event.result = result;
             event.index = events.len() as u64;
             event.time = Some(event.index / (1 + seed % 2 * 6));
             events.push(event);
         }
     }
     let paired = Recording::from_events(Header::default(), events).history(Model::Stream);
-    paired.expect("the events pair").0
+    let (history, _) = paired.expect("the events pair");
+    history
 }

@@ -20,7 +20,7 @@ pub(crate) struct Step {
     pub(crate) answer: Value,
     pub(crate) called: usize,
     pub(crate) ended: usize,
-    /// So many positions in a row have the same time.
+    /// How many consecutive positions share one time.
     pub(crate) grain: usize,
 }
 
@@ -60,18 +60,18 @@ fn call(model: Model, random: &mut ChaCha8Rng, is_last: bool) -> (F, Option<i64>
     (f, argument)
 }
 
-/// Mostly what a replica says that has seen most of the steps.
+/// A random answer. Usually it is that of a replica which has seen most of the updates.
 fn answer(model: Model, step: &Step, steps: &[Step], random: &mut ChaCha8Rng) -> Value {
-    let is_update = |it: &&Step| matches!(it.f, F::Add | F::Write | F::Send | F::Enqueue);
+    let is_update = |other: &&Step| matches!(other.f, F::Add | F::Write | F::Send | F::Enqueue);
     let seen = steps.iter().filter(is_update);
     let seen = Vec::from_iter(seen.filter(|_| random.random_bool(0.85)));
-    let mut values = Vec::from_iter(seen.iter().filter_map(|it| it.argument));
+    let mut values = Vec::from_iter(seen.iter().filter_map(|update| update.argument));
     values.extend(random.random_bool(0.03).then_some(7));
     let offset = |send: &Step| {
         steps
             .iter()
             .filter(is_update)
-            .position(|it| it.called == send.called)
+            .position(|other| other.called == send.called)
     };
     let slip = i64::from(random.random_bool(0.08));
     match (model, &step.f) {
@@ -81,20 +81,27 @@ fn answer(model: Model, step: &Step, steps: &[Step], random: &mut ChaCha8Rng) ->
         (_, F::Send) if random.random_bool(0.25) => Value::Null,
         (_, F::Send) => Value::Int(offset(step).expect("it was sent") as i64 + slip),
         (_, F::Poll) => {
-            let pairs = seen
-                .iter()
-                .map(|it| (offset(it).expect("it was sent") as i64 + slip, it.argument));
-            let pairs = pairs.filter(|it| Some(it.0 + slip) >= step.argument);
+            let pairs = seen.iter().map(|send| {
+                (
+                    offset(send).expect("it was sent") as i64 + slip,
+                    send.argument,
+                )
+            });
+            let pairs = pairs.filter(|&(at, _)| Some(at + slip) >= step.argument);
             Value::list(
-                pairs.map(|it| Value::list([it.0, it.1.expect("a message")].map(Value::Int))),
+                pairs.map(|(at, sent)| Value::list([at, sent.expect("a message")].map(Value::Int))),
             )
         }
-        (Model::Set, F::Read) => {
-            Value::list((0..8).filter(|it| values.contains(it)).map(Value::Int))
-        }
+        (Model::Set, F::Read) => Value::list(
+            (0..8)
+                .filter(|value| values.contains(value))
+                .map(Value::Int),
+        ),
         (Model::Counter, F::Read) => Value::Int(values.iter().sum()),
         (_, F::Dequeue) if random.random_bool(0.5) => Value::Null,
-        (_, F::Read | F::Dequeue) => values.last().map_or(Value::Null, |it| Value::Int(*it)),
+        (_, F::Read | F::Dequeue) => values
+            .last()
+            .map_or(Value::Null, |value| Value::Int(*value)),
         _ => Value::Null,
     }
 }
@@ -103,7 +110,9 @@ fn answer(model: Model, step: &Step, steps: &[Step], random: &mut ChaCha8Rng) ->
 /// has reads. Every other history has a coarse clock.
 pub(crate) fn steps(model: Model, seed: u64) -> Vec<Step> {
     let random = &mut ChaCha8Rng::seed_from_u64(seed);
-    let (mut steps, mut open, mut now) = (Vec::<Step>::new(), [None::<usize>; 3], 0);
+    let mut steps = Vec::<Step>::new();
+    let mut open = [None::<usize>; 3];
+    let mut now = 0;
     for total in [4, 6] {
         while steps.len() < total || open.iter().any(Option::is_some) {
             let process = random.random_range(0..3);
@@ -112,7 +121,7 @@ pub(crate) fn steps(model: Model, seed: u64) -> Vec<Step> {
                 steps[at].ended = now;
             } else if steps.len() < total {
                 let (mut f, argument) = call(model, random, total == 6);
-                let has_called = steps.iter().any(|it| it.process == process as u64);
+                let has_called = steps.iter().any(|other| other.process == process as u64);
                 if f == F::Release && !has_called {
                     f = F::Acquire;
                 }
@@ -147,7 +156,8 @@ pub(crate) fn recorded(model: Model, steps: &[Step]) -> RecordedHistory {
     for step in steps {
         for (index, kind) in [(step.called, Kind::Invoke), (step.ended, step.ending)] {
             let mut event = Event::new(Process::Client(step.process), kind, step.f.clone());
-            (event.index, event.value) = (index as u64, step.argument.map(Value::Int));
+            event.index = index as u64;
+            event.value = step.argument.map(Value::Int);
             event.time = Some((index / step.grain) as u64);
             event.key = (model == Model::Stream).then(|| Value::str("k"));
             match (kind, &step.f) {
@@ -162,7 +172,8 @@ pub(crate) fn recorded(model: Model, steps: &[Step]) -> RecordedHistory {
             events.push(event);
         }
     }
-    events.sort_by_key(|it| it.index);
+    events.sort_by_key(|event| event.index);
     let paired = Recording::from_events(Header::default(), events).history(model);
-    paired.expect("the events pair").0
+    let (history, _) = paired.expect("the events pair");
+    history
 }

@@ -82,7 +82,8 @@ impl Object {
             },
             Object::Mutex { holder, token } => match call.f {
                 Function::Acquire if holder.is_none() => {
-                    (*holder, *token) = (Some(process), *token + 1);
+                    *holder = Some(process);
+                    *token += 1;
                     answer.result = told.then_some(Value::Int(*token));
                 }
                 Function::Acquire => answer.result = Some(Value::Bool(false)),

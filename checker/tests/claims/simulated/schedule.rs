@@ -114,13 +114,10 @@ pub(crate) fn simulate(schedule: &Schedule, rng: &mut impl Rng) -> (RecordedHist
     run.run();
     let faulty = run.faulty;
     let recording = Recording::from_events(Default::default(), run.events);
-    (
-        recording
-            .history(schedule.model)
-            .expect("a simulated history is well formed")
-            .0,
-        faulty,
-    )
+    let (history, _) = recording
+        .history(schedule.model)
+        .expect("a simulated history is well formed");
+    (history, faulty)
 }
 
 impl<R: Rng> Run<'_, R> {
@@ -159,16 +156,15 @@ impl<R: Rng> Run<'_, R> {
     /// One pending operation takes effect, or returns.
     fn go_on(&mut self) {
         let at = self.rng.random_range(0..self.pending.len());
-        let (abandoned, effected) = (
-            self.pending[at].abandoned,
-            self.pending[at].answer.is_some(),
-        );
+        let abandoned = self.pending[at].abandoned;
+        let effected = self.pending[at].answer.is_some();
         if self.pending[at].spanning {
             if !effected {
                 self.take_effect(at);
             }
         } else if !abandoned && self.rng.random_bool(self.schedule.unknown) {
-            let (process, call) = (self.pending[at].process, self.pending[at].call.clone());
+            let process = self.pending[at].process;
+            let call = self.pending[at].call.clone();
             self.write(process, Kind::Info, &call, None);
             self.pending[at].abandoned = true;
             let resumes = self.schedule.resuming && self.rng.random_bool(0.5);
@@ -187,7 +183,8 @@ impl<R: Rng> Run<'_, R> {
     }
 
     fn take_effect(&mut self, at: usize) {
-        let (process, call) = (self.pending[at].process, self.pending[at].call.clone());
+        let process = self.pending[at].process;
+        let call = self.pending[at].call.clone();
         let key = key_number(&call);
         let Schedule { model, told, .. } = *self.schedule;
         let object = self
@@ -350,7 +347,8 @@ impl<R: Rng> Run<'_, R> {
         }
     }
 
-    /// Where values are few, texts that may grow into one another; and now and then no text.
+    /// A value for a map. If values are few, the texts are such that appends can turn one into
+    /// another, and some values are numbers instead.
     fn text(&mut self) -> Value {
         let Value::Int(number) = self.value() else {
             unreachable!()

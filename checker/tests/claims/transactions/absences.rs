@@ -24,16 +24,23 @@ const LIST: i64 = 9;
 /// Up to six transactions on a few rows and a list, whose reads may be stale or dirty.
 fn recording(seed: u64) -> Recording {
     let rng = &mut ChaCha8Rng::seed_from_u64(seed);
-    let (keys, mut values) = (rng.random_range(1..=3_i64), 2_i64..);
-    let (has_queries, has_list) = (seed % 2 == 1, seed % 7 < 2);
+    let keys = rng.random_range(1..=3_i64);
+    let mut values = 2_i64..;
+    let has_queries = seed % 2 == 1;
+    let has_list = seed % 7 < 2;
     let mut first = FirstValues::new();
-    for key in (0..keys).filter(|_| !seed.is_multiple_of(3)) {
-        let value = rng.random_range(0..3_i64);
-        first.extend((value < 2).then(|| (key.into(), value.into())));
+    if !seed.is_multiple_of(3) {
+        for key in 0..keys {
+            let value = rng.random_range(0..3_i64);
+            if value < 2 {
+                first.insert(key.into(), value.into());
+            }
+        }
     }
     first.extend((has_list && seed % 3 == 1).then(|| (LIST.into(), Value::list([1.into()]))));
     let mut micro = |rng: &mut ChaCha8Rng| {
-        let (key, value) = (rng.random_range(0..keys), values.next().unwrap_or(0));
+        let key = rng.random_range(0..keys);
+        let value = values.next().unwrap_or(0);
         let parity = Value::list(["mod".into(), 2.into(), (key % 2).into()]);
         match rng.random_range(0..if has_list { 12 } else { 10 }) {
             0 if has_queries => Micro::new(Verb::Select, true.into(), Value::Null),
@@ -74,7 +81,7 @@ fn execute(all: &mut [Vec<Micro>], kinds: &[Kind], first: &FirstValues, rng: &mu
         };
         state.insert(write.key.clone(), value);
     };
-    let [stale, shifting, wild] = [0.7, 0.4, 0.2].map(|it| rng.random_bool(it));
+    let [stale, shifting, wild] = [0.7, 0.4, 0.2].map(|chance| rng.random_bool(chance));
     let mut order: Vec<usize> = (0..all.len()).collect();
     if rng.random_bool(0.3) {
         order.shuffle(rng);
@@ -92,8 +99,8 @@ fn execute(all: &mut [Vec<Micro>], kinds: &[Kind], first: &FirstValues, rng: &mu
                 snapshot = rng.random_range(0..=last);
             }
             let mut state = states[snapshot].clone();
-            let own = all[at][..place].iter().filter(|it| !it.verb.reads());
-            own.for_each(|it| apply(&mut state, it));
+            let own = all[at][..place].iter().filter(|micro| !micro.verb.reads());
+            own.for_each(|write| apply(&mut state, write));
             state.retain(|_, _| !wild || rng.random_bool(0.8));
             let micro = &mut all[at][place];
             if micro.verb == Verb::Select {
@@ -105,8 +112,8 @@ fn execute(all: &mut [Vec<Micro>], kinds: &[Kind], first: &FirstValues, rng: &mu
         }
         if kinds[at] == Kind::Ok || ((kinds[at] == Kind::Info || wild) && rng.random_bool(0.6)) {
             let mut state = states[last].clone();
-            let writes = all[at].iter().filter(|it| !it.verb.reads());
-            writes.for_each(|it| apply(&mut state, it));
+            let writes = all[at].iter().filter(|micro| !micro.verb.reads());
+            writes.for_each(|write| apply(&mut state, write));
             states.push(state);
         }
     }
@@ -114,12 +121,15 @@ fn execute(all: &mut [Vec<Micro>], kinds: &[Kind], first: &FirstValues, rng: &mu
 
 #[test]
 fn every_level_agrees_with_brute_force_on_absent_keys() {
-    let (mut open, mut deferred, mut names) = (0, 0, HashSet::new());
+    let mut open = 0;
+    let mut deferred = 0;
+    let mut names = HashSet::new();
     for seed in history_seeds(120, Level::all().len() as u64) {
         let recording = recording(seed);
         let shown = || format!("seed {seed}\n{}", text(&recording, Format::JsonLines));
         let first = recording.header.first_values().unwrap();
-        let transactions = plain(&recording.history(Model::Txn).unwrap().0);
+        let (recorded, _) = recording.history(Model::Txn).unwrap();
+        let transactions = plain(&recorded);
         let history = Transactions::of_recording(&recording).unwrap();
         let assessment = survey(&history);
         assert_eq!(assessment.levels.len(), Level::all().len(), "{}", shown());
@@ -155,7 +165,10 @@ fn every_level_agrees_with_brute_force_on_absent_keys() {
             // Only sessions and real time let erasing drop a cause of what it keeps.
             let is_free = found.levels[0].precedence() == Precedence::Free;
             let erased = plain(&found.evidence.operations);
-            for &level in assessment.strongest.iter().filter(|_| is_free) {
+            if !is_free {
+                continue;
+            }
+            for &level in &assessment.strongest {
                 let holds = oracle::holds_from(&found.first_values, &erased, level);
                 assert_eq!(holds, Some(true), "erasing broke {level}, {}", shown());
             }
@@ -169,15 +182,17 @@ fn every_level_agrees_with_brute_force_on_absent_keys() {
 #[test]
 fn the_scanner_reads_first_values_deletes_and_excerpts_as_the_general_reader_does() {
     let told = |history: &Transactions| {
-        let all = Vec::from_iter(history.numbers().map(|it| history.transaction(it)));
-        let absences = history.absences().iter().map(|it| {
-            let causes = Vec::from_iter(history.causes(it).map(|it| history.writer(it)));
-            (it.transaction, it.place, causes)
+        let all = Vec::from_iter(history.numbers().map(|number| history.transaction(number)));
+        let absences = history.absences().iter().map(|absence| {
+            let causes = Vec::from_iter(history.causes(absence).map(|cause| history.writer(cause)));
+            (absence.transaction, absence.place, causes)
         });
         let first = history.first_values().clone();
         (all, Vec::from_iter(absences), first, history.stand_ins())
     };
-    let (mut scanned, mut completed, seeds) = (0, 0, history_seeds(200, 1));
+    let mut scanned = 0;
+    let mut completed = 0;
+    let seeds = history_seeds(200, 1);
     for seed in seeds.clone() {
         let mut recording = recording(2 * seed);
         if seed % 4 == 3 {
@@ -216,7 +231,7 @@ fn queries_of_a_large_table_are_verified_without_a_step_for_each_row() {
             Value::Null,
         );
         let found = |is_last: bool| (!is_last || !forgets).then(|| (0.into(), 0.into()));
-        let queries = (0..50).map(|it| vec![query.with_rows(found(it == 49))]);
+        let queries = (0..50).map(|number| vec![query.with_rows(found(number == 49))]);
         let lines = (1..300).map(update).chain(queries).map(|micros| {
             line(0, "invoke", &Micro::encode_call(&micros).to_string())
                 + &line(0, "ok", &Micro::encode(&micros).to_string())
@@ -259,12 +274,14 @@ fn a_delete_of_nothing_need_not_conflict_under_snapshot_isolation() {
 
 #[test]
 fn an_excerpt_keeps_every_level_of_its_history() {
-    let (mut completed, mut broken) = (0, 0);
+    let mut completed = 0;
+    let mut broken = 0;
     for seed in history_seeds(120, 4) {
         let whole =
             [recording, tiny::recording][usize::from(seed % 4 < 2)](seed / 4 * 3 + seed % 2);
         let strongest = survey(&Transactions::of_recording(&whole).unwrap()).strongest;
-        let (cut, mut part) = (1 + usize::try_from(seed).unwrap() % 3, whole.events);
+        let cut = 1 + usize::try_from(seed).unwrap() % 3;
+        let mut part = whole.events;
         part.drain(..cut);
         let header = Header {
             extra: Vec::new(),
@@ -278,7 +295,7 @@ fn an_excerpt_keeps_every_level_of_its_history() {
         // Read uncommitted does not judge a list whose reads disagree, and here they may agree.
         for level in strongest
             .iter()
-            .filter(|it| it.implies(Level::ReadCommitted))
+            .filter(|level| level.implies(Level::ReadCommitted))
         {
             assert!(
                 levels.contains(&(*level, Standing::Holds)),
@@ -286,7 +303,11 @@ fn an_excerpt_keeps_every_level_of_its_history() {
             );
         }
         completed += usize::from(history.transaction(0).call.line == 0);
-        broken += usize::from(levels.iter().any(|it| it.1 == Standing::Broken));
+        broken += usize::from(
+            levels
+                .iter()
+                .any(|&(_, standing)| standing == Standing::Broken),
+        );
     }
     assert!(
         completed >= 10 && broken >= 10,
@@ -296,15 +317,16 @@ fn an_excerpt_keeps_every_level_of_its_history() {
 
 #[test]
 fn a_follower_blames_no_read_whose_cause_has_left_its_window() {
-    for seed in history_seeds(10, 1).map(|it| 3 * it) {
+    for seed in history_seeds(10, 1).map(|number| 3 * number) {
         let recording = recording(seed);
         let text = text(&recording, Format::JsonLines);
         let level = Level::StrictSerializable;
-        let holds = match followed(text.as_bytes(), Follower::new(level).keeping(0)).0 {
+        let holds = match followed(text.as_bytes(), Follower::new(level).keeping(0)).verdict {
             StreamVerdict::Undecided(_) => continue,
             verdict => verdict == StreamVerdict::Linearizable,
         };
-        let transactions = plain(&recording.history(Model::Txn).unwrap().0);
+        let (recorded, _) = recording.history(Model::Txn).unwrap();
+        let transactions = plain(&recorded);
         assert_eq!(oracle::holds(&transactions, level), Some(holds), "{text}");
     }
 }

@@ -13,7 +13,7 @@ const CLIENTS: usize = 10;
 pub(crate) struct Workload {
     pub(crate) transactions: u64,
     pub(crate) live_keys: usize,
-    /// A key retires after so many writes.
+    /// A key retires after this many writes.
     pub(crate) writes: u64,
     /// The share of writes without a read before them; `None` appends to lists instead.
     pub(crate) blind: Option<f64>,
@@ -39,7 +39,8 @@ impl Workload {
         }
     }
 
-    /// The same on thirty registers that never retire.
+    /// Ten clients write to thirty registers that never retire, in a strictly serializable
+    /// database.
     pub(crate) fn registers(transactions: u64, blind: f64) -> Self {
         Workload {
             live_keys: 30,
@@ -69,12 +70,18 @@ impl Workload {
     }
 }
 
+#[derive(Clone, Copy)]
+struct ClientStep {
+    key: usize,
+    /// The value that is written; `None` for a read.
+    value: Option<u64>,
+}
+
 #[derive(Default)]
 struct Client {
     process: usize,
     stage: Stage,
-    /// Each step's key, and the value if it writes.
-    steps: Vec<(usize, Option<u64>)>,
+    steps: Vec<ClientStep>,
     /// How many versions of each step's key the snapshot has.
     snapshot: Vec<usize>,
 }
@@ -101,7 +108,7 @@ pub(crate) struct Database {
 
 impl Read for Database {
     fn read(&mut self, mut buffer: &mut [u8]) -> io::Result<usize> {
-        let is_busy = |it: &Client| it.stage != Stage::Idle;
+        let is_busy = |client: &Client| client.stage != Stage::Idle;
         while self.text.len() < buffer.len().min(1 << 16)
             && (self.called < self.workload.transactions || self.clients.iter().any(is_busy))
         {
@@ -134,7 +141,8 @@ impl Database {
             let (key, last) = &mut self.live[self.rng.random_range(0..keys)];
             if *last == self.workload.writes {
                 self.data.remove(&key.wrapping_sub(100 * keys));
-                (*key, *last) = (*key + keys, 0);
+                *key += keys;
+                *last = 0;
             }
             let writes = self.rng.random_bool(0.5);
             if !writes
@@ -143,12 +151,21 @@ impl Database {
                     .blind
                     .is_some_and(|blind| !self.rng.random_bool(blind))
             {
-                client.steps.push((*key, None));
+                client.steps.push(ClientStep {
+                    key: *key,
+                    value: None,
+                });
             }
-            *last += u64::from(writes);
-            client.steps.extend(writes.then_some((*key, Some(*last))));
+            if writes {
+                *last += 1;
+                client.steps.push(ClientStep {
+                    key: *key,
+                    value: Some(*last),
+                });
+            }
         }
-        (client.snapshot, client.stage) = (self.snapshot(client), Stage::Called);
+        client.snapshot = self.snapshot(client);
+        client.stage = Stage::Called;
         self.called += 1;
         self.record(client, "invoke")
     }
@@ -157,7 +174,7 @@ impl Database {
         client
             .steps
             .iter()
-            .map(|step| self.data.entry(step.0).or_default().len())
+            .map(|step| self.data.entry(step.key).or_default().len())
             .collect()
     }
 
@@ -166,19 +183,22 @@ impl Database {
         if self.called < self.workload.skews_from {
             client.snapshot.clone_from(&now);
         }
-        let conflicts = |at: usize| client.steps[at].1.is_some() && client.snapshot[at] != now[at];
+        let conflicts =
+            |at: usize| client.steps[at].value.is_some() && client.snapshot[at] != now[at];
         if (0..now.len()).any(conflicts) {
             client.stage = Stage::Ended("fail");
             return;
         }
-        for &(key, value) in &client.steps {
+        for &ClientStep { key, value } in &client.steps {
             self.data.entry(key).or_default().extend(value);
         }
         client.stage = Stage::Ended("ok");
     }
 
     fn record(&mut self, client: &Client, kind: &str) -> io::Result<()> {
-        let (out, index, process) = (&mut self.text, self.events, client.process);
+        let out = &mut self.text;
+        let index = self.events;
+        let process = client.process;
         self.events += 1;
         write!(
             out,
@@ -186,10 +206,10 @@ impl Database {
             index * 1_000
         )?;
         write!(out, r#""type":"{kind}","f":"txn","value":["#)?;
-        for (at, &(key, value)) in client.steps.iter().enumerate() {
+        for (at, &ClientStep { key, value }) in client.steps.iter().enumerate() {
             let own = client.steps[..at]
                 .iter()
-                .filter(|it| it.0 == key && it.1.is_some());
+                .filter(|step| step.key == key && step.value.is_some());
             let seen = &self.data[&key][..if kind == "ok" {
                 client.snapshot[at] + own.count()
             } else {

@@ -20,7 +20,7 @@ use testimony_history::{
 };
 
 use database::Workload;
-use reading::{followed, scanned};
+use reading::{Followed, followed, scanned};
 
 const HEADER: &str = "{\"testimony\":1,\"model\":\"txn\"}\n";
 
@@ -37,14 +37,14 @@ fn text(recording: &Recording, format: Format) -> String {
 
 /// The transactions for the oracle, which have not been through columns.
 fn plain(history: &RecordedHistory) -> Vec<Transaction> {
-    let transactions = history.operations().iter().map(|it| {
-        let (answer, outcome) = match &it.outcome {
+    let transactions = history.operations().iter().map(|op| {
+        let (answer, outcome) = match &op.outcome {
             Outcome::Completed(answer) => (Some(answer), Outcome::Completed(())),
             Outcome::Failed => (None, Outcome::Failed),
             Outcome::Unknown => (None, Outcome::Unknown),
         };
-        it.with(
-            micros_of(&it.input, answer).expect("a transaction"),
+        op.with(
+            micros_of(&op.input, answer).expect("a transaction"),
             outcome,
         )
     });
@@ -57,18 +57,19 @@ fn asking(levels: &[Level]) -> Question {
 
 fn survey(history: &Transactions) -> Assessment {
     let budget = Budget::for_tests();
-    Survey::of(history, &asking(&[]), &budget)
-        .conclude(&budget)
-        .1
+    let (_, assessment) = Survey::of(history, &asking(&[]), &budget).conclude(&budget);
+    assessment
 }
 
 #[test]
 fn every_level_agrees_with_brute_force() {
-    let (mut edges, mut names) = (HashSet::new(), HashSet::new());
+    let mut edges = HashSet::new();
+    let mut names = HashSet::new();
     for seed in history_seeds(200, Level::all().len() as u64) {
         let recording = tiny::recording(seed);
         let shown = || format!("seed {seed}\n{}", text(&recording, Format::JsonLines));
-        let transactions = plain(&recording.history(Model::Txn).unwrap().0);
+        let (recorded, _) = recording.history(Model::Txn).unwrap();
+        let transactions = plain(&recorded);
         let history = Transactions::of_recording(&recording).unwrap();
         let assessment = survey(&history);
         assert_eq!(assessment.levels.len(), Level::all().len(), "{}", shown());
@@ -88,7 +89,7 @@ fn every_level_agrees_with_brute_force() {
                 found
                     .levels
                     .iter()
-                    .all(|it| oracle::holds(&erased, *it) == Some(false))
+                    .all(|level| oracle::holds(&erased, *level) == Some(false))
             );
             names.insert(found.name);
         }
@@ -113,9 +114,10 @@ fn every_level_agrees_with_brute_force() {
 
 #[test]
 fn the_scanner_reads_what_the_general_readers_do() {
-    let all = |it: &Transactions| {
-        it.numbers()
-            .map(|at| it.transaction(at))
+    let all = |history: &Transactions| {
+        history
+            .numbers()
+            .map(|at| history.transaction(at))
             .collect::<Vec<_>>()
     };
     let long = Workload {
@@ -142,18 +144,20 @@ fn the_scanner_reads_what_the_general_readers_do() {
 
 #[test]
 fn a_follower_never_contradicts_the_full_check() {
-    let (mut decided, seeds) = (0, history_seeds(200, 4));
+    let mut decided = 0;
+    let seeds = history_seeds(200, 4);
     for seed in seeds.clone() {
         let recording = tiny::recording(seed);
         let text = text(&recording, Format::JsonLines);
-        let transactions = plain(&recording.history(Model::Txn).unwrap().0);
+        let (recorded, _) = recording.history(Model::Txn).unwrap();
+        let transactions = plain(&recorded);
         let other = Level::all()[usize::try_from(seed).unwrap() % Level::all().len()];
         for (level, lag) in [
             (Level::StrictSerializable, 0),
             (Level::StrictSerializable, 3),
             (other, 4),
         ] {
-            let holds = match followed(text.as_bytes(), Follower::new(level).keeping(lag)).0 {
+            let holds = match followed(text.as_bytes(), Follower::new(level).keeping(lag)).verdict {
                 StreamVerdict::Undecided(_) => continue,
                 verdict => verdict == StreamVerdict::Linearizable,
             };
@@ -186,7 +190,9 @@ fn a_follower_does_not_blame_the_order_that_it_guessed() {
         let pause = whole(r#"[["r","z",null]]"#).repeat(5);
         let text = HEADER.to_owned() + &start + &pause + &whole(read);
         let follower = Follower::new(Level::StrictSerializable).keeping(0);
-        let verdict = followed(text.as_bytes(), follower).0;
+        let Followed { verdict, window } = followed(text.as_bytes(), follower);
+        // The follower must have held transactions, and not have given up at once.
+        assert!(window > 0);
         assert!(!matches!(verdict, StreamVerdict::Illegal(_)), "{text}");
     }
 }
@@ -223,8 +229,10 @@ fn blind_writes_without_real_time_are_ordered_whatever_the_order_of_the_lines() 
         ..Workload::registers(4_000, 1.0)
     };
     let text = std::io::read_to_string(workload.history(5)).unwrap();
-    let untimed = text.lines().filter_map(|it| it.split_once(r#""process":"#));
-    let mut lines: Vec<&str> = untimed.map(|it| it.1).collect();
+    let untimed = text
+        .lines()
+        .filter_map(|line| line.split_once(r#""process":"#));
+    let mut lines: Vec<&str> = untimed.map(|(_, rest)| rest).collect();
     let mut header = Header::default();
     header.set("real-time", false.into());
     let question = Question::new(&header, &[Level::Serializable]).unwrap();
@@ -233,11 +241,11 @@ fn blind_writes_without_real_time_are_ordered_whatever_the_order_of_the_lines() 
         ..Budget::for_tests()
     };
     for _ in ["in the order of time", "grouped by process"] {
-        let events = lines.iter().map(|it| format!("{{\"process\":{it}\n"));
+        let events = lines.iter().map(|line| format!("{{\"process\":{line}\n"));
         let text = HEADER.to_owned() + &String::from_iter(events);
         let verdict = check(&scanned(text.as_bytes(), 1), &question, &budget).verdict;
         assert!(matches!(verdict, Verdict::Linearizable(_)), "{verdict:?}");
-        lines.sort_by_key(|it| it.split(',').next());
+        lines.sort_by_key(|line| line.split(',').next());
     }
 }
 
@@ -284,8 +292,9 @@ mod slow {
     #[test]
     fn a_follower_keeps_a_window_and_finds_a_late_violation() {
         for workload in [Workload::lists(12_000), Workload::registers(12_000, 0.0)] {
-            let follow = |it: Workload, level| followed(it.history(2), Follower::new(level));
-            let (verdict, window) = follow(
+            let follow =
+                |workload: Workload, level| followed(workload.history(2), Follower::new(level));
+            let Followed { verdict, window } = follow(
                 Workload {
                     unknown: 0.01,
                     ..workload
@@ -298,11 +307,11 @@ mod slow {
                 skews_from: 9_000,
                 ..workload
             };
-            let StreamVerdict::Illegal(found) = follow(skewed, Level::Serializable).0 else {
+            let StreamVerdict::Illegal(found) = follow(skewed, Level::Serializable).verdict else {
                 panic!("write skew is not serializable");
             };
             assert!((17_900..20_000).contains(&found.event.index), "{found:?}");
-            let (verdict, window) = follow(skewed, Level::StrongSnapshotIsolation);
+            let Followed { verdict, window } = follow(skewed, Level::StrongSnapshotIsolation);
             assert!(matches!(verdict, StreamVerdict::Undecided(_)) && window < 5_000);
         }
     }

@@ -19,8 +19,8 @@ fn is_solvable(links: &[(usize, usize)]) -> bool {
         let mut left = links.to_vec();
         left.retain(|&(writer, reader)| !is_first(writer) && is_first(reader));
         for _ in 0..KEYS {
-            let entered: Vec<usize> = left.iter().map(|link| link.1 / 2).collect();
-            left.retain(|link| entered.contains(&(link.0 / 2)));
+            let entered: Vec<usize> = left.iter().map(|&(_, reader)| reader / 2).collect();
+            left.retain(|&(writer, _)| entered.contains(&(writer / 2)));
         }
         left.is_empty()
     })
@@ -35,11 +35,12 @@ fn the_search_agrees_with_trying_every_order_of_writes() {
         let links: Vec<_> = pairs
             .filter(|(a, b)| a / 2 != b / 2 && rng.random_bool(0.42))
             .collect();
-        let sessions = (0..2 * KEYS).map(|it| {
-            let seen = links.iter().filter(|link| link.1 == it);
-            let seen = String::from_iter(seen.map(|link| format!(" mark{}==1", link.0)));
-            let (key, value) = (it / 2, it + 1);
-            format!("[k{key}:={value} mark{it}:=1]\n---\n[k{key}=={value}{seen}]\n---\n")
+        let sessions = (0..2 * KEYS).map(|version| {
+            let seen = links.iter().filter(|&&(_, reader)| reader == version);
+            let seen = String::from_iter(seen.map(|(writer, _)| format!(" mark{writer}==1")));
+            let key = version / 2;
+            let value = version + 1;
+            format!("[k{key}:={value} mark{version}:=1]\n---\n[k{key}=={value}{seen}]\n---\n")
         });
         let text = String::from_iter(sessions);
         let mut recording = read(text.as_bytes(), &ReadOptions::default()).unwrap();

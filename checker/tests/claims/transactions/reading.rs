@@ -12,15 +12,23 @@ pub(crate) fn scanned(mut source: impl Read + Send, threads: usize) -> Transacti
         threads,
         ..CompactOptions::default()
     };
-    scan_transactions(&mut source, &options)
-        .expect("the usual lines")
-        .0
+    let (history, _) = scan_transactions(&mut source, &options).expect("the usual lines");
+    history
 }
 
-/// The verdict, and the largest window.
-pub(crate) fn followed(mut source: impl Read, mut follower: Follower) -> (StreamVerdict, usize) {
-    let (mut reader, mut pairing) = (EventReader::new(), OnlinePairing::new(Model::Txn));
-    let (mut block, mut paired, mut most) = (vec![0; 1 << 16], Vec::new(), 0);
+pub(crate) struct Followed {
+    pub(crate) verdict: StreamVerdict,
+    /// The most transactions that the follower held at once.
+    pub(crate) window: usize,
+}
+
+/// Feeds JSON lines to a follower, event by event.
+pub(crate) fn followed(mut source: impl Read, mut follower: Follower) -> Followed {
+    let mut reader = EventReader::new();
+    let mut pairing = OnlinePairing::new(Model::Txn);
+    let mut block = vec![0; 1 << 16];
+    let mut paired = Vec::new();
+    let mut most = 0;
     while let length @ 1.. = source.read(&mut block).expect("it is in memory") {
         reader.feed(&block[..length]);
         while let Some(event) = reader.next_event().expect("well-formed") {
@@ -31,5 +39,8 @@ pub(crate) fn followed(mut source: impl Read, mut follower: Follower) -> (Stream
     }
     pairing.flush(&mut paired).expect("in pairs");
     follower.tell(&mut paired);
-    (follower.finish(), most)
+    Followed {
+        verdict: follower.finish(),
+        window: most,
+    }
 }

@@ -1,4 +1,4 @@
-//! Tiny histories of a database that is wrong in every way, each in a few of them.
+//! Tiny histories of a faulty database. Each kind of anomaly occurs in a few of them.
 
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
@@ -23,12 +23,11 @@ pub(crate) fn recording(seed: u64) -> Recording {
         shifting: chance(&[0.0, 0.0, 0.3]),
         mangled: chance(&[0.0, 0.0, 0.0, 0.3]),
     };
-    let (keys, mut values) = (rng.random_range(1..=3), 1_u64..);
+    let keys = rng.random_range(1..=3);
+    let mut values = 1_u64..;
     let mut micro = |rng: &mut ChaCha8Rng| {
-        let (key, value) = (
-            rng.random_range(0..keys),
-            Value::from(values.next().unwrap_or(0)),
-        );
+        let key = rng.random_range(0..keys);
+        let value = Value::from(values.next().unwrap_or(0));
         match (seed % 6, rng.random_bool(0.5)) {
             (5, true) => Micro::new(
                 Verb::Select,
@@ -54,8 +53,8 @@ pub(crate) fn recording(seed: u64) -> Recording {
         })
         .collect();
     let mut order: Vec<usize> = (0..all.len()).collect();
-    order.retain(|&it| {
-        rng.random_bool(match kinds[it] {
+    order.retain(|&transaction| {
+        rng.random_bool(match kinds[transaction] {
             Kind::Ok => 1.0,
             Kind::Fail => habits.mangled,
             _ => 0.7,
@@ -97,19 +96,24 @@ fn answered(
         let (own, [read, ..]) = micros.split_at_mut(at) else {
             break;
         };
-        let is_about = |it: &&Micro| match (it.verb, &read.key) {
-            (Verb::Insert, Value::List(predicate)) => predicate[1] == it.value,
-            (verb, key) => !verb.reads() && it.key == *key,
+        let is_about = |micro: &&Micro| match (micro.verb, &read.key) {
+            (Verb::Insert, Value::List(predicate)) => predicate[1] == micro.value,
+            (verb, key) => !verb.reads() && micro.key == *key,
         };
         let own: Vec<&Micro> = own.iter().filter(is_about).collect();
-        let horizon = match rng.random_bool(habits.shifting) {
-            _ if !own.is_empty() && read.verb == Verb::Read => place,
-            true => rng.random_range(0..=place + usize::from(place + 1 < order.len()) * 2),
-            false => snapshot,
+        let shifts = rng.random_bool(habits.shifting);
+        let horizon = if !own.is_empty() && read.verb == Verb::Read {
+            place
+        } else if shifts {
+            rng.random_range(0..=place + usize::from(place + 1 < order.len()) * 2)
+        } else {
+            snapshot
         };
-        let others = order[..horizon].iter().filter(|&&it| it != order[place]);
+        let others = order[..horizon]
+            .iter()
+            .filter(|&&other| other != order[place]);
         let mut seen: Vec<&Micro> = others
-            .flat_map(|&it| &all[it])
+            .flat_map(|&other| &all[other])
             .filter(is_about)
             .chain(own)
             .collect();
@@ -131,11 +135,11 @@ fn answered(
             }
             Some(last) if last.verb == Verb::Write => last.value.clone(),
             Some(last) if last.verb == Verb::Append => {
-                Value::list(seen.iter().map(|it| it.value.clone()))
+                Value::list(seen.iter().map(|write| write.value.clone()))
             }
             Some(_) => Value::list(
                 seen.iter()
-                    .map(|it| Value::list([it.key.clone(), it.value.clone()])),
+                    .map(|write| Value::list([write.key.clone(), write.value.clone()])),
             ),
         };
     }
@@ -145,15 +149,19 @@ fn answered(
 /// Calls in their order, by a few processes. Some events share a time.
 pub(super) fn events(all: &[Vec<Micro>], kinds: &[Kind], rng: &mut ChaCha8Rng) -> Vec<Event> {
     let mut open: Vec<Option<usize>> = vec![None; rng.random_range(2..=5)];
-    let (mut events, mut uncalled, mut time) = (Vec::new(), 0..all.len(), 0);
+    let mut events = Vec::new();
+    let mut uncalled = 0..all.len();
+    let mut time = 0;
     while events.len() < 2 * all.len() {
         let process = rng.random_range(0..open.len());
         let (kind, value) = match open[process].take() {
-            Some(it) => (kinds[it], Micro::encode(&all[it])),
+            Some(transaction) => (kinds[transaction], Micro::encode(&all[transaction])),
             None => {
-                let Some(it) = uncalled.next() else { continue };
-                open[process] = Some(it);
-                (Kind::Invoke, Micro::encode_call(&all[it]))
+                let Some(transaction) = uncalled.next() else {
+                    continue;
+                };
+                open[process] = Some(transaction);
+                (Kind::Invoke, Micro::encode_call(&all[transaction]))
             }
         };
         time += u64::from(rng.random_bool(0.85));

@@ -1,4 +1,4 @@
-//! The staleness of logs, sets and counters, told in the plainest way.
+//! The stale answers of logs, sets and counters, found by brute force.
 
 use testimony_history::{Answer, Call, Function, Operation, Outcome, RecordedHistory};
 use testimony_history::{Model, Value};
@@ -21,12 +21,18 @@ pub(crate) fn span(op: &Op) -> (u64, Option<u64>) {
     (time(op.call), completed(op).and(op.end.map(time)))
 }
 
+fn ended(op: &Op) -> Option<u64> {
+    let (_, end) = span(op);
+    end
+}
+
 fn is_update(op: &Op) -> bool {
-    let in_vain = completed(op).is_some_and(|it| it.result == Some(Value::Bool(false)));
+    let changed_nothing =
+        completed(op).is_some_and(|answer| answer.result == Some(Value::Bool(false)));
     matches!(
         op.input.f,
         Function::Add | Function::Append | Function::Remove
-    ) && !in_vain
+    ) && !changed_nothing
 }
 
 fn elements(value: &Value) -> Vec<Value> {
@@ -55,13 +61,15 @@ pub(crate) fn with_earlier_reads(
     for op in history.operations() {
         let (start, end) = span(op);
         let time = |time: u64| i64::try_from(time).expect("simulated histories are short");
-        let (start, end) = (time(start), end.map_or(i64::MAX, time));
+        let start = time(start);
+        let end = end.map_or(i64::MAX, time);
         let earlier = start.saturating_sub(time(delta));
         let is_read = completed(op).is_some() && !is_update(op);
         moved.push((if is_read { earlier } else { start }, end, op.clone()));
         if let (false, true, Some(found)) = (is_read, split, found(model, op)) {
             let untold = Outcome::Completed(Answer::default());
-            moved.last_mut().expect("it was pushed").2.outcome = untold;
+            let (_, _, update) = moved.last_mut().expect("it was pushed");
+            update.outcome = untold;
             moved.push((earlier, end, found));
         }
     }
@@ -99,13 +107,18 @@ fn found(model: Model, op: &Op) -> Option<Op> {
     })
 }
 
-/// Stale answers by index, with their lag and how much they lack, where every element is put there
-/// once and never removed, and every amount is above 0. By loops over loops.
-pub(crate) fn stale(
-    model: Model,
-    initial: &Value,
-    history: &RecordedHistory,
-) -> Vec<(u64, u64, u64)> {
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct StaleAnswer {
+    /// The index of the invocation.
+    pub(crate) operation: u64,
+    pub(crate) lag: u64,
+    /// How many elements or adds the answer lacks.
+    pub(crate) missing: u64,
+}
+
+/// Finds the stale answers by brute force. Every element must be added once and never removed, and
+/// every amount must be positive.
+pub(crate) fn stale(model: Model, initial: &Value, history: &RecordedHistory) -> Vec<StaleAnswer> {
     let all: Vec<&Op> = history.operations().iter().collect();
     let all: Vec<&Op> = all
         .into_iter()
@@ -129,7 +142,11 @@ pub(crate) fn stale(
         };
         since.retain(|&since| since < called);
         if let Some(&first) = since.iter().min() {
-            stale.push((read.call.index, called - first, since.len() as u64));
+            stale.push(StaleAnswer {
+                operation: read.call.index,
+                lag: called - first,
+                missing: since.len() as u64,
+            });
         }
     }
     stale
@@ -155,11 +172,11 @@ fn there_since(model: Model, all: &[&Op], put: &Op, element: &Value) -> Option<u
         }
     };
     let seen = all.iter().filter(|op| completed(op).is_some()).filter(sees);
-    let ends = seen.filter_map(|op| span(op).1).filter(|&end| end >= start);
+    let ends = seen.filter_map(|op| ended(op)).filter(|&end| end >= start);
     own.into_iter().chain(ends).min()
 }
 
-/// The arrivals of what a read lacks.
+/// Since when each element that a read lacks had been present.
 fn lacking(model: Model, initial: &Value, read: &Op, mut arrivals: Vec<(u64, &Value)>) -> Vec<u64> {
     let answer = completed(read).expect("it completed");
     let offset = match (&read.input.f, &answer.result) {
@@ -182,7 +199,7 @@ fn lacking(model: Model, initial: &Value, read: &Op, mut arrivals: Vec<(u64, &Va
         arrivals.retain(|(_, element)| !list.contains(element));
     } else if model == Model::Set
         && completed(read)
-            .is_some_and(|it| it.result == Some(Value::Bool(read.input.f == Function::Add)))
+            .is_some_and(|answer| answer.result == Some(Value::Bool(read.input.f == Function::Add)))
     {
         arrivals.retain(|(_, element)| read.input.value.as_ref() == Some(element));
     } else {
@@ -191,7 +208,7 @@ fn lacking(model: Model, initial: &Value, read: &Op, mut arrivals: Vec<(u64, &Va
     arrivals.into_iter().map(|(since, _)| since).collect()
 }
 
-/// The ends of the adds that a sum cannot hold, the first ones counted in.
+/// When the adds ended that a read's sum lacks, assuming that it has those that ended first.
 fn lacking_amounts(all: &[&Op], read: &Op, initial: i64) -> Vec<u64> {
     let answer = completed(read).expect("it completed");
     let amount = |op: &Op| op.input.value.as_ref().map_or(0, int);
@@ -202,7 +219,7 @@ fn lacking_amounts(all: &[&Op], read: &Op, initial: i64) -> Vec<u64> {
     };
     let adds = all.iter().filter(|op| op.input.f == Function::Add);
     let mut ends: Vec<(u64, i64)> = adds
-        .filter_map(|op| Some((span(op).1?, amount(op))))
+        .filter_map(|op| Some((ended(op)?, amount(op))))
         .collect();
     ends.sort_unstable();
     let mut sum = initial;

@@ -1,4 +1,4 @@
-//! Of histories of a hundred thousand operations, too, no more is shown than contradicts itself.
+//! Counterexamples stay small in histories of a hundred thousand operations.
 //!
 //! The shrinker has a budget of steps, not of seconds. If it looks at all operations too often,
 //! these tests find the whole history in the counterexample.
@@ -16,11 +16,11 @@ const FEW: usize = 5;
 
 /// One process that does one thing after the other.
 #[derive(Default)]
-struct Diary {
+struct SerialHistory {
     operations: Vec<Operation<Call, Answer>>,
 }
 
-impl Diary {
+impl SerialHistory {
     fn add(&mut self, f: Function, value: Option<i64>, answer: Answer) {
         let number = u32::try_from(self.operations.len()).expect("there are few");
         let origin = |event: u32| Origin {
@@ -48,10 +48,11 @@ impl Diary {
     fn forget_the_last(&mut self) {
         let last = self.operations.last_mut().expect("there is one");
         last.outcome = Outcome::Unknown;
-        (last.returned, last.end) = (None, None);
+        last.returned = None;
+        last.end = None;
     }
 
-    /// How many operations are shown of those in here.
+    /// How many operations the counterexample of this history has.
     fn shown(self, model: Model) -> usize {
         let history = RecordedHistory::from_operations(self.operations);
         let judgement = check_recorded(model, None, &history, &Budget::for_tests());
@@ -77,11 +78,11 @@ fn result(result: Value) -> Answer {
 }
 
 /// Histories with one wrong answer: early, in the middle, and at the end.
-fn each_place(model: Model, write: impl Fn(&mut Diary, i64)) {
+fn each_place(model: Model, write: impl Fn(&mut SerialHistory, i64)) {
     for wrong in [10, OPERATIONS / 2, OPERATIONS - 2] {
-        let mut diary = Diary::default();
-        write(&mut diary, wrong);
-        let shown = diary.shown(model);
+        let mut serial = SerialHistory::default();
+        write(&mut serial, wrong);
+        let shown = serial.shown(model);
         assert!(
             shown <= FEW,
             "{model}, wrong at {wrong}: {shown} operations"
@@ -91,85 +92,85 @@ fn each_place(model: Model, write: impl Fn(&mut Diary, i64)) {
 
 #[test]
 fn of_a_counter() {
-    each_place(Model::Counter, |diary, wrong| {
+    each_place(Model::Counter, |serial, wrong| {
         for sum in 1..=OPERATIONS / 2 {
-            diary.add(Function::Add, Some(1), Answer::default());
+            serial.add(Function::Add, Some(1), Answer::default());
             let missing = if 2 * sum == wrong { 2 } else { 0 };
-            diary.add(Function::Read, None, value(sum - missing));
+            serial.add(Function::Read, None, value(sum - missing));
         }
     });
 }
 
 #[test]
 fn of_a_queue_that_is_long() {
-    each_place(Model::Queue, |diary, wrong| {
+    each_place(Model::Queue, |serial, wrong| {
         let mut queue: VecDeque<i64> = VecDeque::new();
         for number in 0..OPERATIONS {
             if queue.len() < 5 || number % 2 == 0 && queue.len() < 1000 {
                 queue.push_back(number);
-                diary.add(Function::Enqueue, Some(number), Answer::default());
+                serial.add(Function::Enqueue, Some(number), Answer::default());
                 continue;
             }
             if number + 1 >= wrong && number < wrong + 3 {
                 queue.swap(0, 2);
             }
             let first = queue.pop_front().expect("it is not empty");
-            diary.add(Function::Dequeue, None, value(first));
+            serial.add(Function::Dequeue, None, value(first));
         }
     });
 }
 
 #[test]
 fn of_a_queue_whose_values_repeat() {
-    each_place(Model::Queue, |diary, wrong| {
+    each_place(Model::Queue, |serial, wrong| {
         let mut queue: VecDeque<i64> = VecDeque::new();
         for number in 0..OPERATIONS {
             if queue.len() < 5 || number % 2 == 0 && queue.len() < 1000 {
                 queue.push_back(number % 7);
-                diary.add(Function::Enqueue, Some(number % 7), Answer::default());
+                serial.add(Function::Enqueue, Some(number % 7), Answer::default());
                 continue;
             }
             let first = queue.pop_front().expect("it is not empty");
             let other = i64::from(number == wrong || number == wrong + 1);
-            diary.add(Function::Dequeue, None, value(first + other));
+            serial.add(Function::Dequeue, None, value(first + other));
         }
     });
 }
 
 #[test]
 fn of_a_set() {
-    each_place(Model::Set, |diary, wrong| {
+    each_place(Model::Set, |serial, wrong| {
         for element in 0..OPERATIONS / 2 {
-            diary.add(Function::Add, Some(element), Answer::default());
+            serial.add(Function::Add, Some(element), Answer::default());
             let there = 2 * element != wrong;
             let looked = if there { element / 2 } else { element };
-            diary.add(Function::Contains, Some(looked), result(Value::Bool(there)));
+            serial.add(Function::Contains, Some(looked), result(Value::Bool(there)));
         }
     });
 }
 
 #[test]
 fn of_a_log() {
-    each_place(Model::Log, |diary, wrong| {
+    each_place(Model::Log, |serial, wrong| {
         for offset in 0..OPERATIONS / 2 {
-            diary.add(
+            serial.add(
                 Function::Append,
                 Some(offset + 7),
                 result(Value::Int(offset)),
             );
             let found = offset + if 2 * offset == wrong { 6 } else { 7 };
-            diary.add(Function::Read, Some(offset), result(Value::Int(found)));
+            serial.add(Function::Read, Some(offset), result(Value::Int(found)));
         }
     });
 }
 
 #[test]
 fn of_a_register_with_few_values() {
-    each_place(Model::Register, |diary, wrong| {
+    each_place(Model::Register, |serial, wrong| {
         for number in 0..OPERATIONS / 2 {
-            diary.add(Function::Write, Some(number % 5), Answer::default());
+            serial.add(Function::Write, Some(number % 5), Answer::default());
             let stale = i64::from(2 * number == wrong);
-            diary.add(Function::Read, None, value((number + 5 - stale) % 5));
+            serial.add(Function::Read, None, value((number + 5 - stale) % 5));
         }
     });
 }
@@ -178,29 +179,29 @@ fn of_a_register_with_few_values() {
 /// contradict them.
 #[test]
 fn of_a_queue_that_lost_more_than_unknown_dequeues_can_have_taken() {
-    let mut diary = Diary::default();
+    let mut serial = SerialHistory::default();
     for number in 0..20_000 {
-        diary.add(Function::Enqueue, Some(number), Answer::default());
+        serial.add(Function::Enqueue, Some(number), Answer::default());
         if number == 3_000 || number == 6_000 {
-            diary.add(Function::Dequeue, None, Answer::default());
-            diary.forget_the_last();
+            serial.add(Function::Dequeue, None, Answer::default());
+            serial.forget_the_last();
         } else if number != 14_000 {
-            diary.add(Function::Dequeue, None, value(number));
+            serial.add(Function::Dequeue, None, value(number));
         }
     }
-    assert!(diary.shown(Model::Queue) <= 7);
+    assert!(serial.shown(Model::Queue) <= 7);
 }
 
-/// Each append is needed, for the read tells how many came before. That none is left open for
-/// nothing keeps the orders few that have to be tried again.
+/// Every append is needed, because the read tells how many came before. The shrinker must not make
+/// them unknown, or the second judge would have too many orders to try.
 #[test]
 fn a_log_of_silent_appends_is_judged_again_by_something_simple() {
-    let mut diary = Diary::default();
+    let mut serial = SerialHistory::default();
     for element in 0..20 {
-        diary.add(Function::Append, Some(element), Answer::default());
+        serial.add(Function::Append, Some(element), Answer::default());
     }
-    diary.add(Function::Read, Some(19), result(Value::Int(18)));
-    let history = RecordedHistory::from_operations(diary.operations);
+    serial.add(Function::Read, Some(19), result(Value::Int(18)));
+    let history = RecordedHistory::from_operations(serial.operations);
     let judgement = check_recorded(Model::Log, None, &history, &Budget::for_tests());
     let Verdict::Illegal(found) = judgement.verdict else {
         panic!("18 cannot be the twentieth: {judgement:?}");
@@ -208,21 +209,22 @@ fn a_log_of_silent_appends_is_judged_again_by_something_simple() {
     assert_ne!(found.confirmed_by, ConfirmedBy::Finder);
 }
 
-/// Which of fifty unknown additions make up a number is hard to say, unless no number of them can.
+/// A read that is no multiple of the additions' common divisor is a counterexample by itself,
+/// despite fifty unknown additions.
 #[test]
 fn of_a_counter_that_is_between_its_steps() {
-    let mut diary = Diary::default();
+    let mut serial = SerialHistory::default();
     let mut sum = 0;
     for number in 0..OPERATIONS / 2 {
         let step = if number % 3 == 0 { -20 } else { 10 };
-        diary.add(Function::Add, Some(step), Answer::default());
+        serial.add(Function::Add, Some(step), Answer::default());
         if number % 1000 == 0 {
-            diary.forget_the_last();
+            serial.forget_the_last();
         } else {
             sum += step;
         }
         let wrong = i64::from(number == 40_000);
-        diary.add(Function::Read, None, value(sum + wrong));
+        serial.add(Function::Read, None, value(sum + wrong));
     }
-    assert_eq!(diary.shown(Model::Counter), 1);
+    assert_eq!(serial.shown(Model::Counter), 1);
 }

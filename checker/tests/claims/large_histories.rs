@@ -172,7 +172,7 @@ fn reason(judgement: &Judgement) -> &Reason {
     }
 }
 
-/// Repeated values and comparisons that did not say what they found: the search has to work.
+/// A history of a set with few values and many unknown outcomes, which takes a long search.
 fn hard() -> RecordedHistory {
     let schedule = Schedule {
         values: 3,
@@ -182,7 +182,8 @@ fn hard() -> RecordedHistory {
         actual: false,
         ..one_key(Model::Set, Some(Fault::Lost))
     };
-    drawn(&schedule, 1).0
+    let (history, _) = drawn(&schedule, 1);
+    history
 }
 
 #[test]

@@ -9,9 +9,13 @@ pub(super) type Changes = BTreeMap<String, Value>;
 /// The updates that took effect, by revision.
 type Log<'a> = BTreeMap<i64, (&'a Op, Changes)>;
 /// A revision, and the change unless it is a bookmark.
-type Entry = (i64, Option<(String, Value)>);
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Entry {
+    revision: i64,
+    change: Option<(String, Value)>,
+}
 
-/// No answer names a higher one, or the one before.
+/// The highest revision that is tried. It is at least two above any that an answer names.
 const REVISION_MAX: i64 = 11;
 
 fn text(value: &Value) -> String {
@@ -38,7 +42,7 @@ pub(super) fn changes(call: &Call) -> Changes {
         (_, Some(key), value) => [(text(key), value.clone().unwrap_or_default())].into(),
         (_, _, Some(Value::Map(all))) => all
             .iter()
-            .map(|it| (it.0.to_string(), it.1.clone()))
+            .map(|(key, value)| (key.to_string(), value.clone()))
             .collect(),
         _ => panic!("{call:?}"),
     }
@@ -48,7 +52,10 @@ fn entries(op: &Op) -> Vec<Entry> {
     let entry = |entry: &Value| match entry {
         Value::List(parts) => {
             let change = parts.get(1).map(|key| (text(key), parts[2].clone()));
-            (number(parts.first()).expect("a revision"), change)
+            Entry {
+                revision: number(parts.first()).expect("a revision"),
+                change,
+            }
         }
         other => panic!("{other} is no event"),
     };
@@ -69,11 +76,17 @@ pub(super) fn covers(call: &Call, key: &str) -> bool {
 /// The highest revision that an answer shows to exist.
 fn seen(op: &Op) -> Option<i64> {
     let is_read = op.input.f == F::Read;
-    let asked = number(op.input.value.as_ref()).filter(|_| is_read);
+    let asked = if is_read {
+        number(op.input.value.as_ref())
+    } else {
+        None
+    };
     let shown = entries(op)
         .into_iter()
-        .filter(|it| is_read || it.1.is_some());
-    number(told(op)).or(asked).or(shown.map(|it| it.0).max())
+        .filter(|entry| is_read || entry.change.is_some());
+    number(told(op))
+        .or(asked)
+        .or(shown.map(|entry| entry.revision).max())
 }
 
 fn watch_fits(op: &Op, log: &Log<'_>) -> bool {
@@ -81,35 +94,53 @@ fn watch_fits(op: &Op, log: &Log<'_>) -> bool {
     let (Some(first), Some(last)) = (entries.first(), entries.last()) else {
         return true;
     };
-    let from = number(op.input.value.as_ref()).unwrap_or(first.0 + i64::from(first.1.is_none()));
+    let from = number(op.input.value.as_ref())
+        .unwrap_or(first.revision + i64::from(first.change.is_none()));
     let mut due = Vec::new();
-    for (revision, (_, changes)) in log.iter().filter(|it| (from..=last.0).contains(it.0)) {
+    for (revision, (_, changes)) in log
+        .iter()
+        .filter(|&(revision, _)| (from..=last.revision).contains(revision))
+    {
         let wanted = changes
             .clone()
             .into_iter()
-            .filter(|it| covers(&op.input, &it.0));
-        due.extend(wanted.map(|it| (*revision, Some(it))));
+            .filter(|(key, _)| covers(&op.input, key));
+        due.extend(wanted.map(|change| Entry {
+            revision: *revision,
+            change: Some(change),
+        }));
     }
-    let mut events = Vec::from_iter(entries.iter().filter(|it| it.1.is_some()).cloned());
+    let mut events = Vec::from_iter(
+        entries
+            .iter()
+            .filter(|entry| entry.change.is_some())
+            .cloned(),
+    );
     events.sort();
-    entries.is_sorted_by_key(|it| (it.0, it.1.is_none())) && events == due
+    entries.is_sorted_by_key(|entry| (entry.revision, entry.change.is_none())) && events == due
 }
 
 fn read_fits(op: &Op, log: &Log<'_>) -> bool {
     let entries = entries(op);
-    let revision = number(op.input.value.as_ref()).unwrap_or_else(|| entries[entries.len() - 1].0);
+    let revision =
+        number(op.input.value.as_ref()).unwrap_or_else(|| entries[entries.len() - 1].revision);
     let mut state = BTreeMap::new();
     for (at, (_, changes)) in log.range(..=revision) {
-        state.extend(
-            changes
-                .iter()
-                .map(|it| (it.0, (*at, Some((it.0.clone(), it.1.clone()))))),
-        );
+        for (key, value) in changes {
+            let change = Some((key.clone(), value.clone()));
+            state.insert(
+                key,
+                Entry {
+                    revision: *at,
+                    change,
+                },
+            );
+        }
     }
-    state.retain(|key, it| {
-        covers(&op.input, key) && it.1.as_ref().is_some_and(|it| it.1 != Value::Null)
+    state.retain(|key, entry| {
+        covers(&op.input, key) && !matches!(entry.change, Some((_, Value::Null)))
     });
-    let mut found = Vec::from_iter(entries.into_iter().filter(|it| it.1.is_some()));
+    let mut found = Vec::from_iter(entries.into_iter().filter(|entry| entry.change.is_some()));
     found.sort();
     found
         .into_iter()
@@ -117,8 +148,11 @@ fn read_fits(op: &Op, log: &Log<'_>) -> bool {
 }
 
 fn exists(key: &str, revision: i64, log: &Log<'_>) -> bool {
-    let last = log.range(..=revision).rev().find_map(|it| it.1.1.get(key));
-    last.is_some_and(|it| *it != Value::Null)
+    let last = log
+        .range(..=revision)
+        .rev()
+        .find_map(|(_, (_, changes))| changes.get(key));
+    last.is_some_and(|value| *value != Value::Null)
 }
 
 /// The order of `docs/reference/promises.md`. Processes are clients here.
@@ -131,31 +165,39 @@ fn precedes(first: &Op, then: &Op) -> bool {
 fn finds_nothing(op: &Op, from: i64, all: &[Op], log: &Log<'_>) -> bool {
     let reads = all
         .iter()
-        .filter(|it| it.input.f == F::Read && it.input.value.is_none());
-    let found = reads.filter_map(|it| Some((seen(it)?, it)));
-    let later = found.chain(log.iter().map(|it| (it.0 - 1, it.1.0)));
-    let until = later.filter(|it| precedes(op, it.1)).map(|it| it.0).min();
+        .filter(|read| read.input.f == F::Read && read.input.value.is_none());
+    let found = reads.filter_map(|read| Some((seen(read)?, read)));
+    let later = found.chain(
+        log.iter()
+            .map(|(revision, &(update, _))| (revision - 1, update)),
+    );
+    let until = later
+        .filter(|(_, other)| precedes(op, other))
+        .map(|(revision, _)| revision)
+        .min();
     let is_absent = |at| changes(&op.input).keys().all(|key| !exists(key, at, log));
     (from..=until.unwrap_or(REVISION_MAX)).any(is_absent)
 }
 
 fn fits(all: &[Op], log: &Log<'_>) -> bool {
     let past = |op: &Op| {
-        let earlier = all.iter().filter(|it| precedes(it, op));
+        let earlier = all.iter().filter(|other| precedes(other, op));
         earlier.filter_map(seen).max()
     };
     let mut answered = all.iter().filter(|op| told(op).is_some());
     answered.all(|op| match (&op.input.f, &op.input.value) {
         (F::Watch, _) => watch_fits(op, log),
-        (F::Read, None) => read_fits(op, log) && past(op) <= entries(op).last().map(|it| it.0),
+        (F::Read, None) => {
+            read_fits(op, log) && past(op) <= entries(op).last().map(|entry| entry.revision)
+        }
         (F::Read, _) => read_fits(op, log),
         _ if told(op) == Some(&Value::Bool(false)) => {
             finds_nothing(op, past(op).unwrap_or(-1), all, log)
         }
         _ => true,
     }) && log.iter().all(|(revision, (op, changes))| {
-        let mut removed = changes.iter().filter(|it| *it.1 == Value::Null);
-        past(op) < Some(*revision) && removed.all(|it| exists(it.0, revision - 1, log))
+        let mut removed = changes.iter().filter(|&(_, value)| *value == Value::Null);
+        past(op) < Some(*revision) && removed.all(|(key, _)| exists(key, revision - 1, log))
     })
 }
 
@@ -163,7 +205,8 @@ fn extends<'a>(all: &'a [Op], rest: &'a [Op], log: &mut Log<'a>) -> bool {
     let Some((op, rest)) = rest.split_first() else {
         return fits(all, log);
     };
-    let (made, is_open) = (changes(&op.input), op.outcome == Outcome::Unknown);
+    let made = changes(&op.input);
+    let is_open = op.outcome == Outcome::Unknown;
     let revisions = match number(told(op)) {
         Some(revision) => revision..=revision,
         None if extends(all, rest, log) => return true,
@@ -175,7 +218,7 @@ fn extends<'a>(all: &'a [Op], rest: &'a [Op], log: &mut Log<'a>) -> bool {
     puts.retain(|_, value| *value != Value::Null);
     let versions = [
         Some(&made),
-        Some(&puts).filter(|it| is_open && **it != made),
+        Some(&puts).filter(|puts| is_open && **puts != made),
     ];
     revisions.into_iter().any(|revision| {
         versions.into_iter().flatten().any(|changes| {

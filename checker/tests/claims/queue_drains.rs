@@ -24,9 +24,12 @@ enum Doing {
     Drain { took: Vec<i64> },
 }
 
-/// A queue, and what is open by process. Whose outcome is unknown stays open under a number of its
-/// own.
-type State = (VecDeque<i64>, BTreeMap<u64, Doing>);
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct State {
+    queue: VecDeque<i64>,
+    /// The open operations by process. One of unknown outcome stays open under a number of its own.
+    open: BTreeMap<u64, Doing>,
+}
 
 /// A queue that is called at random. What it answers is right.
 struct Simulated<'a, R> {
@@ -47,14 +50,14 @@ impl<R: Rng> Simulated<'_, R> {
 
     fn step(&mut self) {
         let process = self.rng.random_range(0..4);
-        match self.state.1.remove(&process) {
+        match self.state.open.remove(&process) {
             None => self.call(process),
             Some(doing) => {
                 let doing = self.act(doing);
                 if self.rng.random_bool(0.5) {
                     self.end(process, &doing);
                 } else {
-                    self.state.1.insert(process, doing);
+                    self.state.open.insert(process, doing);
                 }
             }
         }
@@ -76,11 +79,11 @@ impl<R: Rng> Simulated<'_, R> {
             _ => None,
         };
         self.event(process, Kind::Invoke, word(&doing), value);
-        self.state.1.insert(process, doing);
+        self.state.open.insert(process, doing);
     }
 
     fn act(&mut self, mut doing: Doing) -> Doing {
-        let queue = &mut self.state.0;
+        let queue = &mut self.state.queue;
         match &mut doing {
             Doing::Enqueue { value, done } => {
                 if !std::mem::replace(done, true) {
@@ -134,7 +137,8 @@ fn drawn(rng: &mut impl Rng) -> Vec<Event> {
     for _ in 0..steps {
         simulated.step();
     }
-    let (events, rng) = (&mut simulated.events, simulated.rng);
+    let events = &mut simulated.events;
+    let rng = simulated.rng;
     if rng.random_bool(0.6) {
         let event = rng.random_range(0..events.len());
         let event = &mut events[event];
@@ -158,7 +162,8 @@ fn drawn(rng: &mut impl Rng) -> Vec<Event> {
 /// The events as lines, for the message of a failed test.
 fn lines(events: &[Event]) -> String {
     let line = |event: &Event| {
-        let (kind, value) = (event.kind.name(), event.value.clone().unwrap_or_default());
+        let kind = event.kind.name();
+        let value = event.value.clone().unwrap_or_default();
         format!("\n{} {kind} {} {value}", event.process, event.f)
     };
     events.iter().map(line).collect()
@@ -181,22 +186,22 @@ fn is_legal(events: &[Event]) -> bool {
                     "dequeue" => Doing::Dequeue { took: None },
                     _ => Doing::Drain { took: Vec::new() },
                 };
-                let called = |(queue, mut open): State| {
+                let called = |State { queue, mut open }| {
                     open.insert(process, doing.clone());
-                    (queue, open)
+                    State { queue, open }
                 };
                 states.into_iter().map(called).collect()
             }
             Kind::Info => {
-                let lose = |(queue, mut open): State| {
+                let lose = |State { queue, mut open }| {
                     let doing = open.remove(&process).expect("it was called");
                     open.insert(lost, doing);
-                    (queue, open)
+                    State { queue, open }
                 };
                 states.into_iter().map(lose).collect()
             }
             Kind::Ok | Kind::Fail => {
-                let fits = |(queue, mut open): State| {
+                let fits = |State { queue, mut open }| {
                     let doing = open.remove(&process).expect("it was called");
                     let is_done = match &doing {
                         Doing::Enqueue { done, .. } => *done,
@@ -204,7 +209,7 @@ fn is_legal(events: &[Event]) -> bool {
                         Doing::Drain { .. } => true,
                     };
                     let fits = is_done && Some(answer(&doing)) == event.value;
-                    fits.then_some((queue, open))
+                    fits.then_some(State { queue, open })
                 };
                 reachable(states).into_iter().filter_map(fits).collect()
             }
@@ -213,13 +218,18 @@ fn is_legal(events: &[Event]) -> bool {
     !states.is_empty()
 }
 
-/// All states to which what is open can lead.
+/// All states that the open operations can lead to.
 fn reachable(states: BTreeSet<State>) -> BTreeSet<State> {
     let mut open: Vec<State> = states.iter().cloned().collect();
     let mut reached = states;
-    while let Some((queue, doings)) = open.pop() {
+    while let Some(State {
+        queue,
+        open: doings,
+    }) = open.pop()
+    {
         for (process, doing) in &doings {
-            let (mut queue, mut doing) = (queue.clone(), doing.clone());
+            let mut queue = queue.clone();
+            let mut doing = doing.clone();
             match &mut doing {
                 Doing::Enqueue { value, done } if !*done => {
                     queue.push_back(*value);
@@ -231,7 +241,10 @@ fn reachable(states: BTreeSet<State>) -> BTreeSet<State> {
             }
             let mut doings = doings.clone();
             doings.insert(*process, doing);
-            let next = (queue, doings);
+            let next = State {
+                queue,
+                open: doings,
+            };
             if reached.insert(next.clone()) {
                 open.push(next);
             }
@@ -249,7 +262,8 @@ fn judged(events: &[Event]) -> Verdict<Call, Answer> {
 
 #[test]
 fn a_drained_queue_is_judged_as_by_brute_force() {
-    let (mut legal, mut illegal) = (0, 0);
+    let mut legal = 0;
+    let mut illegal = 0;
     for seed in all() {
         let events = drawn(&mut ChaCha8Rng::seed_from_u64(seed));
         let expected = is_legal(&events);
@@ -303,23 +317,23 @@ mod slow {
         };
         while simulated.next < elements {
             let process = simulated.rng.random_range(0..clients);
-            let doing = simulated.state.1.remove(&process);
+            let doing = simulated.state.open.remove(&process);
             if let Some(doing) = doing {
                 let doing = simulated.act(doing);
                 if simulated.rng.random_bool(0.3) {
                     simulated.event(process, Kind::Ok, "enqueue", None);
                 } else {
-                    simulated.state.1.insert(process, doing);
+                    simulated.state.open.insert(process, doing);
                 }
             } else {
                 simulated.next += 1;
                 let value = simulated.next;
                 simulated.event(process, Kind::Invoke, "enqueue", Some(Value::Int(value)));
                 let doing = Doing::Enqueue { value, done: false };
-                simulated.state.1.insert(process, doing);
+                simulated.state.open.insert(process, doing);
             }
         }
-        for (process, doing) in std::mem::take(&mut simulated.state.1) {
+        for (process, doing) in std::mem::take(&mut simulated.state.open) {
             simulated.act(doing);
             simulated.event(process, Kind::Ok, "enqueue", None);
         }
@@ -327,7 +341,7 @@ mod slow {
             simulated.event(process, Kind::Invoke, "drain", None);
         }
         let mut took = vec![Vec::new(); usize::try_from(clients).expect("they are few")];
-        for value in std::mem::take(&mut simulated.state.0) {
+        for value in std::mem::take(&mut simulated.state.queue) {
             let client = simulated.rng.random_range(0..took.len());
             took[client].push(Value::Int(value));
         }

@@ -30,9 +30,13 @@ struct Open {
 
 /// A key's value, and the open operations by process. An operation of unknown outcome stays open
 /// under a number of its own.
-type State = (Value, BTreeMap<u64, Open>);
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct State {
+    value: Value,
+    open: BTreeMap<u64, Open>,
+}
 
-/// Lets an operation take effect, if it can.
+/// The key's next value and the answer, if the operation can take effect.
 fn act(value: &Value, open: &Open) -> Option<(Value, Value)> {
     let by = match (open.f, &open.value) {
         ("write", new) => return Some((new.clone(), new.clone())),
@@ -52,7 +56,11 @@ fn act(value: &Value, open: &Open) -> Option<(Value, Value)> {
 }
 
 fn event(process: u64, kind: Kind, open: &Open) -> Event {
-    let told = open.told.clone().filter(|_| kind == Kind::Ok);
+    let told = if kind == Kind::Ok {
+        open.told.clone()
+    } else {
+        None
+    };
     let mut event = Event::new(Process::Client(process), kind, open.f.into());
     event.key = Some(Value::str("c"));
     match open.f {
@@ -68,11 +76,12 @@ fn event(process: u64, kind: Kind, open: &Open) -> Event {
 
 /// A history of which some answer may be wrong, and some are left out.
 fn drawn(rng: &mut impl Rng) -> Vec<Event> {
-    let (mut state, mut events) = (State::default(), Vec::new());
+    let mut state = State::default();
+    let mut events = Vec::new();
     let silent = [0.0, 0.0, 0.3, 1.0][rng.random_range(0..4)];
     for _ in 0..rng.random_range(4..30) {
         let process = rng.random_range(0..4);
-        let Some(mut open) = state.1.remove(&process) else {
+        let Some(mut open) = state.open.remove(&process) else {
             let (f, value) = match rng.random_range(0..12) {
                 0 => ("write", Value::str("a")),
                 1 => ("write", Value::Int(rng.random_range(-1..9))),
@@ -86,21 +95,22 @@ fn drawn(rng: &mut impl Rng) -> Vec<Event> {
             let told = None;
             let open = Open { f, value, told };
             events.push(event(process, Kind::Invoke, &open));
-            state.1.insert(process, open);
+            state.open.insert(process, open);
             continue;
         };
         if open.told.is_none() {
-            let acted = act(&state.0, &open);
+            let acted = act(&state.value, &open);
             let Some((next, told)) = acted else {
                 events.push(event(process, Kind::Fail, &open));
                 continue;
             };
-            (state.0, open.told) = (next, Some(told));
+            state.value = next;
+            open.told = Some(told);
         }
         let kind = match rng.random_range(0..20) {
             0 => Kind::Info,
             1..9 => {
-                state.1.insert(process, open);
+                state.open.insert(process, open);
                 continue;
             }
             _ => Kind::Ok,
@@ -112,7 +122,9 @@ fn drawn(rng: &mut impl Rng) -> Vec<Event> {
             });
         }
         let mut event = event(process, kind, &open);
-        event.result = event.result.filter(|_| !rng.random_bool(silent));
+        if event.result.is_some() && rng.random_bool(silent) {
+            event.result = None;
+        }
         events.push(event);
     }
     (0..)
@@ -131,13 +143,13 @@ fn is_legal(events: &[Event]) -> bool {
         };
         let next = |mut state: State| {
             if event.kind == Kind::Invoke {
-                state.1.insert(process, called_by(event));
+                state.open.insert(process, called_by(event));
                 return Some(state);
             }
-            let open = state.1.remove(&process).expect("it was called");
+            let open = state.open.remove(&process).expect("it was called");
             let fits = match event.kind {
                 Kind::Invoke | Kind::Info => {
-                    state.1.insert(lost, open);
+                    state.open.insert(lost, open);
                     return Some(state);
                 }
                 Kind::Fail => open.told.is_none(),
@@ -165,24 +177,25 @@ fn called_by(event: &Event) -> Open {
     }
 }
 
-/// All states to which what is open can lead.
+/// All states that the open operations can lead to.
 fn reachable(states: BTreeSet<State>) -> BTreeSet<State> {
     let mut left: Vec<State> = states.iter().cloned().collect();
     let mut reached = states;
-    while let Some((value, open)) = left.pop() {
-        for (process, one) in open.iter().filter(|(_, one)| one.told.is_none()) {
-            if let Some((value, told)) = act(&value, one) {
+    while let Some(State { value, open }) = left.pop() {
+        for (process, pending) in open.iter().filter(|(_, pending)| pending.told.is_none()) {
+            if let Some((value, told)) = act(&value, pending) {
                 let told = Some(told);
                 let mut open = open.clone();
                 open.insert(
                     *process,
                     Open {
                         told,
-                        ..one.clone()
+                        ..pending.clone()
                     },
                 );
-                if reached.insert((value.clone(), open.clone())) {
-                    left.push((value, open));
+                let next = State { value, open };
+                if reached.insert(next.clone()) {
+                    left.push(next);
                 }
             }
         }
@@ -192,7 +205,8 @@ fn reachable(states: BTreeSet<State>) -> BTreeSet<State> {
 
 #[test]
 fn incremented_keys_are_judged_as_by_brute_force() {
-    let (mut legal, mut illegal) = (0, 0);
+    let mut legal = 0;
+    let mut illegal = 0;
     for seed in all() {
         let events = drawn(&mut ChaCha8Rng::seed_from_u64(seed));
         let expected = is_legal(&events);
@@ -237,10 +251,8 @@ fn increments_that_were_told_the_number_need_no_search() {
         value: Some(Value::Int(1)),
     };
     for pair in 0..5_000 {
-        let (first, second) = (
-            builder.invoke(0, call.clone()),
-            builder.invoke(1, call.clone()),
-        );
+        let first = builder.invoke(0, call.clone());
+        let second = builder.invoke(1, call.clone());
         builder.complete(first, answer(2 * pair + 2));
         builder.complete(second, answer(2 * pair + 1));
     }

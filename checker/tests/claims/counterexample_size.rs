@@ -1,4 +1,4 @@
-//! Counterexamples are small, and confirmed by what is not clever.
+//! Counterexamples are small, and confirmed by brute force or a plain search.
 
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -35,9 +35,9 @@ fn counterexamples(model: Model, fault: Fault) -> Vec<Counterexample<Call, Answe
     (0..12).map(verdict).filter_map(illegal).collect()
 }
 
-/// All of them, and how many have at most so many operations.
+/// How many counterexamples there are, and how many of them have at most `operations` operations.
 fn count(found: &[Counterexample<Call, Answer>], operations: usize) -> (usize, usize) {
-    let few = |it: &&Counterexample<_, _>| it.operations.operations().len() <= operations;
+    let few = |example: &&Counterexample<_, _>| example.operations.operations().len() <= operations;
     (found.len(), found.iter().filter(few).count())
 }
 
@@ -54,7 +54,7 @@ fn offsets_that_contradict_each_other_need_no_more_than_ten_operations() {
         let found = counterexamples(Model::Log, fault);
         let (all, few) = count(&found, 10);
         assert!(all >= 8 && few == all, "{fault:?}: {few} of {all}");
-        let oracle = |it: &Counterexample<_, _>| it.confirmed_by == ConfirmedBy::Oracle;
+        let oracle = |example: &Counterexample<_, _>| example.confirmed_by == ConfirmedBy::Oracle;
         assert!(found.iter().all(oracle), "{fault:?}");
     }
 }

@@ -14,9 +14,17 @@ use testimony_history::{
 
 const KEYS: [&str; 3] = ["a1", "a2", "b"];
 
+#[derive(Clone)]
+struct StoreEvent {
+    revision: i64,
+    key: String,
+    /// Null for a removal.
+    value: Value,
+}
+
 struct ErringStore {
     random: ChaCha8Rng,
-    events: Vec<(i64, String, Value)>,
+    events: Vec<StoreEvent>,
     revision: i64,
     unknowns: u32,
 }
@@ -27,14 +35,14 @@ impl ErringStore {
     }
 
     fn has(&self, key: &str) -> bool {
-        let last = self.events.iter().rfind(|it| it.1 == key);
-        last.is_some_and(|it| it.2 != Value::Null)
+        let last = self.events.iter().rfind(|event| event.key == key);
+        last.is_some_and(|event| event.value != Value::Null)
     }
 
     fn call(&mut self, number: i64) -> Call {
         let key = Value::str(KEYS[[0, 0, 0, 1, 2][self.random.random_range(0..5)]]);
         let keys = self.random.random_bool(0.5).then(|| Value::str("a"));
-        let from = Some(self.random.random_range(0..4)).filter(|it| *it > 0);
+        let from = Some(self.random.random_range(0..4)).filter(|from| *from > 0);
         let (f, key, value) = match self.random.random_range(0..10 + number) {
             0..3 => (F::Write, Some(key), Some(Value::Int(number))),
             3..5 => (F::Remove, Some(key), None),
@@ -52,7 +60,7 @@ impl ErringStore {
             8..11 => (
                 F::Read,
                 keys,
-                from.filter(|it| *it == 2 && self.revision > 1)
+                from.filter(|from| *from == 2 && self.revision > 1)
                     .map(Value::Int),
             ),
             _ => (F::Watch, keys, from.map(Value::Int)),
@@ -73,14 +81,19 @@ impl ErringStore {
             _ => 1,
         };
         for _ in 0..times {
-            let (mut changes, errs) = (oracle::changes(call), self.errs() || self.errs());
+            let mut changes = oracle::changes(call);
+            let errs = self.errs() || self.errs();
             changes.retain(|key, value| *value != Value::Null || self.has(key) != errs);
             if changes.is_empty() {
                 return (kind, (kind == Kind::Ok).then_some(false.into()));
             }
             self.revision = (self.revision + i64::from(!self.errs())).min(8);
             self.events
-                .extend(changes.into_iter().map(|it| (self.revision, it.0, it.1)));
+                .extend(changes.into_iter().map(|(key, value)| StoreEvent {
+                    revision: self.revision,
+                    key,
+                    value,
+                }));
         }
         let told = self.revision + i64::from(self.errs());
         (kind, (kind == Kind::Ok).then_some(Value::Int(told)))
@@ -94,16 +107,16 @@ impl ErringStore {
             .map(u64::cast_signed);
         let revision = (self.revision - i64::from(self.random.random_bool(0.15))).max(0);
         let mut events = self.events.clone();
-        events.retain(|it| oracle::covers(call, &it.1));
+        events.retain(|event| oracle::covers(call, &event.key));
         if call.f == F::Watch {
-            events.retain(|it| (asked.unwrap_or(2)..=revision).contains(&it.0));
+            events.retain(|event| (asked.unwrap_or(2)..=revision).contains(&event.revision));
         } else {
-            events.retain(|it| it.0 <= asked.unwrap_or(revision));
-            let last = |key: &str| events.iter().rfind(|it| it.1 == key).cloned();
+            events.retain(|event| event.revision <= asked.unwrap_or(revision));
+            let last = |key: &str| events.iter().rfind(|event| event.key == key).cloned();
             events = KEYS
                 .into_iter()
                 .filter_map(last)
-                .filter(|it| it.2 != Value::Null)
+                .filter(|event| event.value != Value::Null)
                 .collect();
         }
         let at = self.random.random_range(0..events.len().max(1));
@@ -112,13 +125,15 @@ impl ErringStore {
             0 | 1 => drop(events.remove(at)),
             2 => events.push(events[at].clone()),
             3 => events.swap(0, at),
-            4 => events[at].0 += 1,
-            5 => events[at].2 = Value::Int(1),
-            6 => events[at].1 = "b".to_owned(),
-            7 => events[at].2 = Value::Null,
+            4 => events[at].revision += 1,
+            5 => events[at].value = Value::Int(1),
+            6 => events[at].key = "b".to_owned(),
+            7 => events[at].value = Value::Null,
             _ => {}
         }
-        let event = |it: (i64, String, Value)| Value::list([it.0.into(), Value::str(&it.1), it.2]);
+        let event = |event: StoreEvent| {
+            Value::list([event.revision.into(), Value::str(&event.key), event.value])
+        };
         let mut list = Vec::from_iter(events.into_iter().map(event));
         if call.f == F::Read || self.random.random_bool(0.5) {
             let is_early = call.f == F::Watch && self.errs();
@@ -139,13 +154,15 @@ fn history(seed: u64) -> RecordedHistory {
         revision: 0,
         unknowns: 0,
     };
-    let (mut events, mut open, mut calls) = (Vec::new(), Vec::<(i64, Call)>::new(), 0);
+    let mut events = Vec::new();
+    let mut open = Vec::<(i64, Call)>::new();
+    let mut calls = 0;
     while calls < 7 || !open.is_empty() {
         let begins = calls < 7 && open.len() < 3 && store.random.random_bool(0.4);
         let (process, call, kind, told) = if begins || open.is_empty() {
             let call = store.call(calls);
-            let mut idle = (calls..).map(|it| it % 3);
-            let process = idle.find(|it| open.iter().all(|open| open.0 != *it));
+            let mut idle = (calls..).map(|number| number % 3);
+            let process = idle.find(|process| open.iter().all(|(busy, _)| busy != process));
             let process = process.expect("a client is idle");
             open.push((process, call.clone()));
             calls += 1;
@@ -159,23 +176,26 @@ fn history(seed: u64) -> RecordedHistory {
             (process, call, kind, told)
         };
         let mut event = Event::new(Process::Client(process.cast_unsigned()), kind, call.f);
-        (event.index, event.key, event.value) = (events.len() as u64, call.key, call.value);
+        event.index = events.len() as u64;
+        event.key = call.key;
+        event.value = call.value;
         event.time = Some(event.index / [1, 4, 1, 20][(seed % 4) as usize]);
-        match event.f == F::Read && event.value.is_none() {
-            true => event.value = told,
-            false => event.result = told,
+        if event.f == F::Read && event.value.is_none() {
+            event.value = told;
+        } else {
+            event.result = told;
         }
         events.push(event);
     }
     let paired = Recording::from_events(Header::default(), events).history(Model::Watch);
-    paired.expect("the events pair").0
+    let (history, _) = paired.expect("the events pair");
+    history
 }
 
 fn verdict(history: &RecordedHistory) -> Verdict {
     let history = CompactHistory::of(Model::Watch, history);
-    judge(&history, Promise::Watch(None), Circumstances::default())
-        .0
-        .verdict
+    let (judgement, _) = judge(&history, Promise::Watch(None), Circumstances::default());
+    judgement.verdict
 }
 
 /// The changes that no operation shows are placed key by key. So a batch of unknown outcome, or two
@@ -185,7 +205,8 @@ fn watches_are_judged_as_defined() {
     let mut counts = [0, 0];
     for seed in history_seeds(600, 1) {
         let history = history(seed);
-        let (mut all, verdict) = (history.operations().to_vec(), verdict(&history));
+        let mut all = history.operations().to_vec();
+        let verdict = verdict(&history);
         for op in &mut all {
             op.process = history.client(op.process);
         }
@@ -194,7 +215,7 @@ fn watches_are_judged_as_defined() {
         let may_remove = |op: &oracle::Op| {
             oracle::changes(&op.input)
                 .values()
-                .any(|it| *it == Value::Null)
+                .any(|value| *value == Value::Null)
         };
         let is_loose = all.iter().any(may_remove)
             && open
@@ -225,5 +246,5 @@ fn watches_are_judged_as_defined() {
             Vec::from_iter(all.iter().map(told))
         );
     }
-    assert!(counts.iter().all(|it| *it >= 50), "{counts:?}");
+    assert!(counts.iter().all(|count| *count >= 50), "{counts:?}");
 }

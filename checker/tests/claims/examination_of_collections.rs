@@ -56,7 +56,7 @@ fn for_each(share: u64, mut test: impl FnMut(&Schedule, &RecordedHistory, &Exami
         let initial = Some(&schedule.initial);
         let ask = || examine(schedule.model, initial, &history).expect("it is covered");
         let said = usize::try_from(seed).ok().and_then(|seed| SAID.get(seed));
-        let said = said.map_or_else(ask, |it| it.get_or_init(ask).clone());
+        let said = said.map_or_else(ask, |cached| cached.get_or_init(ask).clone());
         let lines: Vec<String> = history.operations().iter().map(told).collect();
         let context = format!("seed {seed}: {schedule:?}\n{}\n{said:#?}", lines.join("\n"));
         test(&schedule, &history, &said, &context);
@@ -100,7 +100,7 @@ fn told(op: &updates::Op) -> String {
     )
 }
 
-/// Nothing is ever taken away, and everything is put there once.
+/// Whether the history removes and subtracts nothing, and adds each value only once.
 fn only_grows(history: &RecordedHistory, initial: &Value) -> bool {
     let mut values = Vec::new();
     for operation in history.operations() {
@@ -133,21 +133,21 @@ fn stale_answers_are_those_that_loops_find() {
             return;
         }
         let found = said.staleness.reads.iter();
-        let mut found: Vec<(u64, u64, u64)> = found
-            .map(|it| (it.operation, it.lag, it.versions))
+        let mut found: Vec<StaleAnswer> = found
+            .map(|read| StaleAnswer {
+                operation: read.operation,
+                lag: read.lag,
+                missing: read.versions,
+            })
             .collect();
         found.sort_unstable();
         let mut truth = stale(schedule.model, &schedule.initial, history);
         if counter {
-            // Of sums it is only known that they lack so many adds, or more.
-            assert!(
-                found.iter().zip(&truth).all(|(a, b)| a.2 <= b.2),
-                "{context}"
-            );
-            truth
-                .iter_mut()
-                .zip(&found)
-                .for_each(|(truth, found)| truth.2 = found.2);
+            // A sum gives only a lower bound of the adds that it lacks.
+            for (found, truth) in found.iter().zip(&mut truth) {
+                assert!(found.missing <= truth.missing, "{context}");
+                truth.missing = found.missing;
+            }
         }
         compared += u64::from(!found.is_empty());
         assert_eq!(found, truth, "{context}");
@@ -186,7 +186,8 @@ fn no_delta_below_the_least_makes_the_history_linearizable() {
 
 #[test]
 fn sequential_consistency_is_linearizability_without_times() {
-    let (mut known, mut open) = ([0, 0], 0);
+    let mut known = [0, 0];
+    let mut open = 0;
     for_each(1, |schedule, history, said, context| {
         let timeless = without_times(history);
         let truth = oracle::judge_recorded(schedule.model, Some(&schedule.initial), &timeless);
@@ -226,7 +227,8 @@ fn recorded(model: Model, rows: &[(u64, Kind, Function, Value)]) -> RecordedHist
     };
     let events = (0..).zip(rows).map(event).collect();
     let recording = Recording::from_events(Default::default(), events);
-    recording.history(model).expect("it is well formed").0
+    let (history, _) = recording.history(model).expect("it is well formed");
+    history
 }
 
 fn list(elements: &[i64]) -> Value {
@@ -239,7 +241,7 @@ use Kind::{Invoke, Ok as Done};
 use crate::simulated::{Fault, Schedule, simulate};
 use crate::timeless::without_times;
 use crate::updates;
-use crate::updates::{stale, with_earlier_reads};
+use crate::updates::{StaleAnswer, stale, with_earlier_reads};
 
 #[test]
 fn a_read_that_misses_entries_says_how_many_and_for_how_long() {
@@ -273,7 +275,7 @@ fn a_read_that_misses_entries_says_how_many_and_for_how_long() {
     );
 }
 
-/// 1 is put in, taken out and found there; and put in again, and not found.
+/// The element 1 is added, removed and still read; then it is added again, and not read.
 #[test]
 fn what_is_removed_is_stale_if_it_is_seen_and_missing_if_it_came_back() {
     let rows = [
