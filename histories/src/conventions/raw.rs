@@ -365,7 +365,7 @@ impl<'a> Raw<'a> {
         said: SuggestedOutcome,
     ) -> Result<(), ReadError> {
         if self.shape != RecordShape::Settled && self.model() != Some(Model::Own) {
-            Updates::spell_out(pair);
+            self.updates.spell_out(pair);
         }
         let not_clients = &self.conventions.not_clients;
         let is_of_client = pair.events().next().is_some_and(|first| {

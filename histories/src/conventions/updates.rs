@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use super::rules::clauses::{field, reply, yes_or_no};
 use super::rules::roles::holds_previous;
-use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, removes, writes};
+use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, SET_NX, removes, writes};
 use crate::account::words::OF_REMOVALS;
 use crate::events::event::{Event, Kind};
 use crate::models::function::Function;
@@ -43,6 +43,9 @@ pub(super) struct Updates {
     /// Whether a write without a condition was answered with 1, and with more.
     has_one: bool,
     has_more: bool,
+    /// Whether a write has a name like that of Java's `putIfAbsent`, which answers with the value
+    /// that it found.
+    has_put_if_absent: bool,
     denials: Vec<Denial>,
     comparisons: Replies,
     conditional: Replies,
@@ -93,17 +96,21 @@ fn has_removed(answer: &Value) -> Option<Value> {
 
 impl Updates {
     /// Rewrites `put-if-absent` and `get-and-set` as a `put` with a flag of that name.
-    pub(super) fn spell_out(pair: &mut Pair) {
+    pub(super) fn spell_out(&mut self, pair: &mut Pair) {
         let Some(Function::Other(name)) = pair.call.as_ref().map(|call| &call.event.f) else {
             return;
         };
-        if matches!(&**name, PUT_IF_ABSENT | GET_AND_SET) {
-            let name = Arc::clone(name);
-            pair.events_mut()
-                .for_each(|event| event.f = Function::from_name("put"));
-            if let Some(last) = pair.events_mut().last() {
-                push(last, name, Value::Bool(true));
-            }
+        self.has_put_if_absent |= &**name == PUT_IF_ABSENT;
+        let flag = match &**name {
+            PUT_IF_ABSENT | GET_AND_SET => Arc::clone(name),
+            SET_NX => PUT_IF_ABSENT.into(),
+            _ => return,
+        };
+        for event in pair.events_mut() {
+            event.f = Function::from_name("put");
+        }
+        if let Some(last) = pair.events_mut().last() {
+            push(last, flag, Value::Bool(true));
         }
     }
 

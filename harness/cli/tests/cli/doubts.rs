@@ -320,6 +320,24 @@ fn no_answer_of_an_update_is_dropped() {
         ("cas-register --initial 7", "result", "putIfAbsent,8,7", 3),
         ("cas-register --initial 1", "result", "putIfAbsent,8,1", 3),
         ("cas-register", "result", "setnx,1,1 setnx,2,1", 1),
+        (
+            "cas-register",
+            "result",
+            "putIfAbsent,2,1 putIfAbsent,3,1",
+            3,
+        ),
+        (
+            "cas-register --initial null",
+            "result",
+            "putIfAbsent,2,1 putIfAbsent,3,1",
+            1,
+        ),
+        (
+            "cas-register",
+            "result",
+            "putIfAbsent,p,1 putIfAbsent,q,1",
+            1,
+        ),
     ] {
         check(
             &rows(&format!("op,value,{field}"), history),

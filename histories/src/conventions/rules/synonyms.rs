@@ -18,6 +18,9 @@ pub(crate) fn known(word: &str) -> Option<Function> {
 
 /// A write that takes effect only if its key is absent.
 pub(crate) const PUT_IF_ABSENT: &str = "put-if-absent";
+/// Redis's form of [`PUT_IF_ABSENT`]. It answers 1 or 0, and never the value that it found
+/// (<https://redis.io/docs/latest/commands/setnx/>).
+pub(crate) const SET_NX: &str = "setnx";
 /// A write that answers with the value that it replaced.
 pub(crate) const GET_AND_SET: &str = "get-and-set";
 
@@ -29,8 +32,8 @@ pub(crate) fn of_store(word: &str) -> Option<Function> {
         ("unlink", "delete"),
         ("incrby", "increment"),
         ("decrby", "decrement"),
-        ("setnx", PUT_IF_ABSENT),
-        ("putnx", PUT_IF_ABSENT),
+        ("setnx", SET_NX),
+        ("putnx", SET_NX),
         ("putifabsent", PUT_IF_ABSENT),
         ("setifabsent", PUT_IF_ABSENT),
         ("putifnotexists", PUT_IF_ABSENT),
@@ -53,7 +56,10 @@ pub(crate) fn of_store(word: &str) -> Option<Function> {
 pub(crate) fn writes(f: &Function) -> bool {
     match f {
         Function::Write => true,
-        Function::Other(word) => matches!(&**word, "put" | "set" | PUT_IF_ABSENT | GET_AND_SET),
+        Function::Other(word) => matches!(
+            &**word,
+            "put" | "set" | PUT_IF_ABSENT | SET_NX | GET_AND_SET
+        ),
         _ => false,
     }
 }

@@ -114,8 +114,11 @@ impl ClauseInference<'_> {
                 };
             }
             let has_other_writer = self.updates.completed > 0 || !updates.iter().any(echoes);
+            // In a store of numbers that starts with 1, every `putIfAbsent` finds 1.
+            let may_start_filled =
+                self.starts_filled || (self.updates.has_put_if_absent && written.has_others);
             update.value == Value::Int(1)
-                && (self.starts_filled
+                && (may_start_filled
                     || written.reads_one
                     || (is_written(update) && has_other_writer))
         };
