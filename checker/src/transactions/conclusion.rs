@@ -13,11 +13,15 @@ use crate::spec::verdict::{Exhausted, PartitionWitness, Reason, Standing, Verdic
 /// a smaller one.
 const SHARED_MAX: usize = 4;
 
+/// Runs work that cannot change the verdict, and gives it a budget.
+pub(super) type AfterVerdict<'a> = &'a dyn Fn(&mut dyn FnMut(&Budget));
+
 /// The verdict and, if `surveys`, a contradiction for each of the weakest broken levels.
 pub(super) fn conclude(
     ladder: &Ladder<'_>,
     surveys: bool,
     budget: &Budget,
+    after_verdict: AfterVerdict<'_>,
 ) -> (Verdict, Assessment) {
     let first_asked = |standing: Standing| {
         let mut asked = ladder.question.levels.iter().copied();
@@ -49,10 +53,26 @@ pub(super) fn conclude(
         .iter()
         .copied()
         .filter(|&level| surveys && Some(level) != weakest);
-    let shown: Vec<Level> = weakest.into_iter().chain(others).collect();
-    match contradictions(ladder, &shown, budget) {
-        Ok(found) => assessment.contradictions = found,
-        Err(problem) => return withdrawn(Reason::EvidenceFailed(problem), worst),
+    let mut explained = Vec::new();
+    for level in weakest.into_iter().chain(others) {
+        // If no level was asked for, each broken level is a part of the answer.
+        let is_needed = Some(level) == weakest || worst.is_none();
+        let mut result = Ok(());
+        if is_needed {
+            result = explain_level(ladder, level, budget, &mut explained);
+        } else {
+            after_verdict(&mut |budget| {
+                if !budget.stopped() {
+                    result = explain_level(ladder, level, budget, &mut explained);
+                }
+            });
+        }
+        if let Err(problem) = result {
+            return withdrawn(Reason::EvidenceFailed(problem), worst);
+        }
+    }
+    for ExplainedLevel { contradiction, .. } in explained {
+        assessment.contradictions.push(contradiction);
     }
     let first = assessment.contradictions.first();
     if let Some((asked, found)) = refuted.zip(first)
@@ -126,33 +146,41 @@ fn unrefuted(ladder: &Ladder<'_>, assessment: &mut Assessment) -> Verdict {
     )
 }
 
-/// A contradiction for each level, unless brute force finds that an earlier one breaks that level
-/// too.
-fn contradictions(
+/// A contradiction, and the transactions that it consists of.
+struct ExplainedLevel {
+    contradiction: Contradiction,
+    part: Vec<Transaction>,
+}
+
+/// Adds a contradiction for a broken level to `explained`, unless brute force finds that an earlier
+/// one breaks that level too.
+fn explain_level(
     ladder: &Ladder<'_>,
-    levels: &[Level],
+    level: Level,
     budget: &Budget,
-) -> Result<Vec<Contradiction>, String> {
-    let mut found: Vec<(Contradiction, Vec<Transaction>)> = Vec::new();
-    for &level in levels {
-        if let Some((earlier, _)) = found.iter_mut().find(|(found, part)| {
-            part.len() <= SHARED_MAX
-                && oracle::holds_from(&found.first_values, part, level) == Some(false)
-        }) {
-            earlier.levels.push(level);
-        } else if let Some(suspects) = ladder.refutation(level) {
-            found.push(explain::contradiction(
-                &ladder.decider,
-                level,
-                suspects,
-                budget,
-            )?);
+    explained: &mut Vec<ExplainedLevel>,
+) -> Result<(), String> {
+    for ExplainedLevel {
+        contradiction,
+        part,
+    } in explained.iter_mut()
+    {
+        if part.len() <= SHARED_MAX
+            && oracle::holds_from(&contradiction.first_values, part, level) == Some(false)
+        {
+            contradiction.levels.push(level);
+            return Ok(());
         }
     }
-    Ok(found
-        .into_iter()
-        .map(|(contradiction, _)| contradiction)
-        .collect())
+    if let Some(suspects) = ladder.refutation(level) {
+        let (contradiction, part) =
+            explain::contradiction(&ladder.decider, level, suspects, budget)?;
+        explained.push(ExplainedLevel {
+            contradiction,
+            part,
+        });
+    }
+    Ok(())
 }
 
 fn anomalies(ladder: &Ladder<'_>, contradictions: &[Contradiction]) -> Vec<String> {

@@ -100,11 +100,21 @@ impl<'a> Survey<'a> {
     /// The verdict on what was asked for, and a contradiction for the weakest broken levels. If no
     /// level was asked for, only strict serializability passes and only read uncommitted fails.
     pub fn conclude(self, budget: &Budget) -> (Judgement, Assessment) {
+        self.conclude_within(budget, &|explain| explain(budget))
+    }
+
+    /// Like [`Survey::conclude`], but `after_verdict` gives the budget for explaining each level
+    /// that was not asked for. If that budget has stopped, the level gets no contradiction.
+    pub fn conclude_within(
+        self,
+        budget: &Budget,
+        after_verdict: conclusion::AfterVerdict<'_>,
+    ) -> (Judgement, Assessment) {
         let history = self.ladder.decider.history;
         let operations = history.spans().len() - history.stand_ins();
         let (verdict, assessment) = match history.audits() {
             Some(audits) => bank::assess(audits, operations, self.ladder.question),
-            None => conclusion::conclude(&self.ladder, self.is_whole, budget),
+            None => conclusion::conclude(&self.ladder, self.is_whole, budget, after_verdict),
         };
         let judgement = Judgement {
             verdict,

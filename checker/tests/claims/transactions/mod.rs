@@ -7,6 +7,8 @@ mod reading;
 mod tiny;
 
 use std::collections::HashSet;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use prerequisites::history_seeds;
 use testimony_checker::transactions::{
@@ -59,6 +61,28 @@ fn survey(history: &Transactions) -> Assessment {
     let budget = Budget::for_tests();
     let (_, assessment) = Survey::of(history, &asking(&[]), &budget).conclude(&budget);
     assessment
+}
+
+#[test]
+fn the_budget_for_other_levels_changes_no_verdict() {
+    let budget = Budget::for_tests();
+    let spent = Budget {
+        stop: Some(Arc::new(AtomicBool::new(true))),
+        ..Budget::for_tests()
+    };
+    let question = asking(&[Level::ReadCommitted]);
+    let mut left_out = 0;
+    for seed in 0..100 {
+        let history = Transactions::of_recording(&tiny::recording(seed)).unwrap();
+        let survey = || Survey::of(&history, &question, &budget);
+        let (whole, explained) = survey().conclude(&budget);
+        let (hurried, brief) = survey().conclude_within(&budget, &|explain| explain(&spent));
+        assert_eq!(hurried.verdict, whole.verdict, "seed {seed}");
+        let needed = usize::from(whole.verdict.counterexample().is_some());
+        assert_eq!(brief.contradictions.len(), needed, "seed {seed}");
+        left_out += explained.contradictions.len() - needed;
+    }
+    assert!(left_out > 0);
 }
 
 #[test]

@@ -50,7 +50,8 @@ fn survey(database: &Database, limits: &Limits) -> Judged {
     let mut survey = Survey::of_asked(history, question, &budget);
     let seconds = watch.seconds();
     limits.search_after_verdict(|budget| survey.add_other_levels(budget));
-    let (judgement, levels) = survey.conclude(&budget);
+    let (judgement, levels) =
+        survey.conclude_within(&budget, &|explain| limits.search_after_verdict(explain));
     let mut judged = Judged::new(judgement, seconds);
     judged.detail.levels = Some(levels);
     judged
