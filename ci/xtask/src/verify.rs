@@ -101,7 +101,8 @@ impl Background {
     }
 
     fn wait(mut self) -> Result<()> {
-        let (status, arguments) = (self.child.wait()?, &self.arguments);
+        let status = self.child.wait()?;
+        let arguments = &self.arguments;
         ensure!(status.success(), "`cargo {arguments}` failed: {status}");
         Ok(())
     }

@@ -57,7 +57,7 @@ impl Store {
     }
 
     fn answer(&mut self, request: &str) -> io::Result<(u16, String)> {
-        let parts = Vec::from_iter(request.split([' ', '/']).filter(|it| !it.is_empty()));
+        let parts = Vec::from_iter(request.split([' ', '/']).filter(|part| !part.is_empty()));
         Ok(match parts[..] {
             ["GET", "kv", key, ..] => match self.values.get(key) {
                 Some(value) => (200, value.clone()),

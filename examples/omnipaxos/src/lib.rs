@@ -50,10 +50,14 @@ impl Replica for Node {
 
     fn start(setup: &Setup, disk: &Saved) -> Result<Self, StartError> {
         let mut config = OmniPaxosConfig::default();
-        let (cluster, server) = (&mut config.cluster_config, &mut config.server_config);
+        let cluster = &mut config.cluster_config;
+        let server = &mut config.server_config;
         cluster.nodes = setup.nodes.iter().map(|it| it.0).collect();
-        (cluster.configuration_id, server.pid, server.buffer_size) = (1, setup.id.0, 64);
-        (server.election_tick_timeout, server.resend_message_tick_timeout) = (10, 20);
+        cluster.configuration_id = 1;
+        server.pid = setup.id.0;
+        server.buffer_size = 64;
+        server.election_tick_timeout = 10;
+        server.resend_message_tick_timeout = 20;
         let unsaved = Rc::new(RefCell::new(vec![None]));
         let life = disk.starts + 1;
         let paxos = config.build(Buffered(disk.clone(), Rc::clone(&unsaved)));
@@ -78,7 +82,7 @@ impl Replica for Node {
             }
             Input::Request { ticket, request: Request::Snapshot } => {
                 let refusal = self.paxos.snapshot(None, true).err();
-                let reply = refusal.map_or(Reply::Done, |it| Reply::Refused(it.to_string()));
+                let reply = refusal.map_or(Reply::Done, |error| Reply::Refused(error.to_string()));
                 outputs.push(Output::Reply { ticket, reply });
             }
             Input::Request { ticket, request } if self.view().role == Role::Leader => {
@@ -105,14 +109,16 @@ impl Replica for Node {
                 outputs.extend((node == self.paxos.get_pid()).then_some(reply));
                 self.applied += 1;
             } else if let LogEntry::Snapshotted(it) = entry {
-                (self.store, self.applied) = (Store::default(), it.trimmed_idx);
+                self.store = Store::default();
+                self.applied = it.trimmed_idx;
                 it.snapshot.0.iter().for_each(|call| drop(execute(&mut self.store, &call.2)));
             }
         }
     }
 
     fn view(&self) -> View {
-        let (ballot, leader) = (self.paxos.get_promise(), self.paxos.get_current_leader());
+        let ballot = self.paxos.get_promise();
+        let leader = self.paxos.get_current_leader();
         let leads = leader == Some((self.paxos.get_pid(), true));
         View {
             role: if leads { Role::Leader } else { Role::Follower },

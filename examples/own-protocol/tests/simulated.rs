@@ -139,7 +139,8 @@ fn the_chain_acknowledges_no_update_while_any_of_its_nodes_is_dead() {
 #[test]
 fn a_seed_is_a_run() {
     let plan = plan("chain", 3, |_| {});
-    let (one, other) = (run(&plan), run(&plan));
+    let one = run(&plan);
+    let other = run(&plan);
     assert!(one.history == other.history && one.injections == other.injections);
 }
 

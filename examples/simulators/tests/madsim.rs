@@ -10,7 +10,8 @@ fn verdict(mistake: bool) -> Verdict<CellInput, CellOutput> {
     let sim = Runtime::with_seed_and_config(1, Default::default());
     let node = |number: u64| sim.create_node().ip([10, 0, 0, number as u8].into()).build();
     node(9).spawn(async {
-        let (socket, mut value) = (Endpoint::bind("10.0.0.9:1").await.unwrap(), [0]);
+        let socket = Endpoint::bind("10.0.0.9:1").await.unwrap();
+        let mut value = [0];
         // A byte replaces the value; an empty message only reads it.
         while let Ok((_, client)) = socket.recv_from(0, &mut value).await {
             socket.send_to(client, 0, &value).await.unwrap();
@@ -19,7 +20,8 @@ fn verdict(mistake: bool) -> Verdict<CellInput, CellOutput> {
     let shared = Arc::new(Mutex::new(History::builder()));
     let clients = [1, 2, 3].map(|process| (process, shared.clone())).map(|(process, shared)| {
         node(process).spawn(async move {
-            let (socket, history) = (Endpoint::bind("0.0.0.0:1").await?, || shared.lock().unwrap());
+            let socket = Endpoint::bind("0.0.0.0:1").await?;
+            let history = || shared.lock().unwrap();
             for mut value in (1..20).map(|round| [round * 3 + process as u8]) {
                 let write = history().invoke(process, Write(i64::from(value[0]).into()));
                 socket.send_to("10.0.0.9:1", 0, &value).await?;

@@ -9,7 +9,8 @@ use turmoil::net::UdpSocket;
 fn verdict(mistake: bool) -> Verdict<CellInput, CellOutput> {
     let mut sim = turmoil::Builder::new().rng_seed(1).build();
     sim.host("server", || async {
-        let (socket, mut value) = (UdpSocket::bind("0.0.0.0:1").await?, [0]);
+        let socket = UdpSocket::bind("0.0.0.0:1").await?;
+        let mut value = [0];
         loop {
             // A byte replaces the value; an empty message only reads it.
             let (_, client) = socket.recv_from(&mut value).await?;

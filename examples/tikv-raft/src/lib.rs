@@ -37,7 +37,8 @@ impl Replica for Node {
             check_quorum: setup.truth("check-quorum")?,
             ..Config::new(setup.id.0)
         };
-        let (mut saved, logger) = (disk.clone(), slog::Logger::root(slog::Discard, slog::o!()));
+        let mut saved = disk.clone();
+        let logger = slog::Logger::root(slog::Discard, slog::o!());
         let voters = setup.nodes.iter().map(|it| it.0).collect();
         saved.snapshot.mut_metadata().mut_conf_state().voters = voters;
         let raw = RawNode::new(&config, saved, &logger).map_err(|e| setup.refuse(e.to_string()))?;
@@ -70,7 +71,7 @@ impl Replica for Node {
         if self.raw.raft.raft_log.applied > self.raw.store().compacted() + self.log_limit {
             self.serve(0, Request::Snapshot, outputs);
         }
-        for read in self.reads.extract_if(.., |it| it.index <= self.raw.raft.raft_log.applied) {
+        for read in self.reads.extract_if(.., |read| read.index <= self.raw.raft.raft_log.applied) {
             let (ticket, query) = from_slice(&read.request_ctx).expect("`serve` wrote it");
             outputs.push(Output::Reply { ticket, reply: Reply::Answer(self.store.query(&query)) });
         }
@@ -125,7 +126,10 @@ impl Node {
             _ if role != Role::Leader => Some(Reply::NotLeader { leader }),
             Request::Apply { command, .. } => {
                 let data = to_vec(&(self.raw.raft.id, ticket, command)).expect("it is plain data");
-                self.raw.propose(Vec::new(), data).err().map(|it| Reply::Refused(it.to_string()))
+                self.raw
+                    .propose(Vec::new(), data)
+                    .err()
+                    .map(|error| Reply::Refused(error.to_string()))
             }
             Request::Transfer(to) => {
                 self.raw.transfer_leader(to.0);
@@ -138,13 +142,13 @@ impl Node {
     fn handle_ready(&mut self, outputs: &mut Outputs) {
         let mut ready = self.raw.ready();
         let snapshot = (!ready.snapshot().is_empty()).then(|| ready.snapshot().clone());
-        snapshot.iter().for_each(|it| self.store = restore(it));
+        snapshot.iter().for_each(|snapshot| self.store = restore(snapshot));
         if ready.must_sync() || ready.hs().is_some() {
             let hard = self.raw.raft.hard_state();
             self.save(Record::Ready(hard, snapshot, ready.take_entries()), outputs);
         }
         // A new leader's first entry is empty.
-        for entry in ready.committed_entries().iter().filter(|it| !it.data.is_empty()) {
+        for entry in ready.committed_entries().iter().filter(|entry| !entry.data.is_empty()) {
             let (node, ticket, command): (u64, _, _) =
                 from_slice(&entry.data).expect("`serve` wrote it");
             let reply = Output::Reply { ticket, reply: Reply::Applied(self.store.apply(&command)) };

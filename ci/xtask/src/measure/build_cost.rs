@@ -32,7 +32,8 @@ struct Cost {
 
 impl fmt::Display for Cost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (processor, clock) = (self.processor, self.clock);
+        let processor = self.processor;
+        let clock = self.clock;
         let ending = if self.failed { ", and failed" } else { "" };
         write!(
             f,
@@ -45,8 +46,10 @@ impl fmt::Display for Cost {
 /// It fails if one of them fails in the working tree, or costs too much beside the baseline.
 pub(crate) fn compare(commit: &str) -> Result<()> {
     let hash = hash_of(commit)?;
-    let (old, new) = (clone_of(&hash)?, copy_of_working_tree()?);
-    let (old, new) = (old.path(), new.path());
+    let old = clone_of(&hash)?;
+    let new = copy_of_working_tree()?;
+    let old = old.path();
+    let new = new.path();
     for sources in [old, new] {
         ensure!(!cost_of(sources, "fetch")?.failed, "`cargo fetch` failed");
     }
