@@ -24,7 +24,7 @@ const OF_COMMANDS: &str = "--test=cli";
 /// case of the commands starts the program, so those keep their number.
 const TIMES: u32 = 3;
 
-/// Most slow tests wait for their clusters, so more of them run at once than there are cores.
+/// Many tests wait for their clusters, so more of them run at once than there are cores.
 const THREADS_PER_CORE: usize = 2;
 
 /// Checks format, layers, tidiness and lints, and runs the README's tests and the slow ones.
@@ -44,7 +44,7 @@ pub(crate) fn run() -> Result<()> {
     let commands = slow_tests(OF_COMMANDS, 1);
     let libraries = slow_tests(OF_LIBRARIES, TIMES);
     let _ = quick_build.wait();
-    cargo(&words(TESTS), &[])?;
+    cargo(&words(TESTS), &[test_threads()])?;
     no_warnings(TESTS)?;
     lints
         .wait()
@@ -54,12 +54,17 @@ pub(crate) fn run() -> Result<()> {
 }
 
 fn slow_tests(programs: &str, times: u32) -> Result<()> {
-    let threads = THREADS_PER_CORE * thread::available_parallelism().map_or(1, usize::from);
-    let arguments = format!("{SLOW_TESTS} {programs} -- --test-threads={threads}");
+    let arguments = format!("{SLOW_TESTS} {programs}");
     cargo(
         &words(&arguments),
-        &[("TESTIMONY_TIMES", times.to_string())],
+        &[("TESTIMONY_TIMES", times.to_string()), test_threads()],
     )
+}
+
+/// The variable that says how many tests run at once.
+fn test_threads() -> (&'static str, String) {
+    let cores = thread::available_parallelism().map_or(1, usize::from);
+    ("RUST_TEST_THREADS", (THREADS_PER_CORE * cores).to_string())
 }
 
 fn words(arguments: &str) -> Vec<&str> {

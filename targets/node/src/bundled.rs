@@ -1,5 +1,5 @@
 //! The server of a bundled protocol, by its name. Generic code is compiled with its caller, so
-//! this stands here and not in the command line, which `--release` does not optimise.
+//! this stands here and not in the command line, which `--release` optimises less.
 
 use futures_util::future::BoxFuture;
 use testimony_consensus::protocols::{self, Task};

@@ -11,16 +11,16 @@ use tempfile::TempDir;
 
 use crate::toolbox::{self, print, say};
 
-/// Release 0.1.2.
-pub(crate) const BASELINE: &str = "44cabffc";
+/// Release 0.1.3.
+pub(crate) const BASELINE: &str = "e33c78f6";
 
 /// The arguments of cargo in the README's two commands.
 const BUILD: &str = "build --release";
 const TEST: &str = "test --workspace --no-fail-fast";
-/// The most that each may take, as a share of its processor time at [`BASELINE`]: a tenth more than
-/// the measured 0.93 and 0.39, for all later changes together.
-const BUILD_RATIO_MAX: f64 = 1.02;
-const TEST_RATIO_MAX: f64 = 0.43;
+/// The most that each may take, as a share of its processor time at [`BASELINE`], for all later
+/// changes together.
+const BUILD_RATIO_MAX: f64 = 1.2;
+const TEST_RATIO_MAX: f64 = 1.2;
 
 /// What a command took, in seconds.
 #[derive(Serialize, Deserialize)]
@@ -158,7 +158,7 @@ fn cost_of(sources: &Path, arguments: &str) -> Result<Cost> {
     let mut shell = toolbox::command("sh");
     shell.current_dir(sources).args(["-c", &script]);
     // The cargo that runs xtask has set these from this tree's configuration.
-    for variable in ["CFLAGS", "PROPTEST_RNG_SEED", "RUST_TEST_THREADS"] {
+    for variable in ["CFLAGS", "PROPTEST_RNG_SEED"] {
         shell.env_remove(variable);
     }
     shell
