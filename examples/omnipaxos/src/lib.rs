@@ -52,7 +52,7 @@ impl Replica for Node {
         let mut config = OmniPaxosConfig::default();
         let cluster = &mut config.cluster_config;
         let server = &mut config.server_config;
-        cluster.nodes = setup.nodes.iter().map(|it| it.0).collect();
+        cluster.nodes = setup.nodes.iter().map(|node| node.0).collect();
         cluster.configuration_id = 1;
         server.pid = setup.id.0;
         server.buffer_size = 64;
@@ -108,10 +108,10 @@ impl Replica for Node {
                 let reply = Output::Reply { ticket, reply: execute(&mut self.store, &request) };
                 outputs.extend((node == self.paxos.get_pid()).then_some(reply));
                 self.applied += 1;
-            } else if let LogEntry::Snapshotted(it) = entry {
+            } else if let LogEntry::Snapshotted(snapshotted) = entry {
                 self.store = Store::default();
-                self.applied = it.trimmed_idx;
-                it.snapshot.0.iter().for_each(|call| drop(execute(&mut self.store, &call.2)));
+                self.applied = snapshotted.trimmed_idx;
+                snapshotted.snapshot.0.iter().for_each(|call| drop(execute(&mut self.store, &call.2)));
             }
         }
     }
@@ -124,7 +124,7 @@ impl Replica for Node {
             role: if leads { Role::Leader } else { Role::Follower },
             // Two nodes may lead under one number, since a ballot includes its node.
             term: u64::from(ballot.n) * 100 + ballot.pid,
-            leader: leader.map(|it| NodeId(it.0)),
+            leader: leader.map(|(leader, _)| NodeId(leader)),
             ..View::default()
         }
     }
@@ -138,7 +138,7 @@ impl Replica for Node {
         let (message, ..) = numbered;
         let (kind, bytes) = match message {
             Message::BLE(_) => ("heartbeat", 40),
-            Message::SequencePaxos(it) => match it.msg {
+            Message::SequencePaxos(message) => match message.msg {
                 Prepare(_) | PrepareReq(_) => ("prepare", 64),
                 Promise(_) => ("promise", 500),
                 AcceptSync(_) => ("sync", 1_000),
