@@ -42,7 +42,9 @@ pub(super) fn kept<I: Clone, O: Clone>(
         match is_illegal(filter(shrunk, |other| other.call != operation.call)) {
             Some(false) => "without it the rest is linearizable",
             None => "without it the rest is too hard to check",
-            Some(true) if judge.is_pure(operation) => "it could go, but no pass got to it",
+            Some(true) if judge.is_pure(operation) => {
+                "it could be removed, but no shrinking pass tried that"
+            }
             Some(true) => "it may change the state, so the rest alone would prove nothing",
         }
     };

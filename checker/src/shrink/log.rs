@@ -61,7 +61,10 @@ pub(crate) struct Pass {
 }
 
 impl Pass {
-    pub(crate) const SUSPECTS: Pass = Pass::new("suspects", "keep only what the object suspects");
+    pub(crate) const SUSPECTS: Pass = Pass::new(
+        "suspects",
+        "keep only the operations that the model's check suspects",
+    );
     pub(crate) const ELEMENTS: Pass =
         Pass::new("elements", "leave out all operations on some elements");
     pub(crate) const EXCERPT: Pass = Pass::new("excerpt", "keep some offsets or turns");

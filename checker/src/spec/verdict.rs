@@ -340,7 +340,10 @@ impl fmt::Display for Reason {
                 f.write_str(how)
             }
             Reason::EvidenceFailed(what) => {
-                write!(f, "the evidence did not hold, which is our bug: {what}")
+                write!(
+                    f,
+                    "the evidence did not hold, which is a bug in Testimony: {what}"
+                )
             }
         }
     }

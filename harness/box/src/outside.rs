@@ -69,7 +69,8 @@ fn start(mut supervisor: Command, order: &Order) -> io::Result<(Child, ChildStdi
         .stdout(Stdio::piped())
         .spawn()?;
     let pipes = child.stdin.take().zip(child.stdout.take());
-    let (mut input, output) = pipes.ok_or_else(|| io::Error::other("the box has no pipes"))?;
+    let (mut input, output) =
+        pipes.ok_or_else(|| io::Error::other("the virtual lab's supervisor has no pipes"))?;
     // A supervisor that refuses may do so before it reads.
     let _ = writeln!(input, "{line}");
     Ok((child, input, output))
@@ -85,7 +86,7 @@ fn finish(
     match last? {
         Some(Note::Ended(account)) => Ok(account),
         _ => Err(io::Error::other(format!(
-            "the box ended without a word ({status})"
+            "the virtual lab's supervisor ended without a result ({status})"
         ))),
     }
 }

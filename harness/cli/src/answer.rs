@@ -33,7 +33,7 @@ pub(crate) struct Answer<T> {
 pub(crate) struct WithNext<T> {
     #[serde(flatten)]
     fields: T,
-    /// The shell command that leads on, which prints JSON too. Null if nothing is left to do.
+    /// The next shell command to run, which prints JSON too. Null if nothing is left to do.
     next: Option<String>,
     /// What you have to do before that command, such as `fix the bug`.
     before_next: Option<&'static str>,

@@ -371,8 +371,8 @@ const PAXOS_REUSED_ROUND: Facts = Facts {
     summary: "two proposers may use the same round: the number does not say whose it is",
     incident: "Paxos Made Simple, section 2.5: different proposers choose their numbers from disjoint \
                sets of numbers",
-    shows: "two leaders of one ballot when two nodes campaign at the same time: acceptors hold the \
-            action of one or the other for chosen",
+    shows: "two leaders of one ballot when two nodes campaign at the same time: acceptors \
+            disagree about which action was chosen",
 };
 const PAXOS_OWN_VALUE: Facts = Facts {
     name: "paxos-own-value",

@@ -114,7 +114,12 @@ impl fmt::Display for Census {
         let told = self.counts.iter().enumerate();
         for (place, count) in told.filter(|(place, count)| *place == 0 || count.number > 0) {
             let separator = if place == 0 { "" } else { "; " };
-            write!(f, "{separator}{} {}", count.number, count.name)?;
+            // The names are also keys of released JSON, so only the text has the plainer word.
+            let words = match count.name {
+                EXCUSED => "explained by unknown outcomes",
+                name => name,
+            };
+            write!(f, "{separator}{} {words}", count.number)?;
             let mut examples: Vec<String> = count.examples.iter().map(short).collect();
             if !examples.is_empty() {
                 if count.number > examples.len() as u64 {

@@ -33,7 +33,8 @@ impl Stopped {
     ) -> io::Result<Self> {
         let numbers = numbers_below(supervisor.id());
         let outside = |inside: i32| {
-            let missing = || io::Error::other(format!("/proc lacks process {inside} of the box"));
+            let missing =
+                || io::Error::other(format!("/proc lacks process {inside} of the virtual lab"));
             numbers.get(&inside).copied().ok_or_else(missing)
         };
         let mut stopped = Stopped {

@@ -89,9 +89,9 @@ impl Regressions<'_> {
         let files = files();
         let mut tried = files.iter().map(|file| {
             let hint = if program::is_running() {
-                "mend or delete that file, or pass --no-regressions"
+                "fix or delete that file, or pass --no-regressions"
             } else {
-                "mend or delete that file"
+                "fix or delete that file"
             };
             let described = |error: anyhow::Error| error.context(file.display().to_string());
             self.try_one(file).map_err(|failure| match failure {

@@ -300,6 +300,17 @@ impl RunResult {
             counted(self.summary.leader_changes, "election") + " won",
         )
     }
+
+    /// The kinds of faults that took effect.
+    pub(crate) fn faults_in_words(&self) -> String {
+        let injections = self.summary.injections.iter();
+        let verified = injections.filter(|(_, counts)| counts.verified > 0);
+        let kinds = Vec::from_iter(verified.map(|(kind, _)| kind.to_string()));
+        if kinds.is_empty() {
+            return "no fault recorded".to_owned();
+        }
+        kinds.join(", ")
+    }
 }
 
 fn micros(time: Duration) -> u64 {

@@ -83,7 +83,7 @@ pub(crate) enum Command {
     /// Run a cluster under faults and check its history.
     #[command(after_help = examples::RUN)]
     Run(RunArguments),
-    /// Search for bugs with many different runs, whose faults strike at rare events.
+    /// Search for bugs with many different runs, which inject faults at rare events.
     #[command(after_help = examples::HUNT)]
     Hunt(HuntArguments),
     /// Simulate many seeds in virtual time, and keep the runs that fail.
@@ -110,7 +110,7 @@ pub(crate) enum Command {
     /// Measure how often a run's finding shows, or prove with that rate that it is fixed.
     #[command(after_help = examples::CONFIRM)]
     Confirm(ConfirmArguments),
-    /// Find the commit that brought in a run's finding, even if it is rare.
+    /// Find the commit that introduced a run's finding, even if it is rare.
     #[command(after_help = examples::BISECT)]
     Bisect(BisectArguments),
     /// Keep a finding's plan as a regression, which run and hunt try first.

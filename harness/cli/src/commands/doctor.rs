@@ -21,9 +21,9 @@ use crate::shell::program;
 /// Something that a lab or a system needs, with advice if it is missing.
 #[derive(Serialize)]
 struct Prerequisite {
-    /// Its name.
+    /// The feature or program that is needed.
     what: String,
-    /// What to do, if it is missing.
+    /// How to get the prerequisite, if it is missing.
     missing: Option<String>,
 }
 
@@ -45,13 +45,13 @@ struct DoctorJson<'a> {
 
 #[derive(Serialize)]
 struct LabJson<'a> {
-    /// Its name.
+    /// The name that `--lab` takes.
     name: &'static str,
-    /// Whether it works on this machine.
+    /// Whether the lab works on this machine.
     works: bool,
-    /// What it needs.
+    /// The lab's prerequisites.
     needs: &'a [Prerequisite],
-    /// The faults that it can inject, if it works.
+    /// The faults that the lab can inject, if it works.
     faults: &'a BTreeSet<FaultKind>,
 }
 
@@ -150,7 +150,7 @@ fn virtual_lab() -> Examined {
         kind: LabKind::Virtual,
         works: missing.is_none(),
         needs: vec![Prerequisite {
-            what: "the box".to_owned(),
+            what: "virtual time".to_owned(),
             missing,
         }],
         faults: possible(LabKind::Virtual).collect(),

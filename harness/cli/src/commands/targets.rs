@@ -28,19 +28,19 @@ pub(crate) fn run(arguments: &TargetsArguments) -> Result<RunOutcome, Failure> {
 
 #[derive(Serialize)]
 struct TargetJson<'a> {
-    /// Its name.
+    /// The name that `--target` takes.
     name: &'a str,
-    /// Its modes.
+    /// The modes for `--target NAME:MODE`.
     modes: &'a [String],
-    /// The labs that it runs in.
+    /// The labs that the target runs in.
     labs: &'a [String],
-    /// The models of its workloads.
+    /// The models of the target's workloads.
     models: Vec<&'static str>,
-    /// The bugs that can be planted in it.
+    /// The bugs that `--bug` can plant.
     bugs: Vec<&'a str>,
-    /// The faults that it supports.
+    /// The faults that the target supports.
     faults: Vec<&'static str>,
-    /// Its settings, with their defaults.
+    /// The target's settings, with their defaults.
     settings: &'a BTreeMap<String, String>,
 }
 

@@ -113,7 +113,7 @@ pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
         match entry.header().entry_type() {
             EntryType::Regular => {}
             EntryType::Directory | EntryType::XGlobalHeader => continue,
-            _ => bail!("{name:?} is no plain file"),
+            _ => bail!("{name:?} is not a regular file"),
         }
         // Hidden files at the top of a run are this program's own marks, and may name any folder.
         let mut inside = name.iter().filter(|part| *part != ".").skip(1);
@@ -287,8 +287,8 @@ mod tests {
         for (name, kind, size, why) in [
             ("../beside", EntryType::Regular, 0, "outside"),
             ("/beside", EntryType::Regular, 0, "outside"),
-            ("run/link", EntryType::Symlink, 0, "no plain file"),
-            ("run/link", EntryType::Link, 0, "no plain file"),
+            ("run/link", EntryType::Symlink, 0, "not a regular file"),
+            ("run/link", EntryType::Link, 0, "not a regular file"),
             ("run/huge", EntryType::Regular, BYTES_MAX + 1, "at most"),
         ] {
             let folder = tempfile::tempdir().unwrap();

@@ -63,8 +63,8 @@ pub(crate) struct JudgedRun {
 pub(crate) struct RunJson<'a> {
     #[serde(flatten)]
     report: Report<'a>,
-    /// The run's folder. In the `verdict.json` of a simulated or virtual run it is `.`, and `next`
-    /// is meant for that folder, because such a run's files are the same wherever they lie.
+    /// The run's folder. The `verdict.json` of a simulated or virtual run does not depend on its
+    /// location: there `path` is `.`, and `next` has to be called in that folder.
     path: String,
 }
 
@@ -236,7 +236,7 @@ impl JudgedRun {
         } else if plan.target == Simulator::OWN_TARGET {
             self.replay("FOLDER", self.outcome())
         } else {
-            "testimony run plan.toml   # in this folder: the same bytes again".to_owned()
+            "testimony run plan.toml".to_owned()
         };
         report.replay = self.exact_replay(".");
         report.name = format!("{}-{}", plan.target, plan.seed);

@@ -21,7 +21,7 @@ pub(crate) const RUNS_MAX: u64 = 100_000_000;
 /// How many runs of a plan were judged, and how many of them showed the finding.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Rate {
-    /// How many of the runs had it.
+    /// How many runs had the finding or circumstance.
     pub(crate) hits: u64,
     /// How many runs were judged.
     pub(crate) runs: u64,

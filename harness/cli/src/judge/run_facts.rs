@@ -48,8 +48,8 @@ fn costs(costs: &Costs, plan: &RunSpec, end: &RunEnd) -> String {
     // A round is a message to every other node, and its answer.
     let round = 2 * u64::from(plan.nodes.max(2) - 1);
     format!(
-        "{} messages ({} rounds) and {} per completed operation; {}, {}, {} without any; at most \
-         {} in a log; half of the operations took {} at most, 99 of 100 {}",
+        "{} messages ({} rounds) and {} per completed operation; {}, {}, {} without a leader; at \
+         most {} in a log; latency p50 {}, p99 {}",
         tenths(costs.all_messages(), completed),
         tenths(costs.all_messages(), completed * round),
         counted(costs.all_bytes() / completed, "byte"),

@@ -5,7 +5,7 @@ pub(crate) mod real;
 
 use std::time::Duration;
 
-use testimony_engine::{FaultKind, RunSpec};
+use testimony_engine::{ClientPlace, FaultKind, RunSpec};
 use testimony_history::Property;
 use testimony_report::{RunOutcome, counted};
 use testimony_sim::Simulator;
@@ -121,13 +121,16 @@ pub(crate) fn headline(plan: &RunSpec) -> String {
         0 => String::new(),
         count => format!(" and {}", counted(count, "trigger")),
     };
-    let place = plan.clients_at.map(|place| format!(" {place}"));
+    let place = if plan.clients_at == Some(ClientPlace::Beside) {
+        " beside the nodes"
+    } else {
+        ""
+    };
     let load = match plan.workload_program() {
         Some(_) => "a workload program".to_owned(),
         None => format!(
-            "{}{}, {}/s",
+            "{}{place}, {}/s",
             counted(plan.clients.into(), "client"),
-            place.unwrap_or_default(),
             counted(plan.rate.into(), "operation")
         ),
     };

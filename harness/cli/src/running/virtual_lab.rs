@@ -265,7 +265,9 @@ pub(crate) fn obstacle() -> Option<String> {
     };
     match tried() {
         Ok(Ending::Exited(0)) => None,
-        Ok(ending) => Some(format!("this program does not run in the box: {ending:?}")),
+        Ok(ending) => Some(format!(
+            "this program does not run in virtual time: {ending:?}"
+        )),
         Err(Failure::Broken(error) | Failure::Usage { error, .. }) => Some(format!("{error:#}")),
     }
 }
@@ -345,7 +347,7 @@ fn run_end(
         Ending::Stalled(why) => why.clone(),
         ending => match failure {
             Some(failure) => return Err(with_differences(failure, account)),
-            None => format!("the harness in the box ended: {ending:?}"),
+            None => format!("the harness in the virtual lab ended: {ending:?}"),
         },
     };
     Err(with_differences(StoredFailure::broken(why), account))
@@ -364,7 +366,7 @@ fn with_differences(failure: StoredFailure, account: &Account) -> Failure {
     }
     if !account.unknown_calls.is_empty() {
         let unknown = Vec::from_iter(account.unknown_calls.iter().cloned()).join(", ");
-        broken.why += &format!("\nthe box does not know these system calls: {unknown}");
+        broken.why += &format!("\nthe virtual lab does not support these system calls: {unknown}");
     }
     broken.into()
 }

@@ -267,7 +267,7 @@ fn tell(setup: &HuntSetup<'_>, results: &Results, run: &RunResult) {
     if is_seed && is_in_real_time {
         name += ", in real time";
     } else if is_seed && setup.options.method == Method::Hunt {
-        name += &format!(" ({})", setup.hunt.describe(run.id.seed));
+        name += &format!(" ({})", run.faults_in_words());
     }
     let line = format!("{name}: {}", run.in_brief());
     let alike = results.count_where(|cause| Some(&cause.signature) == run.signature.as_ref());

@@ -158,7 +158,7 @@ fn workers_that_share_a_port_but_no_data_are_found_and_a_difference_from_linux_i
     change(here, "server.py", "ThreadingHTTPServer((", workers);
     typed(here, "run --seed 1 --time 200ms --interleavings 0..5")
         .exits_with(1)
-        .says(&["repeatable: two runs", "the box is not Linux: TCP_INFO"]);
+        .says(&["repeatable: two runs", "unlike on Linux, TCP_INFO"]);
     let differences = &verdict(here)["virtual"]["differences"];
     assert_eq!(differences.as_array().map(Vec::len), Some(1));
 }
@@ -335,7 +335,7 @@ mod slow {
         let Some(folder) = workplace() else { return };
         let line = "run --target broadcast --nemesis none --nodes 3 --time 1s --seed 1";
         let said = typed(folder.path(), line).exits_with(1).stdout;
-        let (_, search) = said.split_once("pin down   testimony ").expect(&said);
+        let (_, search) = said.split_once("replay exactly  testimony ").expect(&said);
         typed(folder.path(), search.lines().next().unwrap())
             .exits_with(1)
             .says(&["interleaving", "repeatable: two runs"]);

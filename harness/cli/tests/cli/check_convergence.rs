@@ -203,7 +203,12 @@ fn every_answer_about_a_converging_object_is_judged() {
         ]
     };
     let counter = "--model counter --promise eventual~0s --initial 0";
-    check(&calls(&sums("1 read nil -> 0")), counter, 0, &["1 excused"]);
+    check(
+        &calls(&sums("1 read nil -> 0")),
+        counter,
+        0,
+        &["1 explained"],
+    );
     check(&calls(&sums("1 read nil -> 7")), counter, 1, &["disagree"]);
     check(&calls(&sums("1 read nil -> 8")), counter, 1, &["at most 7"]);
     let full = calls(&asks("2 contains 3 -> 3 :result false"));
@@ -237,7 +242,7 @@ fn an_unknown_poll_excuses_one_run_of_messages_after_its_call() {
     let unknown = "3 poll [[:poll]] -> ?";
     let failed = "3 poll [[:poll]] -> !";
     let [second, last, rest] = ["1 gets [1 6]", "2 gets [3 8]", "2 gets [2 7] [3 8]"];
-    check(&consumed(&[unknown, rest]), "", 0, &["2 excused"]);
+    check(&consumed(&[unknown, rest]), "", 0, &["2 explained"]);
     check(&consumed(&[failed, rest]), "", 1, &["2 lost"]);
     check(&consumed(&[rest, unknown]), "", 1, &["2 lost"]);
     check(&consumed(&[unknown, second, last]), "", 1, &["1 lost"]);

@@ -70,7 +70,7 @@ fn a_mistake_in_a_declaration_is_refused_with_its_remedy() {
             "system.check = { command = 'x', finding_codes = [0] }",
             "0 means success",
         ),
-        ("findings.log = ['(']", "no regular expression"),
+        ("findings.log = ['(']", "not a regular expression"),
         ("findings.log = ['a|']", "even an empty line"),
         ("findings.agree = ['members']", "JSON pointers"),
     ] {

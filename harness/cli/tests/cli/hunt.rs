@@ -20,7 +20,7 @@ fn a_hunt_of_a_correct_protocol_passes_and_says_what_it_covered() {
         .says(&[
             "PASS hunt of raft in the sim lab",
             "runs 8:",
-            "strikes at events",
+            "attempted at events",
             "rare events",
             "% of the time",
             "never had",
@@ -140,7 +140,7 @@ fn a_trigger_that_cannot_work_is_refused_with_the_reason() {
     for (keys, reason) in [
         (
             "on = 'send'\nstrike = 'shoot'",
-            "unknown strike `shoot`; choose from kill,",
+            "a trigger cannot inject `shoot`; choose from kill,",
         ),
         (
             "on = 'send'\nstrike = 'kill'\npercent = 0",

@@ -114,6 +114,14 @@ fn a_run_stopped_by_a_violation_that_is_none_is_undecided_never_green() {
 
 /// A simulation from before 0.1.2 stored its stall only as a list of silent nodes.
 #[test]
+fn the_refusal_of_a_fault_names_the_labs_that_have_it() {
+    let folder = tempfile::tempdir().unwrap();
+    typed(folder.path(), "run --nemesis clock-skew")
+        .exits_with(2)
+        .complains(&["the process lab cannot inject", "--lab netns"]);
+}
+
+#[test]
 fn a_stored_simulation_with_a_silent_node_is_a_violation_unless_the_silence_was_excused() {
     let folder = folder();
     let words = "run --lab sim --time 2s --rate 50 --seed 3 --nemesis none";

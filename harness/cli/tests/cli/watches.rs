@@ -34,7 +34,7 @@ fn each_broken_guarantee_of_a_watch_is_told_in_words() {
         ])
     };
     for (events, code, said) in [
-        (format!("{a},{b},{c}"), 0, "1 excused by unknown outcomes"),
+        (format!("{a},{b},{c}"), 0, "1 explained by unknown outcomes"),
         (format!("{a},{c}"), 1, "only a part of revision 2"),
         (c.to_owned(), 1, "came to revision 4"),
         (format!("{a},[2],{b}"), 1, "said to be complete"),
@@ -64,7 +64,7 @@ fn reads_and_removes_are_held_against_the_keys_that_exist() {
     };
     let unknown = r#"remove "key":"x" -> ?"#;
     let lacks = r#"read "value":5 -> []"#;
-    judged(&[unknown, lacks], 0, "1 excused");
+    judged(&[unknown, lacks], 0, "1 explained");
     judged(&[lacks, unknown], 1, "found no x");
     judged(
         &[unknown, lacks, r#"watch "value":4 -> [[6]]"#],
@@ -72,7 +72,7 @@ fn reads_and_removes_are_held_against_the_keys_that_exist() {
         "unknown outcome",
     );
     judged(&[r#"remove "key":"x" -> false"#], 1, "found no x to remove");
-    judged(&[unknown, r#"remove "key":"x" -> false"#], 0, "1 excused");
+    judged(&[unknown, r#"remove "key":"x" -> false"#], 0, "1 explained");
     let rewritten = [
         unknown,
         r#"remove "key":"x" -> false"#,

@@ -66,7 +66,10 @@ impl TryFrom<String> for DiskRules {
                 .find(|rule| rule.name() == word.trim());
             found.ok_or_else(|| {
                 let names = DiskRule::ALL.map(DiskRule::name).join(", ");
-                format!("`{word}` is no disk; write ext4, posix, or some of the rules {names}")
+                format!(
+                    "`{word}` is not a kind of disk; write ext4, posix, or some of the rules \
+                     {names}"
+                )
             })
         };
         match text.as_str() {
@@ -98,6 +101,9 @@ mod tests {
             assert_eq!(String::from(rules), text);
         }
         let error = DiskRules::try_from("xfs".to_owned()).unwrap_err();
-        assert!(error.starts_with("`xfs` is no disk; write ext4"), "{error}");
+        assert!(
+            error.starts_with("`xfs` is not a kind of disk; write ext4"),
+            "{error}"
+        );
     }
 }

@@ -96,10 +96,7 @@ pub enum PlanError {
         workload: &'static str,
     },
     /// The target cannot be put under that kind of fault.
-    #[error(
-        "{target} does not support the fault `{kind}` in the {lab} lab; there {}",
-        known(known_words)
-    )]
+    #[error("{}", unsupported(target, lab, *kind, known_words))]
     Unsupported {
         /// The target.
         target: String,
@@ -211,6 +208,19 @@ impl From<toml::de::Error> for PlanError {
 
 fn short(word: &str) -> String {
     excerpt::without_middle(word, 100)
+}
+
+/// Blames the lab if it lacks the fault for every target, and otherwise the target.
+fn unsupported(target: &str, lab: &str, kind: FaultKind, supported: &[String]) -> String {
+    if !kind.is_possible_in(lab) {
+        return format!(
+            "the {lab} lab cannot inject the fault `{kind}`; see `testimony manual faults`"
+        );
+    }
+    format!(
+        "{target} does not support the fault `{kind}` in the {lab} lab; there {}",
+        known(supported)
+    )
 }
 
 fn known(words: &[String]) -> String {

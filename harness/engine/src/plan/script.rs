@@ -172,7 +172,7 @@ impl Plan {
         }
         if self.workload.name.is_transactional() && steps::of(&call.call()).is_none() {
             let example = r#"[["r","x",null],["append","y",1]]"#;
-            return Some(format!("its value is no transaction, such as {example}"));
+            return Some(format!("its value is not a transaction, such as {example}"));
         }
         let json = call.value.as_ref()?;
         let problem = |_| format!("its value is not JSON: {json}");

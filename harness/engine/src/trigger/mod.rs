@@ -202,10 +202,10 @@ impl Trigger {
             self.overlap.unwrap_or(0),
         ];
         let problem = match &self.on {
-            _ if self.strike.is_empty() => "name at least one strike",
+            _ if self.strike.is_empty() => "name at least one fault in `strike`",
             _ if percentages.iter().any(|percent| *percent > 100) => "a percentage is 0 to 100",
             _ if [Some(self.percent), self.times, self.max_down].contains(&Some(0)) => {
-                "it would never strike: `percent`, `times` and `max_down` are at least 1"
+                "it would never fire: `percent`, `times` and `max_down` are at least 1"
             }
             _ if self.duration.min.is_zero() => "give a duration above zero, for example 1s",
             _ if self
@@ -215,7 +215,7 @@ impl Trigger {
                 "the `updates` and the `rate` of `until` are at least 1"
             }
             _ if self.until.is_some() && self.times.is_none() => {
-                "each strike with `until` makes the run longer, so limit them with `times`"
+                "each fault with `until` makes the run longer, so limit them with `times`"
             }
             EventPattern::Log(text) if text.is_empty() => "give the text to look for in the log",
             EventPattern::Rare(failover) if failover.is_zero() => {

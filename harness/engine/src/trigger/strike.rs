@@ -218,7 +218,9 @@ pub(super) mod words {
         let strike = |word: &str| {
             Strike::from_name(word.trim()).ok_or_else(|| {
                 let names = STRIKES.map(|row| row.name).join(", ");
-                D::Error::custom(format!("unknown strike `{word}`; choose from {names}"))
+                D::Error::custom(format!(
+                    "a trigger cannot inject `{word}`; choose from {names}"
+                ))
             })
         };
         String::deserialize(from)?.split(',').map(strike).collect()

@@ -55,7 +55,7 @@ impl<'de> Deserialize<'de> for LinePattern {
         let problem = match Regex::new(&String::deserialize(from)?) {
             Ok(regex) if !regex.is_match("") => return Ok(LinePattern(regex)),
             Ok(_) => "this pattern matches even an empty line: make it narrower".to_owned(),
-            Err(error) => format!("this is no regular expression: {error}"),
+            Err(error) => format!("this is not a regular expression: {error}"),
         };
         Err(D::Error::custom(problem))
     }

@@ -122,7 +122,7 @@ impl Lab for LocalLab {
             // Count all files as synced: few systems survive a power loss during installation.
             self.local.nodes.names().try_for_each(|node| {
                 let settled = self.local.equipment.settle(node);
-                settled.map_err(|error| format!("cannot follow the syncs of {node}: {error}"))
+                settled.map_err(|error| format!("cannot follow the fsyncs of {node}: {error}"))
             })
         })
     }

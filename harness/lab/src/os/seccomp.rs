@@ -113,7 +113,7 @@ const RETURN: u16 = 0x06;
 /// If the kernel has no seccomp listeners, or standard input is no Unix socket.
 pub fn announce_saves() -> io::Result<()> {
     let machine = MACHINE.ok_or_else(|| {
-        io::Error::other("the lab intercepts saves only on x86-64 and 64-bit ARM")
+        io::Error::other("the lab intercepts fsync only on x86-64 and 64-bit ARM")
     })?;
     rustix::thread::set_no_new_privs(true)?;
     let stdin = rustix::stdio::stdin();

@@ -114,7 +114,10 @@ impl Order {
         let keys = keys.map(|keys| format!("Left out: {keys} with {operations}."));
         let idle = (self.idle > 0).then(|| phrase::counted(self.idle as u64, "operation"));
         let idle = idle.map(|idle| {
-            format!("No answer needs the effect of {idle} of unknown outcome: here they have none.")
+            format!(
+                "No answer needs the effect of {idle} of unknown outcome, so this order \
+                     assumes none."
+            )
         });
         keys.into_iter().chain(idle).collect()
     }

@@ -104,7 +104,7 @@ impl Report<'_> {
             let advice = "If a dequeue without an answer takes nothing in your system, promise \
                           \"at-least-once-acked\"";
             rows.push(if counts.excused == counts.missing {
-                ("excused", format!("{counts}. {advice}"))
+                ("possibly lost", format!("{counts}. {advice}"))
             } else {
                 ("missing", counts.to_string())
             });
@@ -141,8 +141,8 @@ fn census_rows(census: &Census) -> Vec<(&'static str, String)> {
                 0 => "of the elements that stayed, no read missed one that was known by then"
                     .to_owned(),
                 _ => format!(
-                    "of the elements that stayed, half were everywhere within {half}, 95% within \
-                     {most}, and all within {all}"
+                    "of the elements that stayed, the time to reach every node was p50 {half}, \
+                     p95 {most}, max {all}"
                 ),
             },
         ));

@@ -262,7 +262,9 @@ impl<'a> RunFacts<'a> {
             .as_ref()
             .map(|bug| format!(" with the planted bug {bug}"));
         let mut callers = phrase::counted(u64::from(plan.clients), "client");
-        callers.extend(plan.clients_at.map(|place| format!(" {place}")));
+        if plan.clients_at == Some(ClientPlace::Beside) {
+            callers += " beside the nodes";
+        }
         if self.spec.workload_program().is_some() {
             callers = "a workload program".to_owned();
         }
@@ -293,7 +295,7 @@ impl<'a> RunFacts<'a> {
         let place = self.plan.clients_at;
         match place {
             None => clients.to_string(),
-            Some(ClientPlace::Outside) => format!("{clients}, outside, where no cut touches them"),
+            Some(ClientPlace::Outside) => format!("{clients}, which no partition cuts off"),
             Some(ClientPlace::Beside) => format!("{clients}, each beside a node, cut off with it"),
         }
     }
@@ -455,7 +457,7 @@ impl<'a> RunFacts<'a> {
         };
         if equal_after.is_some() && !ending.left_out.is_empty() {
             let nodes = Vec::from_iter(ending.left_out.iter().map(|node| node.as_str()));
-            words += &format!(", without {}, which a fault had spoilt", nodes.join(", "));
+            words += &format!(", without {}, which a fault had damaged", nodes.join(", "));
         }
         let has_failed = |finding: &Finding| finding.kind == FindingKind::Check;
         let decision = self.decision_with(Standing::Holds);
@@ -610,7 +612,8 @@ impl<'a> RunFacts<'a> {
             words.push(format!("and {}", phrase::counted(more, "more fault")));
         }
         let triggers = &self.spec.keys().triggers;
-        let trigger = |trigger: &Trigger| phrase::printable(&format!("strikes on {}", trigger.on));
+        let trigger =
+            |trigger: &Trigger| phrase::printable(&format!("faults triggered by {}", trigger.on));
         words.extend(triggers.iter().map(trigger).collect::<BTreeSet<String>>());
         if words.is_empty() {
             "no faults".to_owned()
@@ -682,7 +685,7 @@ fn trouble_in_words(group: &[&InjectionTrouble], run: &RunFacts<'_>) -> String {
     let what = match group[0].trouble {
         Trouble::Skipped | Trouble::OutOfTime | Trouble::NodeRefused => "skipped",
         Trouble::Failed => "not seen to take effect",
-        Trouble::HealFailed => "not seen to be undone",
+        Trouble::HealFailed => "not seen to be healed",
     };
     let named = |trouble: &&InjectionTrouble| {
         let id = trouble.injection;

@@ -27,6 +27,18 @@ const SENTENCES_MAX: usize = 40;
 /// The most links that a sentence about lost messages names.
 const LINKS_MAX: usize = 4;
 
+/// How some remarks of the bundled protocols begin in `story.jsonl`, and how a report says that.
+/// The file keeps its wording, because a seed has to give the same bytes in every release.
+const REMARKS: [(&str, &str); 4] = [
+    ("helps another to lead, in term", "votes in term"),
+    (
+        "asks whether it would be elected in term",
+        "starts a pre-vote for term",
+    ),
+    ("takes over a snapshot", "installs a snapshot"),
+    ("counts as members", "sets its members to"),
+];
+
 /// One event of the story, as a sentence.
 struct Turn {
     time: u64,
@@ -113,6 +125,16 @@ impl Report<'_> {
             .filter_map(state)
             .collect()
     }
+}
+
+/// A node's remark as a report shows it.
+pub(crate) fn remark_in_words(remark: &str) -> String {
+    for (recorded, shown) in REMARKS {
+        if let Some(rest) = remark.strip_prefix(recorded) {
+            return format!("{shown}{rest}");
+        }
+    }
+    remark.to_owned()
 }
 
 fn state_in_words(status: &NodeStatus) -> Option<String> {
@@ -242,7 +264,7 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
             } else {
                 Weight::Remark
             };
-            format!("{node} {says}")
+            format!("{node} {}", remark_in_words(says))
         }
         Happening::Late { .. } if focus.tells_late_message(moment) => {
             weight = Weight::Cause;
@@ -253,7 +275,7 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
         }
         Happening::Healed { injection, action } => {
             format!(
-                "injection {injection} is undone: {}",
+                "injection {injection} is healed: {}",
                 links::command(action)
             )
         }
@@ -328,12 +350,12 @@ fn change_of_a_node(moment: &Moment, stops: &Stops<'_>) -> Option<String> {
                 stopped(node, "killed", "crashes")
             )
         }
-        Happening::Paused { node } => stopped(node, "paused", "stands still"),
-        Happening::Resumed { node } => format!("{node} goes on"),
+        Happening::Paused { node } => stopped(node, "paused", "is paused"),
+        Happening::Resumed { node } => format!("{node} resumes"),
         // A system without terms has term 0.
         Happening::Leads { node, term: 0 } => format!("{node} leads"),
         Happening::Leads { node, term } => format!("{node} leads, from term {term} on"),
-        Happening::StepsDown { node } => format!("{node} leads no more"),
+        Happening::StepsDown { node } => format!("{node} steps down"),
         _ => return None,
     })
 }
@@ -374,7 +396,10 @@ fn shortened(mut turns: Vec<Turn>, focus: &Focus, room: usize) -> Vec<Turn> {
     ranked.sort_by_key(|(_, turn)| (turn.weight, focus.distance(turn.time)));
     let left_out = ranked.split_off(room - 1).len() as u64;
     ranked.sort_by_key(|(place, _)| *place);
-    let text = format!("({} are not told)", phrase::counted(left_out, "other turn"));
+    let text = format!(
+        "({} are left out)",
+        phrase::counted(left_out, "other event")
+    );
     let mut kept = Vec::from_iter(ranked.into_iter().map(|(_, turn)| turn));
     kept.insert(0, Turn::new(kept[0].time, Weight::Needed, text));
     kept
@@ -458,6 +483,28 @@ mod tests {
     }
 
     #[test]
+    fn recorded_remarks_about_elections_are_told_as_votes_and_pre_votes() {
+        let remarks = [
+            "asks whether it would be elected in term 2",
+            "helps another to lead, in term 2",
+            "compacts its log",
+        ];
+        let story = remarks.map(|remark| {
+            let node = "n1".to_owned();
+            let says = remark.to_owned();
+            moment(1, Happening::Says { node, says })
+        });
+        assert_eq!(
+            told(&story),
+            [
+                "n1 starts a pre-vote for term 2",
+                "n1 votes in term 2",
+                "n1 compacts its log"
+            ]
+        );
+    }
+
+    #[test]
     fn a_breach_is_told_after_what_led_to_it() {
         let story = [
             moment(
@@ -513,7 +560,7 @@ mod tests {
         let story: Vec<Moment> = (1..=100).map(crash).collect();
         let told = told(&story);
         assert_eq!(told.len(), SENTENCES_MAX);
-        assert_eq!(told[..2], ["(61 other turns are not told)", "n62 crashes"]);
+        assert_eq!(told[..2], ["(61 other events are left out)", "n62 crashes"]);
     }
 
     #[test]

@@ -49,7 +49,7 @@ impl Repetition {
         let listed = |all: &BTreeSet<String>| Vec::from_iter(all.iter().cloned()).join(", ");
         let repetition = match self.repeated {
             _ if !self.preempted.is_empty() => format!(
-                "not repeatable: {} computed without end, and was interrupted by its processor time",
+                "not repeatable: {} made no system call for so long that it was preempted",
                 listed(&self.preempted)
             ),
             Some(true) => "repeatable: two runs gave the same bytes".to_owned(),
@@ -64,18 +64,22 @@ impl Repetition {
         let mut remarks = vec![("repetition", repetition)];
         if !self.unknown_calls.is_empty() {
             let calls = listed(&self.unknown_calls);
-            let text =
-                format!("the box does not know these system calls, and failed them: {calls}");
+            let text = format!(
+                "the virtual lab does not support these system calls, and failed them: {calls}"
+            );
             remarks.push(("calls", text));
         }
         let differences = self.differences.iter();
-        remarks.extend(
-            differences
-                .map(|difference| ("differs", format!("the box is not Linux: {difference}"))),
-        );
+        remarks.extend(differences.map(|difference| ("differs", unlike_linux(difference))));
         if outcome == RunOutcome::Pass {
             remarks.push(("unexplored", UNEXPLORED.to_owned()));
         }
         remarks
     }
+}
+
+/// Plans store each difference as a sentence, which calls the virtual lab "the box".
+fn unlike_linux(difference: &str) -> String {
+    let difference = difference.replace("in the box", "in the virtual lab");
+    format!("unlike on Linux, {difference}")
 }

@@ -70,15 +70,15 @@ struct Judged<'a> {
     across_keys: Option<&'static str>,
     /// How many operations were checked.
     operations: usize,
-    /// How many keys were checked apart.
+    /// How many keys were checked separately.
     partitions: usize,
     #[serde(flatten)]
     timings: Option<Seconds>,
     /// How many steps the checker took.
     steps: u64,
-    /// How many configurations it stored.
+    /// How many configurations the checker stored.
     stored: u64,
-    /// The algorithms that it used.
+    /// The algorithms that the checker used.
     algorithms: Vec<&'static str>,
     /// The key of a violation, or the key that is undecided.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -86,10 +86,10 @@ struct Judged<'a> {
     /// The contradiction in one sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
     headline: Option<&'a str>,
-    /// Its explanation.
+    /// The explanation of the contradiction.
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     sentences: &'a [String],
-    /// The operations that prove it.
+    /// The operations that prove the violation.
     #[serde(skip_serializing_if = "Option::is_none")]
     counterexample: Option<Shrunk<'a>>,
     /// How stale the reads were, and which weaker guarantees hold.
@@ -102,31 +102,31 @@ struct Judged<'a> {
 
 #[derive(Debug, Serialize)]
 struct Seconds {
-    /// The time for reading. A run in virtual time has none of these three.
+    /// The time to read the history. A run in virtual time omits all three times.
     parse_seconds: f64,
-    /// The time for the verdict.
+    /// The time to reach the verdict.
     check_seconds: f64,
-    /// The time for the evidence.
+    /// The time to produce the evidence.
     explain_seconds: f64,
 }
 
 #[derive(Debug, Serialize)]
 struct Shrunk<'a> {
-    /// How many they are.
+    /// How many operations the counterexample has.
     operations: usize,
-    /// How many they were shrunk from.
+    /// How many operations there were before shrinking.
     original_operations: usize,
-    /// What has judged them again.
+    /// The second check that confirmed the counterexample.
     confirmed_by: &'static str,
     /// The `index` of each invocation that is at fault.
     marked: Vec<u64>,
-    /// The cycle among them, as edges with `from`, `to` and `why`.
+    /// The cycle of operations, as edges with `from`, `to` and `why`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     cycle: Vec<Edge>,
     /// How shrinking has weakened an `operation`, as a `text`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     notes: Vec<Relaxed<'a>>,
-    /// Updates that were recorded as failed, and of which one would explain all of it.
+    /// Updates recorded as failed, one of which would explain the violation if it took effect.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     recorded_as_failed: Vec<FailedUpdate<'a>>,
 }
@@ -177,7 +177,7 @@ struct Hard<'a> {
 struct File<'a> {
     /// The name of the input.
     file: &'a str,
-    /// The model that it was judged by.
+    /// The model that the history was checked against.
     model: &'static str,
     /// For a run's folder it is that of the run, whose `finding`, `findings` and `shortcomings` are
     /// then added.
@@ -189,7 +189,7 @@ struct File<'a> {
     understood: Option<Understood<'a>>,
     #[serde(flatten)]
     judged: Option<Judged<'a>>,
-    /// What else to know about the file.
+    /// Warnings about the file.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
     /// The damage of a violation, with its `kind`.

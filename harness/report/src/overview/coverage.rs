@@ -93,7 +93,7 @@ impl Coverage {
                 && report.detail.census.is_none()
                 && report.has_history()
             {
-                coverage.lines.push(("excused", excused(run, losses)));
+                coverage.lines.push(("possibly lost", excused(run, losses)));
             }
             let untried = phrase::printable(&run.untried_faults.join(", "));
             coverage
@@ -113,7 +113,7 @@ impl Coverage {
         let stretched = run.stretch.and_then(stretched);
         coverage
             .lines
-            .extend(stretched.map(|words| ("stretched", words)));
+            .extend(stretched.map(|words| ("delayed", words)));
         coverage
     }
 

@@ -51,45 +51,45 @@ pub(crate) struct CauseKey<'a> {
 /// The entry of `hunt.known` that covers a run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct KnownAs {
-    /// Its pattern or signature, and the evidence that it requires.
+    /// The entry's pattern or signature, and the evidence that it requires.
     pub(crate) entry: String,
-    /// Its link to an issue.
+    /// The entry's link to an issue.
     pub(crate) issue: Option<String>,
 }
 
 /// A run that did not pass.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Found {
-    /// Its seed.
+    /// The run's seed.
     pub(crate) seed: u64,
-    /// Its kind, such as `linearizability`, `invariant`, `unavailable` or `broken`.
+    /// The kind of failure, such as `linearizability`, `invariant`, `unavailable` or `broken`.
     pub(crate) finding: String,
     /// What went wrong.
     pub(crate) what: String,
-    /// The command that does it again.
+    /// The command that repeats the run.
     pub(crate) command: String,
-    /// Where the recording is; empty if only the command is left.
+    /// The run's folder; empty if it was not kept.
     #[serde(default)]
     pub(crate) folder: String,
-    /// Its order of threads, under `--interleavings`.
+    /// The number of the thread order, under `--interleavings`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) interleaving: Option<u64>,
-    /// Present if it is none of the campaign's seeds, but comes before them.
+    /// The name of a preliminary run, which comes before the campaign's seeds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) first_run: Option<FirstRun>,
-    /// Its lab, if that is not the campaign's.
+    /// The run's lab, if that is not the campaign's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) lab: Option<String>,
-    /// The settings that a hunt drew for it, as far as they differ from the scenario's.
+    /// The settings in which a hunt made the run differ from the scenario.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) drawn: BTreeMap<String, String>,
-    /// How many operations it completed.
+    /// How many operations completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) operations: Option<u64>,
     /// Whether this run of a hunt has other findings too. `shrink` follows the earliest.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_other_findings: bool,
-    /// Where the recording of its shrunk plan is.
+    /// The folder of the shrunk run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) shrunk: Option<String>,
 }

@@ -234,7 +234,7 @@ impl<'a> Watch<'a> {
                 .get(&shard)
                 .is_some_and(|state| attempts.may_hide_a_finding(state))
             {
-                let why = "may have ended with a finding, but no log tells";
+                let why = "may have ended with a finding, but no log shows whether it did";
                 doubts.push(ForcedOutcome {
                     outcome: RunOutcome::Broken,
                     why: format!("{name} {why}"),

@@ -54,12 +54,12 @@ pub(crate) struct Group {
 /// A finding of earlier hunts that no run of this one counts for.
 #[derive(Serialize)]
 pub(crate) struct EarlierFinding {
-    /// Its kind, such as `linearizability` or `crash`.
+    /// The kind of finding, such as `linearizability` or `crash`.
     pub(crate) kind: String,
-    /// Its signature.
+    /// The finding's signature.
     #[serde(rename = "cause")]
     pub(crate) signature: String,
-    /// What became of it. It is `ongoing` if it showed behind another finding.
+    /// The finding's trend. It is `ongoing` if a run of another group had the finding too.
     pub(crate) trend: Trend,
 }
 

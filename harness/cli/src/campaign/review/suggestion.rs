@@ -13,7 +13,7 @@ use crate::campaign::account::cause::Cause;
 pub(crate) struct Suggestion {
     /// The entry, to be appended to the scenario.
     pub(crate) toml: String,
-    /// The same as an element of a list, for a scenario that has `known = [...]` already.
+    /// The entry as a list element, for a scenario that has `known = [...]` already.
     pub(crate) inline: String,
     /// How many of the finding's runs it would cover at least.
     pub(crate) covers: u64,

@@ -38,21 +38,21 @@ pub(crate) enum Mark {
 pub(crate) struct Trend {
     /// `new`, `ongoing`, `unseen` or `gone`.
     pub(crate) mark: Mark,
-    /// Its rate from the first hunt that had it to the last.
+    /// The finding's rate, from the first hunt that had it to the last.
     pub(crate) rate: Rate,
-    /// How many hunts those are.
+    /// How many hunts `rate` covers.
     pub(crate) hunts: u64,
-    /// The commit of the first of them, if that is known.
+    /// The commit of the first of those hunts, if known.
     pub(crate) first_commit: Option<String>,
-    /// When the first of them began.
+    /// When the first of those hunts began.
     pub(crate) first_seen: String,
-    /// Whether it had been gone before that.
+    /// Whether the finding came back after it was marked `gone`.
     pub(crate) has_returned: bool,
-    /// Its rate in the earlier hunts, if that of this hunt is clearly higher.
+    /// The rate in the earlier hunts, if this hunt's is clearly higher.
     pub(crate) risen_from: Option<Rate>,
-    /// How many passes count against it since its last hunt.
+    /// How many comparable runs have passed since the finding's last hunt.
     pub(crate) passes_since: u64,
-    /// How many runs with other findings there were meanwhile. They count for nothing.
+    /// How many runs had other findings meanwhile. They do not count as passes.
     pub(crate) other_findings_since: u64,
     /// For `unseen`: how many passes would show that it is gone. Null if open runs could hide it.
     pub(crate) passes_needed: Option<u64>,

@@ -40,7 +40,7 @@ struct ResultsJson<'a> {
     command: Method,
     /// The name of the system.
     target: &'a str,
-    /// Its planted bug.
+    /// The planted bug.
     #[serde(skip_serializing_if = "Option::is_none")]
     bug: Option<&'a str>,
     /// The lab.
@@ -50,7 +50,7 @@ struct ResultsJson<'a> {
     /// A hash of the scenario and its variables.
     #[serde(skip_serializing_if = "Option::is_none")]
     scenario: Option<&'a str>,
-    /// The path of the page.
+    /// The path of the HTML report.
     page: Option<String>,
     /// The path of the file with this object.
     file: Option<String>,
@@ -60,7 +60,7 @@ struct ResultsJson<'a> {
     first_seed: u64,
     /// How many seeds were run.
     seeds: u64,
-    /// The seeds, and the first runs and regressions that did not pass.
+    /// The number of seeds, plus the preliminary runs and regressions that did not pass.
     runs: u64,
     /// How many seeds passed.
     passed: u64,
@@ -75,11 +75,11 @@ struct ResultsJson<'a> {
     known: Counts,
     /// How many operations completed.
     operations: u64,
-    /// The time of all simulated runs.
+    /// The total virtual time of the simulated runs.
     virtual_seconds: f64,
-    /// The time on the clock, without shrinking. Of several shards it is the longest.
+    /// The wall-clock time without shrinking; with several shards, that of the slowest.
     seconds: f64,
-    /// Whether a signal ended it.
+    /// Whether a signal interrupted the command.
     interrupted: bool,
     /// The shards, runs and coverage that a pass would need, in sentences.
     missing: Vec<String>,
@@ -91,7 +91,7 @@ struct ResultsJson<'a> {
     causes: Vec<CauseJson<'a>>,
     /// The same for the runs that `hunt.known` covers.
     known_causes: Vec<CauseJson<'a>>,
-    /// With `--earlier`: the findings of those hunts that this one lacks.
+    /// With `--earlier`: the findings of earlier hunts that this hunt lacks.
     earlier_findings: &'a [EarlierFinding],
     #[serde(flatten)]
     hunt: Option<HuntJson<'a>>,
@@ -114,7 +114,7 @@ struct ResultsJson<'a> {
 
 #[derive(Serialize)]
 struct HuntJson<'a> {
-    /// When the hunt began. The fields from here to `weaker_lab` are only those of a hunt.
+    /// When the hunt began. Only hunts have the fields from here to `weaker_lab`.
     started: &'a str,
     /// The commit that was checked out. If shards differ in that, all are named.
     commit: Option<String>,
@@ -141,16 +141,16 @@ struct HuntJson<'a> {
     pairs: &'a BTreeMap<String, Counts>,
     /// How many judged runs had each value of each setting.
     settings: &'a BTreeMap<String, Counts>,
-    /// The availability.
+    /// The availability, in percent.
     served_percent: Option<u64>,
-    /// The most updates that a node was kept away for.
+    /// The most updates that a lagging node missed.
     backlog: u64,
     /// The kinds of faults that the hunt gave up, because they took no effect.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     dropped: &'a BTreeSet<String>,
-    /// The kinds of faults that it may use, and that no run had.
+    /// The allowed kinds of faults that no run had.
     never_injected: Vec<&'a str>,
-    /// The workloads that it may draw, and that no judged run had.
+    /// The allowed workloads that no judged run had.
     never_run: Vec<&'a str>,
     /// The faults that each workload never met.
     never_paired: BTreeMap<&'a str, Vec<&'a str>>,
@@ -158,10 +158,10 @@ struct HuntJson<'a> {
     never_varied: BTreeMap<String, String>,
     /// How many runs of a hunt in the virtual lab were in real time.
     real_time_runs: u64,
-    /// What its labs could not show.
+    /// What the hunt's labs cannot test.
     #[serde(skip_serializing_if = "Option::is_none")]
     unexplored: Option<&'static str>,
-    /// For each stronger lab that it could not use: why, what is lost, and what helps.
+    /// For each stronger lab that was unavailable: why, what is lost, and how to enable it.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     weaker_lab: &'a [String],
 }
@@ -170,28 +170,28 @@ struct HuntJson<'a> {
 struct CauseJson<'a> {
     /// `violation`, `undecided` or `broken`.
     outcome: RunOutcome,
-    /// Its kind, such as `linearizability` or `crash`.
+    /// The kind of finding, such as `linearizability` or `crash`.
     kind: &'a str,
-    /// Its signature: what its runs have in common.
+    /// The signature that the group's runs share.
     cause: &'a str,
-    /// How many runs had it.
+    /// How many runs the group has.
     count: u64,
-    /// Whether they had a symptom that nothing has explained.
+    /// Whether the runs had an unexplained symptom.
     open: bool,
-    /// The rate of a finding.
+    /// How often the finding occurred.
     rate: Option<Rate>,
-    /// How many more runs had it, but count for another finding. Only `trend` includes them.
+    /// How many runs of other groups also had this finding. Only `trend` counts them.
     behind_others: u64,
     /// The run with the fewest operations. A hunt prefers one without other findings, in its own
     /// lab.
     smallest: &'a Found,
-    /// Up to five things that its runs have and passing runs lack.
+    /// Up to five circumstances that the group's runs have and passing runs lack.
     shared: Vec<SharedJson<'a>>,
-    /// With `--earlier`: how it compares with those hunts.
+    /// With `--earlier`: the comparison with earlier hunts.
     trend: Option<&'a Trend>,
-    /// The entry of `hunt.known` that covers it.
+    /// The entry of `hunt.known` that covers the finding.
     known: Option<&'a KnownAs>,
-    /// An entry of `hunt.known` that would cover it.
+    /// An entry of `hunt.known` that would cover the finding.
     suggestion: Option<&'a Suggestion>,
     /// The next command for this finding, if its recording is on this machine.
     next: Option<String>,
@@ -201,13 +201,13 @@ struct CauseJson<'a> {
 struct SharedJson<'a> {
     /// `setting`, `fault`, `workload` or `log`.
     kind: &'static str,
-    /// Its name, or the log line with `…` in place of numbers.
+    /// The setting, fault or workload, or the log line with `…` in place of numbers.
     name: &'a str,
     /// The value of a setting, or a range of values.
     value: Option<String>,
-    /// How many of the finding's runs had it.
+    /// How many of the finding's runs had the circumstance.
     failing: Rate,
-    /// How many passing runs had it.
+    /// How many passing runs had the circumstance.
     passing: Rate,
 }
 

@@ -269,8 +269,8 @@ impl Review<'_> {
 fn no_failover_row(reach: &Reach) -> Option<SummaryRow> {
     let NoFailover { within, folder } = reach.facts.no_failover.as_ref()?;
     let mut text = format!(
-        "no node took over from a deposed leader within {within}, so the hunt assumed {}; if one \
-         has to, set `require_progress`",
+        "no node took over from a deposed leader within {within}, so the hunt assumed {}; if a \
+         node must take over, set `require_progress`",
         reach.facts.failover
     );
     text.extend(
@@ -288,7 +288,7 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     let faults = match total(activity.faults.values().copied()) {
         0 => "none was injected".to_owned(),
         all => format!(
-            "{all} took effect, of {}; {} strikes at events were tried",
+            "{all} took effect, of {}; {} were attempted at events in the nodes",
             counted(activity.faults.len() as u64, "kind"),
             activity.strikes
         ),
@@ -306,7 +306,7 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     ));
     if !activity.rare_events.is_empty() {
         let text = format!(
-            "{} of messages, syncs or log lines were rare, and a fault was aimed at {}",
+            "{} of messages, fsyncs or log lines were rare, and a fault was aimed at {}",
             counted(activity.rare_events.len() as u64, "kind"),
             activity
                 .rare_events
@@ -317,16 +317,13 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
         rows.push(row("rare events", text));
     }
     if let Some(percent) = activity.served_percent() {
-        rows.push(row(
-            "availability",
-            format!("served {percent}% of the time"),
-        ));
+        rows.push(row("availability", format!("{percent}% of the time")));
     }
     if activity.backlog > 0 {
         let updates = counted(activity.backlog, "update");
         rows.push(row(
-            "backlog",
-            format!("a node was away for {updates}, and had to catch up"),
+            "lagging node",
+            format!("a node missed {updates}, and had to catch up"),
         ));
     }
     rows.extend(
@@ -352,7 +349,7 @@ fn never_rows(reach: &Reach, caller: Caller) -> Vec<SummaryRow> {
     let mut lacking = reach.never_injected();
     let is_single = fixed.get("nodes").is_some_and(|nodes| nodes == "1");
     if reach.activity.backlog == 0 && !is_single {
-        lacking.push("a backlog");
+        lacking.push("a lagging node");
     }
     let mut rows = Vec::from_iter(list_row("never had", lacking, ", "));
     rows.extend(list_row("never ran", reach.never_run(), ", "));

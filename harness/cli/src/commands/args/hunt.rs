@@ -71,7 +71,7 @@ impl Deref for HuntArguments {
 fn with_help_of_hunt(option: Arg) -> Arg {
     let help = match option.get_id().as_str() {
         "scenario" => {
-            "A scenario, which the options override. The hunt draws what both leave open. \
+            "A scenario, which the options override. The hunt varies the keys that neither sets. \
              [default: scenario.toml, unless a target or bug is named]"
         }
         "lab" => {
@@ -79,16 +79,16 @@ fn with_help_of_hunt(option: Arg) -> Arg {
                   beside the virtual lab, some runs are in real time]"
         }
         "seed" => "The first seed; the others follow it. [default: random; 0 with --shard]",
-        "bug" => "Plant a bug. The hunt is the same as without it",
+        "bug" => "Plant a bug. This does not change the hunt's faults or workloads",
         "time" => "The time under faults of each run. [default: 30s or more]",
         "nodes" => "How many nodes. [default: varies]",
         "clients" => "How many clients call at a time. [default: varies]",
         "rate" => "Operations a second, over all clients. [default: varies]",
         "workload" => "The operations, such as `register`, `queue` or `txn`. [default: varies]",
-        "nemesis" => "Use only these faults, and the strikes that are like them",
+        "nemesis" => "Use only these faults, whether they are scheduled or triggered by an event",
         "keep_going" => "Go on after a finding, and group the runs by their findings",
         "open" => "Open the hunt's page in a browser",
-        "jobs" => "How many runs at a time. [default: one per core, or in real time what fits]",
+        "jobs" => "How many runs at a time. [default: one per core; in real time, as many as fit]",
         "dry_run" => "Show the run of the first seed, and start nothing",
         _ => return option,
     };

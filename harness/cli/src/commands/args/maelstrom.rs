@@ -82,7 +82,7 @@ pub(crate) struct MaelstromTest {
     #[arg(long, value_name = "MODEL", value_parser = level_of_model)]
     #[arg(help_heading = heading::PROPERTY)]
     pub(crate) consistency_models: Option<Level>,
-    /// Run so many tests, until one fails.
+    /// Run this many tests, until one fails.
     #[arg(long, value_name = "NUMBER", default_value_t = 1, help_heading = heading::SEARCH)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) test_count: u64,

@@ -33,7 +33,7 @@ struct ClientJson<'a> {
 struct TrialJson<'a> {
     /// What a correct program does.
     claim: &'a str,
-    /// What this one did instead.
+    /// What your program did instead.
     failure: Option<&'a str>,
 }
 

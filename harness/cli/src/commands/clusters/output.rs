@@ -45,7 +45,7 @@ struct RunObject {
 struct LostRunJson<'a> {
     /// The run's seed.
     seed: u64,
-    /// Why it broke off.
+    /// The error that aborted the run.
     error: &'a str,
 }
 

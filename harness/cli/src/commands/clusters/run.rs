@@ -33,8 +33,8 @@ use crate::shell::failure::Failure;
 use crate::shell::{chance, console};
 
 /// Said after a single pass.
-const ONE_SEED: &str =
-    "one pass says little, rare bugs need more seeds: --seeds 20 (`testimony manual ci` says why)";
+const ONE_SEED: &str = "one pass says little, since rare bugs need more seeds: --seeds 20 \
+                        (`testimony manual ci` says why)";
 /// The plans of so many seeds, each at most so long, show which kinds of faults a scenario has.
 const SEEDS_SAMPLED: u64 = 100;
 const TIME_SAMPLED: Duration = Duration::from_secs(60);

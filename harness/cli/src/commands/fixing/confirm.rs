@@ -36,7 +36,7 @@ struct ConfirmJson<'a> {
     result: Confirmation,
     /// The signature of the finding.
     cause: &'a str,
-    /// Its measured rate.
+    /// The finding's measured rate.
     rate: Rate,
     /// The ends of that rate's 95 % interval.
     interval: [f64; 2],
@@ -230,7 +230,8 @@ fn judge_fix(red: &RedRun, was: Rate, repeated: &Repeated, again: NextStep) -> F
         None => FixVerdict {
             result: Confirmation::Undecided,
             text: format!(
-                "UNDECIDED  {counts}, but the runs that tested nothing could hold the old rate"
+                "UNDECIDED  {counts}, but the runs that tested nothing could hide the bug at its \
+                 old rate"
             ),
             next: Some(again.after("remove what broke those runs")),
         },

@@ -26,9 +26,9 @@ const RUNS_MAX: u64 = 200;
 struct KeepJson {
     /// The regression's file, which you should commit.
     path: String,
-    /// How often `run` and `hunt` try it.
+    /// How many runs `run` and `hunt` make of the regression.
     runs: u64,
-    /// The measured rate of its finding. It has no runs if `confirm` has not measured it.
+    /// The finding's rate, with 0 runs if `confirm` has not measured it.
     rate: Rate,
 }
 

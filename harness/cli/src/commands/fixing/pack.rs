@@ -20,9 +20,9 @@ use crate::shell::failure::Failure;
 struct PackJson {
     /// The file that was written.
     path: String,
-    /// How many files it holds.
+    /// How many files the pack holds.
     files: usize,
-    /// Its size.
+    /// The size of the pack.
     bytes: u64,
     /// The files that were left out, since they may hold a secret.
     left_out: Vec<String>,

@@ -67,7 +67,7 @@ impl RedRun {
         let rates = [plan, &self.plan].map(|plan| self.measured(plan).rate);
         rates.into_iter().find(|rate| rate.hits > 0).ok_or_else(|| {
             let mut why =
-                "the finding's rate is unknown, so no number of passes says anything".to_owned();
+                "the finding's rate is unknown, so no number of passes can show a fix".to_owned();
             let run = self.word();
             let mut hint = format!("run `testimony confirm {run}` on code that has the bug");
             if let Some(other) = self.rates.other_settings_with_hits() {

@@ -33,7 +33,7 @@ enum ConvertOutput {
 struct ConvertJson {
     /// The file that was written.
     path: Option<String>,
-    /// How many events it has.
+    /// How many events the history has.
     events: usize,
     /// The converted text, if the output is `-`.
     history: Option<String>,

@@ -317,11 +317,11 @@ struct FollowJson<'a> {
     followed: bool,
     /// The result for the history.
     verdict: &'static str,
-    /// The model that it was followed with.
+    /// The model that the history was checked against.
     model: &'static str,
     /// How many operations were read.
     operations: u64,
-    /// How many keys they have.
+    /// How many keys the history has.
     partitions: usize,
     #[serde(flatten)]
     violation: Option<ViolationJson>,
@@ -334,7 +334,7 @@ struct FollowJson<'a> {
 struct ViolationJson {
     /// The key of a violation.
     key: Json,
-    /// The index of the event that showed it.
+    /// The index of the event that revealed the violation.
     event: u64,
     /// The line of that event.
     line: Json,

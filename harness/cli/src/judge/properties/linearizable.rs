@@ -105,8 +105,8 @@ fn examined(file: &HistoryFile, limits: &Limits) -> Result<Examination, String> 
     examination::covers(file.model(), file.history.len())?;
     // Examining a counterexample alone could contradict its run's report, which calls a read stale.
     if evidence::is_counterexample(&file.recording.header) {
-        let why = "a counterexample leaves out ends and answers that tell how stale a read was; \
-                   the whole recording has them";
+        let why = "a counterexample leaves out the return times and answers that show how stale a \
+                   read was; the whole recording has them";
         return Err(why.to_owned());
     }
     let error = file.recording.header.clock_error();

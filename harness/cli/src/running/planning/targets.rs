@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use testimony_engine::{Draft, PlanError, RunSpec, TargetInfo};
+use testimony_engine::{Draft, FaultKind, PlanError, RunSpec, TargetInfo};
 use testimony_lab::maelstrom;
 use testimony_systems::{scenario, targets};
 
@@ -60,8 +60,13 @@ pub(crate) fn find_server(plan: &mut RunSpec) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Names the target that has the planted bug or the lab which this one lacks.
+/// Names the labs that have a refused fault, or the target that has a refused bug or lab.
 pub(super) fn hint(error: &PlanError, info: &TargetInfo, bug: Option<String>) -> Option<String> {
+    if let PlanError::Unsupported { kind, lab, .. } = error
+        && !kind.is_possible_in(lab)
+    {
+        return labs_with_fault(*kind, info);
+    }
     let missing = bug.filter(|bug| info.bug(bug).is_none());
     let has_bug = |info: &TargetInfo| missing.as_ref().is_some_and(|bug| info.bug(bug).is_some());
     let other = targets().into_iter().find(has_bug);
@@ -70,6 +75,13 @@ pub(super) fn hint(error: &PlanError, info: &TargetInfo, bug: Option<String>) ->
     hint.or((lacks_lab && info.name == scenario::NAME).then(|| {
         "to test the Raft that comes with Testimony instead, give --target raft".to_owned()
     }))
+}
+
+/// Names the labs of the target that can inject a kind of fault, if there are any.
+fn labs_with_fault(kind: FaultKind, info: &TargetInfo) -> Option<String> {
+    let labs = info.labs.iter().filter(|lab| kind.is_possible_in(lab));
+    let options = Vec::from_iter(labs.map(|lab| format!("--lab {lab}")));
+    (!options.is_empty()).then(|| format!("`{kind}` needs {}", options.join(" or ")))
 }
 
 /// Checks `--program` for a simulated run, which starts no server and would otherwise ignore it.

@@ -19,7 +19,7 @@ const PATH_MAX: usize = 4_096;
 /// The notices for a call; none if it is about to fail, or its thread is gone.
 pub(super) fn of(call: &StoppedCall) -> io::Result<Vec<Notice>> {
     if !is_native(call) {
-        let text = "the node runs a 32-bit program, whose syncs the lab cannot see";
+        let text = "the node runs a 32-bit program, whose fsyncs the lab cannot see";
         return Err(io::Error::other(text));
     }
     let caller = Caller(format!("/proc/{}", call.thread).into());

@@ -327,7 +327,7 @@ impl SupervisorThread {
                     Ok(Some(call)) => self.admit(&node, &listener, call),
                     Ok(None) => {}
                     Err(error) => {
-                        tracing::warn!(%node, %error, "cannot receive an intercepted save");
+                        tracing::warn!(%node, %error, "cannot receive an intercepted disk call");
                     }
                 }
                 Some(Process {
@@ -421,7 +421,7 @@ impl AsFd for Process {
 
 fn decide(listener: &OwnedFd, id: u64, decision: Decision) {
     if let Err(error) = seccomp::decide(listener, id, decision) {
-        tracing::warn!(%error, "cannot answer an intercepted save");
+        tracing::warn!(%error, "cannot answer an intercepted disk call");
     }
 }
 

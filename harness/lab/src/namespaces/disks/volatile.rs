@@ -132,7 +132,7 @@ impl VolatileDisk {
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(|poisoned| {
             let mut state = poisoned.into_inner();
-            state.shadow = Err("the shadow has panicked".to_owned());
+            state.shadow = Err("the tracking of unsynced data has panicked".to_owned());
             state
         })
     }

@@ -30,7 +30,7 @@ pub fn try_from_outside() -> Result<Vec<Support>, String> {
             let said = String::from_utf8_lossy(&tried.stderr);
             said.lines()
                 .next_back()
-                .unwrap_or("nothing was said")
+                .unwrap_or("it printed no reason")
                 .to_owned()
         });
         format!("{cause}; {}", advice(Path::new("/")))

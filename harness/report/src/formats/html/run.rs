@@ -42,6 +42,9 @@ pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
                 p.note { "To stop it at the finding, and look inside with a debugger:" }
                 (command(&stop))
             }
+            @if run.spec.lab_kind().row().repeatable {
+                p.note { "Paths are relative to the run's folder." }
+            }
             p.note { "The recording is in " code { (report.name) } "." }
         }))
         (section("Operations", &html! { (operations(run)) (notes(report)) }))

@@ -13,7 +13,7 @@ use crate::words::phrase;
 pub(crate) struct Levels {
     /// The anomalies of a history of transactions.
     anomalies: Vec<String>,
-    /// The weakest levels that it violates.
+    /// The weakest levels that the history violates.
     broken_at: Vec<&'static str>,
     /// The evidence: the `transactions` and `dependencies` of each violation.
     contradictions: Vec<Json>,

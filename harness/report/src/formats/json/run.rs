@@ -29,7 +29,7 @@ pub(super) struct Run<'a> {
     finding: Option<&'static str>,
     /// The target, with its mode.
     target: String,
-    /// Its planted bug.
+    /// The planted bug.
     bug: Option<&'a str>,
     /// The lab.
     lab: &'a str,
@@ -58,11 +58,12 @@ pub(super) struct Run<'a> {
     summary: &'a RunSummary,
     /// The errors that clients got.
     errors: Vec<Errors>,
-    /// What else to know about the history.
+    /// Warnings about the history.
     warnings: Vec<String>,
     /// The run's folder, or only a name if the run is in virtual time. Prefer `path`.
     folder: &'a str,
-    /// The command that repeats the run. In virtual time it is meant for the run's folder.
+    /// The command that repeats the run. For a simulated or virtual run, call it in the run's
+    /// folder.
     command: &'a str,
     /// The name of the system.
     name: String,

@@ -12,6 +12,8 @@ const WIDTH: usize = 92;
 const INDENT: usize = 2;
 /// The column at which the text beside a label starts.
 pub(crate) const MARGIN: usize = 13;
+/// The room for a label, between the indentation and the space before the margin.
+const LABEL_WIDTH: usize = MARGIN - INDENT - 1;
 /// The most characters of a value in the table.
 const VALUE_MAX: usize = 32;
 /// This many operations or log lines rank as proof, which a brief report keeps before its timeline.
@@ -120,10 +122,9 @@ impl Screen {
 
     /// A label and its text, wrapped to at most `width` characters.
     pub(crate) fn paragraph(&mut self, label: &str, text: &str, width: usize) {
-        self.entries(
-            label,
-            &table::wrap(&phrase::printable(text), width.min(self.columns - MARGIN)),
-        );
+        let overhang = padded(label).len() - LABEL_WIDTH;
+        let room = width.min(self.columns - MARGIN) - overhang;
+        self.entries(label, &table::wrap(&phrase::printable(text), room));
     }
 
     /// A label and several lines beside it.
@@ -131,7 +132,7 @@ impl Screen {
         let mut passage = Vec::new();
         for (number, line) in lines.iter().enumerate() {
             let label = if number == 0 { label } else { "" };
-            let label = self.paint.faint(&format!("{label:<10}"));
+            let label = self.paint.faint(&padded(label));
             passage.push(format!("  {label} {}", phrase::printable(line)));
         }
         self.passage(passage);
@@ -140,6 +141,15 @@ impl Screen {
     /// A label and one line beside it, which is never wrapped so that it can be copied.
     pub(crate) fn verbatim(&mut self, label: &str, text: &str) {
         self.entries(label, &[text.to_owned()]);
+    }
+}
+
+/// A label that fills its column. A longer one gets a space, which sets it off from its text.
+fn padded(label: &str) -> String {
+    if label.len() > LABEL_WIDTH {
+        format!("{label} ")
+    } else {
+        format!("{label:<LABEL_WIDTH$}")
     }
 }
 

@@ -99,7 +99,7 @@ pub(super) fn where_to_look(page: &mut Screen, report: &Report<'_>, run: &RunFac
             page.ranked(rank).verbatim(word, &text);
         }
     };
-    row(Rank::Claim, "pin down", run.search.clone());
+    row(Rank::Claim, "replay exactly", run.search.clone());
     row(Rank::Claim, "debug", report.stop_command());
     if outcome != RunOutcome::Pass && !run.logs.is_empty() {
         row(Rank::Remark, "logs", Some(format!("{folder}/nodes")));

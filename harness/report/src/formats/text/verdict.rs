@@ -110,23 +110,13 @@ pub(crate) fn shrunk(found: &Counterexample) -> String {
     format!("{} of {whole}{of}; {confirmed}", phrase::count(kept))
 }
 
-/// Describes the judged history and the algorithms used.
+/// Describes the judged history. Only JSON names the algorithms.
 pub(crate) fn judged(judgement: &Judgement, model: Model) -> String {
-    let algorithms: Vec<&str> = judgement
-        .algorithms
-        .iter()
-        .map(|algorithm| algorithm.name())
-        .collect();
-    let by = if algorithms.is_empty() {
-        String::new()
-    } else {
-        format!(" by {}", algorithms.join(", "))
-    };
     if model == Model::Txn {
-        return phrase::counted(judgement.operations as u64, "transaction") + &by;
+        return phrase::counted(judgement.operations as u64, "transaction");
     }
     format!(
-        "{} on {} as {model}{by}, {}",
+        "{} on {} as {model}, {}",
         phrase::counted(judgement.operations as u64, "operation"),
         phrase::counted(judgement.partitions as u64, "key"),
         phrase::counted(judgement.steps, "step"),

@@ -7,7 +7,7 @@ use testimony_engine::{Happening, Moment};
 
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
-use crate::findings::story::{Cast, Focus};
+use crate::findings::story::{Cast, Focus, remark_in_words};
 use crate::scene::band::Band;
 use crate::words::phrase;
 
@@ -101,7 +101,7 @@ impl Extract {
             if let Happening::Says { node, says } = &moment.what
                 && focus.is_relevant(moment.time.0, node, says)
             {
-                extract.sign(node, "remark", moment.time.0, says);
+                extract.sign(node, "remark", moment.time.0, &remark_in_words(says));
             }
         }
         extract.close(window.to);
@@ -272,10 +272,10 @@ impl Extract {
                     self.sign(node, "start", at, "start");
                 }
             }
-            Happening::Paused { node } => self.begin(node, "still", at, "stands still".to_owned()),
+            Happening::Paused { node } => self.begin(node, "still", at, "paused".to_owned()),
             Happening::Resumed { node } => self.end(node, "still", at),
             Happening::Campaigns { node, term } => {
-                self.sign(node, "campaign", at, &format!("wants term {term}"));
+                self.sign(node, "campaign", at, &format!("candidate in term {term}"));
             }
             _ => {}
         }

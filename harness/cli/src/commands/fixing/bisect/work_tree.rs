@@ -34,7 +34,7 @@ impl WorkTree {
                 &here,
                 &["rev-parse", "--verify", "--end-of-options", &commit],
             )
-            .with_context(|| format!("{name} is no commit"))
+            .with_context(|| format!("{name} is not a commit"))
         };
         let good = commit(good)?;
         let bad = commit(bad)?;

@@ -259,7 +259,7 @@ pub(super) fn supervisor(local: &LocalCluster, node: &NodeName) -> Result<Arc<Su
         .equipment
         .supervisor(node)
         .map(|(supervisor, _)| supervisor);
-    found.ok_or_else(|| format!("the lab does not intercept the saves of {node}"))
+    found.ok_or_else(|| format!("the lab does not intercept the disk calls of {node}"))
 }
 
 fn disk<'a>(local: &'a LocalCluster, node: &NodeName) -> Result<&'a SmallDisk, String> {

@@ -57,7 +57,7 @@ pub(super) async fn clocks() -> Support {
     };
     let faults = [FaultKind::ClockSkew].into();
     support(
-        "clocks of single processes changed",
+        "clock faults for single processes",
         faults,
         tried.await,
         "the lab needs permission to trace its own processes: kernel.yama.ptrace_scope below 3, \
@@ -90,7 +90,7 @@ pub(super) fn saves() -> Support {
     };
     let faults = [FaultKind::SlowDisk, FaultKind::DiskFailure].into();
     support(
-        "saves of programs delayed and failed",
+        "slow and failing fsync",
         faults,
         tried(),
         "the lab needs Linux 5.5 with CONFIG_SECCOMP_FILTER",
@@ -116,7 +116,7 @@ fn supervise(supervisor: &Supervisor, program: &[&str], folder: &Path) -> io::Re
     let said = said
         .lines()
         .next_back()
-        .unwrap_or("the kernel does not intercept saves");
+        .unwrap_or("the kernel does not intercept fsync");
     Err(io::Error::other(said.to_owned()))
 }
 
@@ -127,7 +127,7 @@ pub(super) async fn power() -> Support {
         std::fs::remove_dir_all(&folder).and(lost)
     };
     support(
-        "unsynced data forgotten at a power loss",
+        "power losses that drop unsynced data",
         FaultKind::of_power().collect(),
         tried.await,
         "the lab needs Linux 5.9 with CONFIG_SECCOMP_FILTER and inotify, and permission to trace \

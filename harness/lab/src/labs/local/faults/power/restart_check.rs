@@ -55,7 +55,8 @@ impl Power {
         }
         for (node, latest) in &suspects {
             tracing::warn!(
-                "{node} is down since a power loss: trying its folders of before and after"
+                "{node} is down since a power loss: trying to start it from its data before and \
+                 after the loss"
             );
             let folder = self.folder.node(node);
             latest
