@@ -1,9 +1,9 @@
 //! Tests replicated systems from `cargo test`, with the outcomes and guards of the command line.
 //!
 // The first guide's test needs the feature.
-#![cfg_attr(any(feature = "async", not(doctest)), doc = include_str!("../manual/guides/async-protocol.md"))]
+#![cfg_attr(any(feature = "async", not(doctest)), doc = include_str!("../manual/appendix/async-protocol.md"))]
 //!
-#![doc = include_str!("../manual/guides/your-protocol.md")]
+#![doc = include_str!("../manual/test/your-protocol.md")]
 // Much of the lower floors serves only the commands. The full build finds what nothing uses.
 #![cfg_attr(
     not(feature = "cli"),

@@ -347,7 +347,7 @@ const RECOVERY_NEVER_ENDS: Facts = Facts {
     name: "recovery-never-ends",
     summary: "a restarted node waits for another to confirm its log, which none ever does",
     incident: "RabbitMQ 4.2.5 can wait for its peers for ever in a boot that began during a \
-               partition; see docs/findings",
+               partition; see targets/known-bugs/docs",
     shows: "the node runs again after a kill, and never serves",
 };
 

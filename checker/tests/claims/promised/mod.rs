@@ -1,5 +1,5 @@
 //! Small histories of weak systems, and brute force by the definitions in
-//! `docs/reference/promises.md`.
+//! `docs/appendix/promises.md`.
 
 pub(crate) mod definitions;
 

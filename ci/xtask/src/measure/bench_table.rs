@@ -7,12 +7,12 @@ use anyhow::{Context, Result, ensure};
 use super::region;
 use crate::toolbox;
 
-const PAGE: &str = "docs/results/benchmarks.md";
+const PAGE: &str = "checker/docs/benchmarks.md";
 const ALL_ROWS: &str = "checker/benches/results.md";
 const INTRODUCTION: &str = "# All rows of the benchmark
 
 `cargo xtask bench-table` writes this file. The manual explains \
-[the names and columns](../../docs/results/benchmarks.md#the-library).
+[the names and columns](../docs/benchmarks.md#the-library).
 ";
 
 /// The rows that the manual shows: every model, and the worst results against the peer.

@@ -64,7 +64,7 @@ pub(crate) fn compare(commit: &str) -> Result<()> {
         } else if is_limited && ratio > ratio_max {
             problems.push(format!(
                 "`cargo {arguments}` may take {ratio_max} times the processor time of {commit} \
-                 (docs/internals/building.md)"
+                 (ci/docs/building.md)"
             ));
         }
     };

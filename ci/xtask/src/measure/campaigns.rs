@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::region;
 use crate::toolbox;
 
-const FILE: &str = "docs/results/bugs.md";
+const FILE: &str = "targets/consensus/docs/bugs.md";
 
 /// The settings of `cargo xtask campaigns`.
 pub(crate) struct Campaigns {

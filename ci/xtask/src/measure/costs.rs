@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::region;
 use crate::toolbox;
 
-const FILE: &str = "docs/results/costs.md";
+const FILE: &str = "targets/consensus/docs/costs.md";
 const NODES: [u64; 2] = [3, 9];
 /// Protocols, and what kills the node that matters most: the leader, where there is one.
 const PROTOCOLS: [(&str, &str); 4] = [

@@ -20,7 +20,7 @@ use super::known_bugs::KnownBugs;
 use super::region;
 use crate::toolbox;
 
-const FILE: &str = "docs/results/bugs.md";
+const FILE: &str = "targets/consensus/docs/bugs.md";
 const CORRECT: [&str; 7] = [
     "raft",
     "multi-paxos",

@@ -12,7 +12,7 @@ use super::campaigns::{targets, text};
 use super::region;
 use crate::toolbox;
 
-const FILE: &str = "docs/results/bugs.md";
+const FILE: &str = "targets/consensus/docs/bugs.md";
 const COLUMN: &str = "shrinking";
 const RUN: &str = "run --lab virtual --nemesis all --nodes 3 --rate 50 --jobs 1 --no-regressions";
 /// A run is small enough with at most this many injections.

@@ -18,7 +18,7 @@ use super::region;
 use crate::toolbox;
 use clients::Generated;
 
-const PAGE: &str = "docs/results/benchmarks.md";
+const PAGE: &str = "checker/docs/benchmarks.md";
 const HEAD: &str = "| history | operations | verdict | time | CPU | memory |\n\
                     |---|--:|---|--:|--:|--:|";
 

@@ -15,10 +15,11 @@ use crate::commands::args::{
 use crate::commands::terminal;
 use crate::shell::failure::Failure;
 
-/// `manual/` is a link to `docs/`, which `cargo package` follows.
+/// `manual/` is a link to `docs/`, and `pages/` has a link to each folder of pages that stands
+/// beside its code. `cargo package` follows these links, so the package holds every page.
 macro_rules! pages {
     ($($name:literal),* $(,)?) => {
-        &[$(($name, include_str!(concat!("../../manual/", $name, ".md")))),*]
+        &[$(($name, include_str!(concat!("../../", $name, ".md")))),*]
     };
 }
 
@@ -30,127 +31,131 @@ const GUIDE: &[(&str, &[Page])] = &[
     (
         "start",
         pages![
-            "start/install",
-            "start/tutorial",
-            "start/report",
-            "start/other-tools"
+            "manual/start/install",
+            "manual/start/tutorial",
+            "manual/start/report",
+            "manual/start/other-tools"
         ],
     ),
     (
         "test",
         pages![
-            "guides/your-system",
-            "guides/http",
-            "guides/clients",
-            "guides/whose-bug",
-            "concepts/labs",
-            "guides/compose",
-            "concepts/faults",
-            "concepts/workloads",
-            "guides/your-test",
-            "guides/ci",
-            "guides/your-protocol",
-            "guides/maelstrom"
+            "manual/test/your-system",
+            "manual/test/http",
+            "manual/test/clients",
+            "manual/test/whose-bug",
+            "manual/test/labs",
+            "manual/test/compose",
+            "manual/test/faults",
+            "manual/test/workloads",
+            "manual/test/your-test",
+            "manual/test/ci",
+            "manual/test/your-protocol",
+            "manual/test/maelstrom"
         ],
     ),
     (
         "check",
         pages![
-            "guides/histories",
-            "concepts/properties",
-            "guides/recording"
+            "manual/check/histories",
+            "manual/check/properties",
+            "manual/check/recording"
         ],
     ),
     (
         "reproduce",
-        pages!["guides/hunt", "guides/fixing", "guides/virtual"],
+        pages![
+            "manual/reproduce/hunt",
+            "manual/reproduce/fixing",
+            "manual/reproduce/virtual"
+        ],
     ),
     (
         "reference",
         pages![
-            "reference/commands",
-            "reference/scenario-keys",
-            "reference/glossary"
+            "manual/reference/commands",
+            "manual/reference/scenario-keys",
+            "manual/reference/glossary"
         ],
     ),
 ];
 
 /// The parts for looking things up. `docs/appendix.md` lists them too.
 const APPENDIX: &[(&str, &[Page])] = &[
-    ("appendix", pages!["appendix"]),
+    ("appendix", pages!["manual/appendix"]),
     (
         "appendix: exact rules",
         pages![
-            "reference/limits",
-            "reference/runs",
-            "reference/json",
-            "reference/hunt-results",
-            "concepts/findings",
-            "reference/timing",
-            "reference/workload-rules",
-            "reference/substitution",
-            "reference/program-protocols",
-            "reference/fixing-rules",
-            "guides/campaigns",
-            "guides/netns",
-            "guides/power-loss",
-            "reference/virtual-rules",
-            "reference/compose-rules",
-            "guides/simulation",
-            "guides/async-protocol",
-            "reference/history-format",
-            "reference/promises",
-            "reference/transactions",
-            "reference/isolation-levels",
-            "reference/convergence",
-            "reference/streams",
-            "reference/watches",
-            "reference/staleness"
+            "manual/appendix/limits",
+            "manual/appendix/runs",
+            "manual/appendix/json",
+            "manual/appendix/hunt-results",
+            "manual/appendix/findings",
+            "manual/appendix/timing",
+            "manual/appendix/workload-rules",
+            "manual/appendix/substitution",
+            "manual/appendix/program-protocols",
+            "manual/appendix/fixing-rules",
+            "manual/appendix/campaigns",
+            "manual/appendix/netns",
+            "manual/appendix/power-loss",
+            "manual/appendix/virtual-rules",
+            "manual/appendix/compose-rules",
+            "manual/appendix/simulation",
+            "manual/appendix/async-protocol",
+            "manual/appendix/history-format",
+            "manual/appendix/promises",
+            "manual/appendix/transactions",
+            "manual/appendix/isolation-levels",
+            "manual/appendix/convergence",
+            "manual/appendix/streams",
+            "manual/appendix/watches",
+            "manual/appendix/staleness"
         ],
     ),
     (
         "appendix: results",
         pages![
-            "results/systems",
-            "results/systems/etcd",
-            "results/systems/nats",
-            "results/systems/openraft",
-            "results/systems/postgres",
-            "results/systems/redis",
-            "results/systems/zookeeper",
-            "results/known-bugs",
-            "results/protocols",
-            "results/bugs",
-            "results/benchmarks",
-            "results/costs",
-            "results/maelstrom-results"
+            "manual/appendix/systems",
+            "pages/systems/etcd",
+            "pages/systems/nats",
+            "pages/systems/openraft",
+            "pages/systems/postgres",
+            "pages/systems/redis",
+            "pages/systems/zookeeper",
+            "pages/known-bugs/known-bugs",
+            "pages/consensus/protocols",
+            "pages/consensus/bugs",
+            "pages/checker/benchmarks",
+            "pages/consensus/costs",
+            "pages/harness/maelstrom-results"
         ],
     ),
     (
         "appendix: bug reports",
         pages![
-            "findings/etcd-snapshot-rename",
-            "findings/omnipaxos-delta-snapshot",
-            "findings/omnipaxos-withdrawn-promise",
-            "findings/omnipaxos-repeated-delta",
-            "findings/raft-io-stale-read",
-            "findings/postgres-commit-race",
-            "findings/pysyncobj-snapshot-commit",
-            "findings/pysyncobj-journal-cleared",
-            "findings/rabbitmq-boot-hang"
+            "pages/known-bugs/etcd-snapshot-rename",
+            "pages/known-bugs/omnipaxos-delta-snapshot",
+            "pages/known-bugs/omnipaxos-withdrawn-promise",
+            "pages/known-bugs/omnipaxos-repeated-delta",
+            "pages/known-bugs/raft-io-stale-read",
+            "pages/known-bugs/postgres-commit-race",
+            "pages/known-bugs/pysyncobj-snapshot-commit",
+            "pages/known-bugs/pysyncobj-journal-cleared",
+            "pages/known-bugs/rabbitmq-boot-hang"
         ],
     ),
     (
         "appendix: internals",
         pages![
-            "internals/algorithms",
-            "internals/hunting",
-            "internals/add-a-model",
-            "internals/add-a-system",
-            "internals/add-a-fault",
-            "internals/add-a-lab",
-            "internals/add-a-workload",
-            "internals/building"
+            "pages/checker/algorithms",
+            "manual/appendix/hunting",
+            "pages/checker/add-a-model",
+            "pages/systems/add-a-system",
+            "pages/harness/add-a-fault",
+            "pages/harness/add-a-lab",
+            "pages/harness/add-a-workload",
+            "pages/ci/building"
         ],
     ),
 ];
@@ -192,7 +197,8 @@ pub(crate) fn page(arguments: &ManualArguments) -> Result<RunOutcome, Failure> {
     print(arguments.format, text)
 }
 
-/// The name of a page: `etcd` for `../results/systems/etcd.md#locks`.
+/// The name of a page: `etcd` for `targets/systems/docs/etcd.md#errors`. The folder is
+/// ignored, so a path from an earlier release still finds its page.
 fn stem(link: &str) -> &str {
     let file = link.rsplit('/').next().unwrap_or(link);
     file.split(['.', '#']).next().unwrap_or(file)
@@ -359,7 +365,10 @@ mod tests {
                 .find(|line| line.starts_with(&format!("| {part} |")));
             let listed = row.expect(part).split("](docs/").skip(1);
             let listed = Vec::from_iter(listed.filter_map(|link| link.split(".md").next()));
-            assert_eq!(listed, Vec::from_iter(pages.iter().map(|(path, _)| *path)));
+            let embedded = pages
+                .iter()
+                .map(|(path, _)| path.trim_start_matches("manual/"));
+            assert_eq!(listed, Vec::from_iter(embedded));
         }
         let lists = [readme.as_str(), text_of("appendix"), text_of("systems")].concat();
         for (path, _) in all_pages() {

@@ -128,7 +128,7 @@ fn the_explained_report_is_real_and_its_json_fields_are_listed() {
     let verdict: serde_json::Value = serde_json::from_str(&verdict).unwrap();
     let run = printed.split_whitespace().last().unwrap();
     assert_eq!(printed.replace(run, "runs/latest"), shown);
-    let page = text_of(&root(), "docs/reference/json.md");
+    let page = text_of(&root(), "docs/appendix/json.md");
     for field in verdict.as_object().unwrap().keys() {
         assert!(page.contains(&format!("`{field}`")), "{field} is missing");
     }
@@ -137,7 +137,7 @@ fn the_explained_report_is_real_and_its_json_fields_are_listed() {
 #[test]
 fn the_home_made_table_is_judged_as_the_page_says() {
     let folder = tempfile::tempdir().unwrap();
-    let page = "guides/histories.md";
+    let page = "check/histories.md";
     file(folder.path(), "calls.csv", block(page, "csv\n"));
     file(folder.path(), "reading.toml", block(page, "toml\n"));
     let example = block(page, "text\n$ testimony ");
@@ -153,7 +153,7 @@ fn the_home_made_table_is_judged_as_the_page_says() {
 fn the_table_of_limits_has_the_defaults_of_the_options() {
     let folder = tempfile::tempdir().unwrap();
     let help = typed(folder.path(), "run --help").exits_with(0).stdout;
-    let page = text_of(&root(), "docs/reference/limits.md").replace(' ', "");
+    let page = text_of(&root(), "docs/appendix/limits.md").replace(' ', "");
     for option in ["--time-limit", "--out-limit"] {
         let (_, rest) = help.split_once(&format!("{option} <")).expect(option);
         let (_, rest) = rest.split_once("[default:").expect(option);

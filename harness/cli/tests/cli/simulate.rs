@@ -66,11 +66,12 @@ fn a_target_that_cannot_be_simulated_is_not_called_unknown() {
     }
 }
 
-/// The story that docs/results/protocols.md quotes is in the report of `two-leaders.toml`.
+/// The report of `two-leaders.toml` has the story that targets/consensus/docs/protocols.md quotes.
 #[test]
 fn two_leaders_are_as_the_documentation_tells_it() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let text = fs::read_to_string(root.join("docs/results/protocols.md")).expect("the page");
+    let text =
+        fs::read_to_string(root.join("targets/consensus/docs/protocols.md")).expect("the page");
     let story = text.lines().filter(|line| line.contains(" s  "));
     let story: Vec<String> = story.map(|line| line.replace('"', "&quot;")).collect();
     assert!(story.len() > 10, "{story:?}");

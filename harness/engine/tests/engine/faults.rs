@@ -6,7 +6,7 @@ use std::fs;
 use testimony_engine::labs::LabKind;
 use testimony_engine::{FaultKind, NemesisParams};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/concepts/faults.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/test/faults.md");
 /// Everything behind this line of the page is generated.
 const MARK: &str = "<!-- Generated from harness/engine/src/fault/table.rs. -->\n";
 

@@ -4,7 +4,7 @@
 //! An outcome is reported as uncertain unless it is proven. A node that does not lead is not asked
 //! for updates at all: then nothing was proposed. Once openraft was asked, its `ForwardToLeader`
 //! proves nothing, since it is also said of an entry that another leader has overwritten here; a
-//! third one may still have it, and commit it. `docs/results/systems/openraft.md` has the table.
+//! third one may still have it, and commit it. `targets/systems/docs/openraft.md` has the table.
 
 use std::collections::BTreeSet;
 

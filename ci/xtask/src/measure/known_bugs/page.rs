@@ -9,7 +9,7 @@ use super::score::{NEWEST_LIMIT, Score, Sighting};
 use super::table::{Bug, System};
 use crate::measure::region;
 
-const FILE: &str = "docs/results/known-bugs.md";
+const FILE: &str = "targets/known-bugs/docs/known-bugs.md";
 
 /// Rewrites the page, and returns its tables.
 pub(super) fn write(systems: &[System]) -> Result<String> {

@@ -80,6 +80,7 @@ impl Workplace {
         for name in [
             "Cargo.lock",
             "checker/a",
+            "ci/docs/a",
             "docs/a",
             "harness/cli/main.rs",
             "histories/a",
