@@ -97,6 +97,7 @@ const APPENDIX: &[(&str, &[Page])] = &[
             "manual/appendix/program-protocols",
             "manual/appendix/fixing-rules",
             "manual/appendix/campaigns",
+            "manual/appendix/hunting",
             "manual/appendix/netns",
             "manual/appendix/power-loss",
             "manual/appendix/virtual-rules",
@@ -149,7 +150,6 @@ const APPENDIX: &[(&str, &[Page])] = &[
         "appendix: internals",
         pages![
             "pages/checker/algorithms",
-            "manual/appendix/hunting",
             "pages/checker/add-a-model",
             "pages/systems/add-a-system",
             "pages/harness/add-a-fault",
@@ -312,6 +312,32 @@ mod tests {
     }
 
     #[test]
+    fn no_page_teaches_a_hidden_command() {
+        let program = Arguments::command();
+        for name in program.get_subcommands().map(clap::Command::get_name) {
+            // The table of commands has exactly those of the help, as another test shows.
+            if text_of("commands").contains(&format!("`{name}`")) {
+                continue;
+            }
+            let command = format!("testimony {name}");
+            for (path, text) in all_pages() {
+                assert!(!text.contains(&command), "{path} teaches `{command}`");
+            }
+        }
+    }
+
+    #[test]
+    fn each_part_of_the_guide_is_a_folder() {
+        for (part, pages) in GUIDE {
+            let folder = format!("manual/{part}/");
+            let paths = all_pages().map(|(path, _)| *path);
+            let in_folder = Vec::from_iter(paths.filter(|path| path.starts_with(&folder)));
+            let in_part = Vec::from_iter(pages.iter().map(|(path, _)| *path));
+            assert_eq!(in_folder, in_part);
+        }
+    }
+
+    #[test]
     fn every_scenario_of_the_guide_can_be_read() {
         // These have a reading, a Cargo.toml, and fragments that the tests of `init` complete.
         let others = ["histories", "recording", "http"];
@@ -346,7 +372,7 @@ mod tests {
             .flat_map(|(_, text)| text.split_whitespace())
             .count();
         assert!(
-            words <= 35_000,
+            words <= 26_000,
             "{words} words; move exact rules to the appendix"
         );
         assert!(

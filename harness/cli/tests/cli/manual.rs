@@ -23,6 +23,15 @@ fn pages_in(folder: &Path) -> Vec<PathBuf> {
     pages
 }
 
+/// The pages in `docs/`, and those that stand beside their code.
+fn all_pages() -> Vec<PathBuf> {
+    let mut pages = pages_in(&root().join("docs"));
+    for linked in pages_in(&root().join("harness/cli/pages")) {
+        pages.push(linked.canonicalize().expect("the link leads to a page"));
+    }
+    pages
+}
+
 /// A page without its blocks of code.
 fn prose(page: &Path) -> String {
     let text = fs::read_to_string(page).expect("the page is text");
@@ -44,7 +53,7 @@ fn anchors(page: &Path) -> Vec<String> {
 #[test]
 fn every_page_of_the_manual_is_in_the_binary() {
     let folder = tempfile::tempdir().unwrap();
-    for page in pages_in(&root().join("docs")) {
+    for page in all_pages() {
         let name = page.file_name().unwrap().to_str().unwrap();
         let answer = testimony(folder.path(), &["manual", name]).exits_with(0);
         assert_eq!(answer.stdout, fs::read_to_string(&page).unwrap());
@@ -62,6 +71,19 @@ fn every_page_of_the_manual_is_in_the_binary() {
         .complains(&["no page", "your-system"]);
 }
 
+#[test]
+fn the_folder_of_the_manual_has_at_most_68_000_words() {
+    let mut words = 0;
+    for page in pages_in(&root().join("docs")) {
+        let text = fs::read_to_string(page).expect("the page is text");
+        words += text.split_whitespace().count();
+    }
+    assert!(
+        words <= 68_000,
+        "{words} words; move what only contributors need beside its code"
+    );
+}
+
 /// Every page of the releases 0.1.0 to 0.1.2.
 const RELEASED: &str = "\
     add-a-fault add-a-lab add-a-model add-a-system add-a-workload algorithms benchmarks bugs \
@@ -75,7 +97,16 @@ const RELEASED: &str = "\
 #[test]
 fn the_names_of_pages_in_earlier_releases_still_work() {
     let folder = tempfile::tempdir().unwrap();
-    for name in RELEASED.split(' ').chain(["systems/etcd", "docs/ci.md"]) {
+    let old_paths = [
+        "systems/etcd",
+        "docs/ci.md",
+        "guides/hunt",
+        "concepts/labs",
+        "results/systems/etcd",
+        "findings/rabbitmq-boot-hang",
+        "docs/internals/building.md",
+    ];
+    for name in RELEASED.split(' ').chain(old_paths) {
         testimony(folder.path(), &["manual", name]).exits_with(0);
     }
 }
@@ -88,7 +119,7 @@ fn every_link_leads_to_a_file_and_a_heading_that_exist() {
     let others = others.split(' ').map(|name| root().join(name));
     let mut links = 0;
     let mut broken = Vec::new();
-    for page in others.chain(pages_in(&root().join("docs"))) {
+    for page in others.chain(all_pages()) {
         for rest in prose(&page).split("](").skip(1) {
             let (link, _) = rest.split_once(')').expect("a link ends");
             let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
