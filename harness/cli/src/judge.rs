@@ -5,6 +5,7 @@ pub(crate) mod ambiguity;
 pub(crate) mod checked;
 mod judged;
 pub(crate) mod judged_run;
+#[cfg(feature = "cli")]
 pub(crate) mod live;
 mod losses;
 pub(crate) mod own_coverage;

@@ -3,10 +3,18 @@
 //! Compression is detected from a file's first bytes and not its name, so every command that reads
 //! a history reads a compressed one too.
 
+#[cfg(any(test, not(feature = "cli")))]
+mod rust_zstd;
+
 use std::io::{self, Read, Write};
 use std::path::Path;
 
 use flate2::read::MultiGzDecoder;
+#[cfg(not(feature = "cli"))]
+use rust_zstd::RustDecoder as ZstdDecoder;
+
+#[cfg(feature = "cli")]
+type ZstdDecoder<R> = zstd::Decoder<'static, io::BufReader<R>>;
 
 /// Whether the name says that the file is to be packed.
 pub(crate) fn is_packed_name(path: &Path) -> bool {
@@ -14,6 +22,7 @@ pub(crate) fn is_packed_name(path: &Path) -> bool {
 }
 
 /// Packs with zstd what `write` writes.
+#[cfg(feature = "cli")]
 pub(crate) fn pack<W: Write>(
     out: W,
     write: impl FnOnce(&mut zstd::Encoder<'_, W>) -> io::Result<()>,
@@ -35,7 +44,7 @@ pub(crate) fn unpacked(mut source: impl Read + Send + 'static) -> io::Result<Box
     };
     let source = Counted { source, bytes: 0 };
     let unpacker = match packing {
-        Packing::Zstd => Unpacker::Zstd(zstd::Decoder::new(source)?),
+        Packing::Zstd => Unpacker::Zstd(ZstdDecoder::new(source)?),
         Packing::Gzip => Unpacker::Gzip(MultiGzDecoder::new(source)),
     };
     Ok(Box::new(Unpacked {
@@ -78,7 +87,7 @@ impl Packing {
 }
 
 enum Unpacker<R: Read> {
-    Zstd(zstd::Decoder<'static, io::BufReader<R>>),
+    Zstd(ZstdDecoder<R>),
     Gzip(MultiGzDecoder<R>),
 }
 
@@ -160,6 +169,7 @@ impl<R: Read> Read for Counted<R> {
 }
 
 #[cfg(test)]
+#[cfg(feature = "cli")]
 mod tests {
     use super::*;
 
