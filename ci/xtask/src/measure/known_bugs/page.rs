@@ -50,7 +50,7 @@ fn tables(systems: &[System]) -> Result<String> {
         table(known_head, &known),
         "## What makes the other bugs hard".to_owned(),
         table("bug | obstacle", &obstacles),
-        "## The newest releases".to_owned(),
+        "## The newest tested releases".to_owned(),
         table(newest_head, &newest),
     ];
     Ok(parts.join("\n\n"))
