@@ -84,20 +84,19 @@ pub fn verify_recorded(
     for_object!(model, B => replay::<B>(initial, history, witness))
 }
 
-/// A verdict that has been found and verified, and whose evidence is still to be put into words: an
-/// order into those of the file, a counterexample into few and plain ones. For callers that want to
-/// know how long each half takes.
+/// A verdict whose evidence is not yet prepared: the witness still needs the file's indices, or the
+/// counterexample needs shrinking. It lets callers time the two phases separately.
 pub struct Decision<'a, I = Call, O = Answer> {
     judgement: Judgement<I, O>,
     is_illegal: bool,
-    /// Makes the verdict, if that of the judgement is not final.
+    /// Computes the final verdict; `None` if `judgement` already has it.
     conclude: Option<Conclude<'a, I, O>>,
 }
 
 type Conclude<'a, I, O> = Box<dyn FnOnce(Option<&mut ShrinkLog>) -> Verdict<I, O> + 'a>;
 
 impl<'a, I, O> Decision<'a, I, O> {
-    /// A decision with its verdict.
+    /// A decision whose verdict is already final.
     pub(crate) fn concluded(judgement: Judgement<I, O>) -> Self {
         Decision {
             judgement,

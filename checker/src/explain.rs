@@ -1,4 +1,4 @@
-//! Why a counterexample cannot be explained, in words and as data.
+//! Explains why a counterexample is not linearizable, in words and as data.
 //!
 //! Every sentence must be true of the whole history that the counterexample is from. Words such as
 //! "once", "nothing else" and "again" need care: they may hold only for the excerpt.
@@ -69,7 +69,7 @@ pub(crate) fn explain_recorded(
     }
 }
 
-/// Explains by how far an order gets.
+/// Explains a counterexample by its longest legal order, and the operations that cannot come next.
 pub(crate) fn by_orders<B: Decode>(
     object: &B,
     history: &RecordedHistory,

@@ -1,4 +1,4 @@
-//! The same verdicts while the history is still being written.
+//! Checks linearizability while the history is still being written.
 //!
 //! A [`Stream`] is told every call and every end in order, and knows at any time whether what it
 //! was told so far is linearizable. It holds what is open and what every order may have led to, not
@@ -30,7 +30,7 @@ use frontier::Bounds;
 pub(crate) use replay::first_illegal;
 pub use tickets::Tickets;
 
-/// A number of an event that ends an operation; they rise.
+/// The sequence number of an event that ends an operation.
 pub(crate) type EventId = u64;
 
 /// A check that goes on while the history is written.
@@ -56,17 +56,17 @@ pub struct Stream {
 /// The resources that a stream may spend on a key before it reports the key as given up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamLimits {
-    /// Configurations of one key.
+    /// The most search configurations to keep for one key.
     pub configurations: usize,
-    /// Bytes of the states of one key.
+    /// The most bytes for the states of one key.
     pub bytes: usize,
-    /// Steps at one return.
+    /// The most search steps to spend on one return.
     pub steps: u64,
-    /// Events of one key held while an operation on it is open. An operation that is open for
-    /// longer counts as one whose outcome is unknown.
+    /// The most events of one key to buffer while an operation on it is open. An operation that
+    /// stays open for longer counts as having an unknown outcome.
     pub window: usize,
-    /// Bytes of operations that are remembered, so that a key which cannot be followed can be
-    /// judged from its beginning. A stream that needs more gives such a key up.
+    /// The most bytes of past operations to keep, so that a key which is too hard to check event by
+    /// event can be judged from its beginning. Beyond that, the stream gives such a key up.
     pub past: usize,
 }
 
@@ -80,7 +80,7 @@ pub struct Ticket {
 /// The end of the shortest prefix that no order explains.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// The object.
+    /// The key of the object whose history is illegal.
     pub key: Option<Value>,
     /// The event, as the caller named it: the return, or the certain failure, that no order of the
     /// operations called until then explains.
@@ -114,7 +114,8 @@ impl StreamVerdict {
 pub struct StreamSize {
     /// How many keys the stream has seen.
     pub keys: usize,
-    /// Events held, or values and reads of registers that are watched by zones.
+    /// How many events are buffered. For a register under the zone algorithm, its stored values and
+    /// reads count.
     pub events: usize,
     /// Configurations, over all keys.
     pub configurations: usize,
@@ -210,14 +211,14 @@ impl Stream {
     }
 }
 
-/// A stream whose model is known.
+/// The model-specific checker behind a [`Stream`].
 pub(crate) trait Watched: Send {
     fn call(&mut self, process: u64, call: &Call, after: &[Ticket]) -> Ticket;
     fn end(&mut self, ticket: Ticket, call: &Call, outcome: &Outcome<Answer>, event: Origin);
     fn catch_up(&mut self);
     /// Stops following a key event by event, and judges it whole from now on, if that is possible.
     fn judge_whole(&mut self, _key: u32) {}
-    /// Decides whether everything is legal; nothing more is told.
+    /// Decides all remaining events at the end of the history.
     fn finish(&mut self) {
         self.catch_up();
     }

@@ -142,7 +142,7 @@ struct Search<'a, 'm> {
 struct Frame {
     position: u32,
     state: StateId,
-    /// The length of the trail.
+    /// How many operations had been linearized when the frame was pushed.
     trail: usize,
     /// The index in the search's `candidates` at which this frame's candidates start.
     candidates: usize,
@@ -158,7 +158,7 @@ struct Frame {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum FrameProgress {
     Nothing,
-    /// The operation that returns next.
+    /// Only the operation that returns next has been tried.
     Returning,
     /// The other candidates have been listed; those still in the list have not been tried.
     Others,
@@ -219,7 +219,8 @@ impl<'a, 'm> Search<'a, 'm> {
             if self.is_dead() || self.is_hopeless() {
                 self.restore();
             } else {
-                // An optional operation that no pure one has followed must affect the next.
+                // If this operation has an unknown outcome and enabled no read, the next operation
+                // must depend on its effect.
                 let unfollowed = self.window.is_optional(op) && self.trail.len() == happened;
                 self.push((self.prunings.affected && unfollowed).then_some(state));
             }

@@ -21,7 +21,7 @@ use judge::Judge;
 use log::ShrinkLog;
 use shrinker::{Shrinker, Shrunk};
 
-/// The most operations that are explained.
+/// The largest counterexample, in operations, that gets a full explanation.
 const EXPLAINED_MOST: usize = 1000;
 /// The most states that brute force tries when it checks the shown operations as they were
 /// recorded.

@@ -43,11 +43,11 @@ pub enum Counted {
     Adds,
 }
 
-/// Completed operations whose answer says something about a value: reads, comparisons (also those
-/// that matched: they saw the old value), `contains` and `remove` where they tell.
+/// Counts of the completed operations whose answer reveals a value: reads, comparisons (one that
+/// matched saw the old value), and each `contains` or `remove` with a result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Answers {
-    /// The number of all such answers.
+    /// How many answers reveal something about a value.
     pub all: u64,
     /// The answers whose value is the initial one, or can have been made by exactly one operation.
     /// Only these can be found stale.
@@ -71,7 +71,7 @@ pub struct Answers {
 pub struct Staleness {
     /// The stale answers, worst first: by lag, then by versions, then in the order of calls.
     pub reads: Vec<StaleRead>,
-    /// Their lags in buckets, from the least lag to the greatest; none if no answer is stale.
+    /// A histogram of the stale answers' lags, in ascending order; empty if no answer is stale.
     pub histogram: Vec<Bucket>,
     /// The operation that replaced the value of the worst stale answer, and that answer's
     /// operation.
@@ -85,24 +85,24 @@ pub struct Staleness {
 pub struct Missing {
     /// How many elements are missing.
     pub elements: u64,
-    /// How many elements were certainly there before those reads.
+    /// How many elements were certainly present before the last full read of their key.
     pub of: u64,
 }
 
 /// An answer whose value had been replaced before it was asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StaleRead {
-    /// The `index` of its invocation.
+    /// The `index` of the stale read's invocation.
     pub operation: u64,
     /// The key that was read.
     pub key: Option<Value>,
     /// The process that asked.
     pub process: u64,
-    /// How long ago, when it was called, its value had surely been replaced, in the examination's
-    /// [`Unit`]; above 0. A lower bound: it may have been replaced earlier.
+    /// How long before the read's call its value had certainly been replaced, in the examination's
+    /// [`Unit`]; above 0. This is a lower bound.
     pub lag: u64,
-    /// How many newer versions surely lay between its value and its call; at least 1. A lower
-    /// bound too.
+    /// How many newer versions certainly existed when the read was called; at least 1. This is a
+    /// lower bound.
     pub versions: u64,
     /// The `index` of the invocation whose return shows that the value had been replaced.
     pub replaced_by: u64,
@@ -174,16 +174,17 @@ pub enum Answer {
     },
     /// The promise was broken.
     Broken {
-        /// On how many keys at least; 1 if it takes several keys together to break it.
+        /// A lower bound on the number of keys that break the promise; 1 if only several keys
+        /// together break it.
         keys: u64,
-        /// A short proof.
+        /// A few operations that prove the violation.
         example: Box<Example>,
     },
     /// The history does not show whether the promise was kept.
     Unknown {
         /// Why the question stays open.
         why: Doubt,
-        /// How many operations were tested all the same.
+        /// How many operations were tested, although the result is inconclusive.
         tested: u64,
     },
 }
@@ -208,8 +209,8 @@ pub enum Doubt {
     NothingToTest,
     /// No breach was seen, but this many answers could not be tested.
     AnswersNotAsked(u64),
-    /// Read your writes, monotonic reads and this one cannot all hold, and only a view inside the
-    /// system could show which of them is broken.
+    /// Read your writes, monotonic reads and the promise in question cannot all hold, but the
+    /// history does not show which of them is broken.
     ReadsContradict,
     /// Swaps contradict each other, so that no version is older than another.
     NoOrder,
@@ -222,11 +223,11 @@ pub enum Doubt {
 /// Operations that cannot all keep a promise.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Example {
-    /// Their key, if they have one in common.
+    /// The operations' key, if they all have the same one.
     pub key: Option<Value>,
     /// The operations, with their places in the file. If `direct`, one process called the first
     /// and then the second, and the second saw a version older than that of the first.
     pub operations: Vec<Operation<Call, RecordedAnswer>>,
-    /// Whether the first two operations suffice.
+    /// Whether the first two operations alone show the violation.
     pub direct: bool,
 }

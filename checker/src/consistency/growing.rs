@@ -17,10 +17,10 @@ use crate::spec::partition::narrow;
 pub(crate) struct Entry {
     /// The earliest call of an update that may have added the element.
     pub(crate) start: Moment,
-    /// When it was surely there: its update, or an operation that saw it, had ended. [`NEVER`] if
-    /// that is not known.
+    /// When the element was certainly present: its update, or an operation that saw it, had
+    /// returned. [`NEVER`] if that is not known.
     pub(crate) effect: Moment,
-    /// The act that ended at `effect`.
+    /// The operation whose return first proved the element present, as an index into `acts`.
     pub(crate) effect_by: u32,
     /// The first update that may have added the element.
     maker: u32,
@@ -33,18 +33,19 @@ pub(crate) struct Shown {
     pub(crate) all: Option<Box<[u32]>>,
     /// The one entry that the answer is about, and whether it is present.
     pub(crate) one: Option<(u32, bool)>,
-    /// The most elements that can be there; of a log only.
+    /// An upper bound on a log's length, according to the answer. Sets do not use it.
     pub(crate) most: u64,
 }
 
 /// The state that an operation observed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Observation {
-    /// Nothing: it has no answer, or one that says nothing.
+    /// The operation has no answer, or its answer reveals nothing about the contents.
     Nothing,
-    /// The answer is only about hidden elements.
+    /// The answer is only about untracked elements, such as those that are also removed.
     Hidden,
-    /// An element whose update had not been called by then, or what no such object answers.
+    /// The answer shows an element whose update had not been called yet, or no log or set can give
+    /// it.
     Wrong,
     /// The answer shows these contents.
     Shown(Shown),
@@ -53,10 +54,10 @@ pub(crate) enum Observation {
 /// An operation that may have happened.
 #[derive(Clone, Debug)]
 pub(crate) struct Act {
-    /// Its number in the history.
+    /// The operation's number in the history.
     pub(crate) source: u32,
     pub(crate) start: Moment,
-    /// `None` for an unknown outcome.
+    /// When the operation returned; `None` if its outcome is unknown.
     pub(crate) end: Option<Moment>,
     /// Whether the operation adds an element.
     pub(crate) puts: bool,
@@ -137,7 +138,8 @@ impl Growing {
         answers
     }
 
-    /// Notes that an act puts an entry there.
+    /// Records that the operation `act` adds `entry`, and updates from when the entry may be, and
+    /// must be, present.
     pub(crate) fn put(&mut self, entry: u32, act: u32) {
         let start = self.acts[act as usize].start;
         let end = self.acts[act as usize].end;

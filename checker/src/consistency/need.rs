@@ -28,7 +28,8 @@ pub(crate) trait Reader {
 pub(crate) enum Need {
     Ending(Ending),
     Sum(Sum),
-    /// Only the model can tell, as where appended elements repeat.
+    /// The visible updates must be replayed on the model to check the answer, as when appended
+    /// elements repeat.
     Replay,
 }
 
@@ -40,13 +41,13 @@ pub(crate) struct Ending {
     pub(crate) among: Rc<[u32]>,
     /// The updates that may directly precede the tail, sorted.
     pub(crate) bases: Vec<u32>,
-    /// Whether the initial value is a base too.
+    /// Whether the updates of `tail` may directly follow the initial value.
     pub(crate) from_start: bool,
     pub(crate) tail: Vec<u32>,
 }
 
 impl Ending {
-    /// The updates that every right view has, in their order.
+    /// The updates that must be visible for the answer to be right, in order.
     pub(crate) fn shown(&self) -> impl DoubleEndedIterator<Item = u32> {
         let is_only = self.bases.len() == 1 && !self.from_start;
         let base = if is_only { self.bases.first() } else { None };

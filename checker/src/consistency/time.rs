@@ -5,7 +5,7 @@ use testimony_history::{Outcome, RecordedHistory};
 use super::examination::Unit;
 use crate::spec::operations::Recorded;
 
-/// A point on the axis that everything is measured on.
+/// A point in time: nanoseconds, or an event's position if the recorded times cannot be trusted.
 pub(crate) type Moment = i64;
 
 /// A moment before all others.

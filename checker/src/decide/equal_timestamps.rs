@@ -1,4 +1,5 @@
-//! Special algorithms where positions do not say all about order.
+//! Adapts the special algorithms to histories in which a process returns and calls again at the
+//! same timestamp.
 //!
 //! Where a clock is coarse, a process returns and calls again at one time. Their positions leave
 //! the two operations without an order, and a link (`after`) gives it. Hardly any special algorithm
@@ -10,7 +11,7 @@
 //!   returned. What explains it explains the partition. An honest recorder writes events down in
 //!   their order, so if the history is right there is nearly always such an order.
 //!
-//! The general search takes the cases that both leave open.
+//! The general search takes the partitions that neither approximation decides.
 
 use super::hints::{Decided, Hints};
 use crate::search::{Found, Limits, SearchAnswer, Work};
@@ -123,7 +124,8 @@ struct Neighbour<I, O> {
 }
 
 impl<I, O> Neighbour<I, O> {
-    /// Whether what was found here holds for the partition: an order of numbers in it, or none.
+    /// Whether this approximation's result also holds for the original partition `ops`. `order` is
+    /// the linearization found, or `None` if there is none.
     fn is_conclusive(&self, ops: &[Op<I, O>], order: Option<&[u32]>) -> bool {
         match order {
             Some(order) => self.is_tighter || keeps_links(ops, order),
@@ -155,7 +157,7 @@ fn neighbours<I: Clone, O: Clone>(ops: &[Op<I, O>]) -> impl Iterator<Item = Neig
     tighter(ops).into_iter().chain(std::iter::once_with(looser))
 }
 
-/// The operations without links, with their numbers for sources.
+/// Copies the operations without their `after` links, and sets each `source` to the index in `ops`.
 fn numbered<I: Clone, O: Clone>(ops: &[Op<I, O>]) -> impl Iterator<Item = Op<I, O>> {
     (0..).zip(ops).map(|(number, op)| Op {
         source: number,

@@ -10,7 +10,7 @@ use crate::spec::model::Model;
 use crate::spec::partition::Op;
 use crate::spec::verdict::Algorithm;
 
-/// Knowledge about a model.
+/// A model's own simplifications and algorithms, which shorten or replace the general search.
 pub(crate) trait Hints<M: Model>: Sync {
     /// A partition that is linearizable if and only if the given one is, and cheaper to search. An
     /// order for it must explain the given one. Unknown operations that it leaves out are noticed
@@ -113,7 +113,7 @@ impl<M: Model> Simplified<M> {
 /// The decision of a special algorithm.
 pub(crate) struct Decided {
     pub(crate) algorithm: Algorithm,
-    /// The order, by number in the history, if there is one.
+    /// The linearization, as operation numbers in the history; `None` if the partition is illegal.
     pub(crate) order: Option<Vec<u32>>,
     /// The cost, comparable to steps of a search.
     pub(crate) steps: u64,

@@ -47,6 +47,8 @@ impl Keys {
         }
     }
 
+    /// Numbers the keys in sorted order and counts their operations, for a history with any number
+    /// of keys.
     fn several(history: &CompactHistory) -> Self {
         let mut counts = vec![0_u32; history.values().len() + 1];
         let none = history.values().len();
@@ -92,7 +94,7 @@ impl Keys {
         self.operations[key as usize]
     }
 
-    /// A key; `None` is the history's only object.
+    /// The key with the number `key`; `None` stands for operations without a key.
     pub(crate) fn value(&self, history: &CompactHistory, key: u32) -> Option<Value> {
         let id = self.ids[key as usize];
         (id != ValueId::ABSENT).then(|| history.values().get(id))

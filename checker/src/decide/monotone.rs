@@ -26,7 +26,7 @@ use std::collections::BinaryHeap;
 
 use super::timeline::{Event, Timeline};
 
-/// How high the object is. Wide enough for sums of a history's numbers.
+/// A counter's value or a log's length. The type is wide enough for sums of a history's numbers.
 pub(crate) type Height = i128;
 
 /// How an operation relates to the height.
@@ -36,16 +36,16 @@ pub(crate) enum Role {
     Told,
     /// The operation makes a step that any operation of its class can make.
     Alike {
-        /// The class.
+        /// The number of the class of interchangeable operations.
         class: u32,
     },
-    /// The operation makes a step that is no other operation's.
+    /// The operation raises the height by `stride`, from any height where no known step begins.
     Free,
     /// The operation sees exactly this height.
     Sees(Height),
-    /// The operation sees that the height is not less.
+    /// The operation observes at least this height.
     SeesAtLeast(Height),
-    /// The operation sees that the height is not more.
+    /// The operation observes at most this height.
     SeesAtMost(Height),
     /// The operation sees nothing.
     Blind,
@@ -53,7 +53,7 @@ pub(crate) enum Role {
     Dropped,
 }
 
-/// A step of which it is known which operation makes it.
+/// A rise from one height to another, with the operation or class that must cause it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Step {
     pub(crate) from: Height,
@@ -75,17 +75,19 @@ pub(crate) struct MonotoneObject {
     pub(crate) roles: Vec<Role>,
     /// The steps that are known, in ascending order.
     pub(crate) steps: Vec<Step>,
-    /// How much a free step adds.
+    /// How much an update without a known place in the order raises the height.
     pub(crate) stride: Height,
-    /// How many operations each class has beyond the steps that are known to be its: they make
-    /// steps as free ones do. Then the climber may be wrong where a free step lies below a known
-    /// one.
+    /// For each class of interchangeable operations, how many members no known step needs. They act
+    /// like [`Role::Free`], so the greedy algorithm may miss an order if a free step lies below a
+    /// known one.
     pub(crate) spare: Vec<u32>,
-    /// Whether free steps below a known one are left to free operations as long as there are some.
+    /// Whether to prefer [`Role::Free`] operations while known steps remain, which saves the
+    /// members of classes for those steps.
     pub(crate) saves: bool,
 }
 
-/// An order that explains all operations, if there is one.
+/// Greedily linearizes an object that only grows, applying updates only when a return forces it.
+/// `None` if it finds no order.
 pub(crate) fn climb(object: &MonotoneObject, timeline: &Timeline) -> Option<Vec<u32>> {
     let distinct = object
         .steps
@@ -137,7 +139,7 @@ struct Climber<'a> {
     alike: Vec<Waiting>,
     /// The waiting operations of classes that have spare ones. Some of them may already be done.
     spares: Waiting,
-    /// How many of each class may still make a free step.
+    /// For each class, how many more members may be used outside its known steps.
     spare: Vec<u32>,
     /// The operations that wait for a height, by height.
     waiting: BinaryHeap<Reverse<(Height, u32)>>,
@@ -145,6 +147,8 @@ struct Climber<'a> {
 }
 
 impl Climber<'_> {
+    /// Handles the call of `op`: queues an update, and linearizes a read now or lets it wait for
+    /// its height. `None` if the object has already grown too far for the read.
     fn call(&mut self, op: u32) -> Option<()> {
         self.called = op + 1;
         let by_return = Reverse((self.timeline.returns[op as usize], op));
@@ -170,6 +174,7 @@ impl Climber<'_> {
         Some(())
     }
 
+    /// Handles the return of `op` by applying updates until `op` is linearized.
     fn finish(&mut self, op: u32) -> Option<()> {
         while !self.done[op as usize] {
             self.step()?;
@@ -200,6 +205,8 @@ impl Climber<'_> {
         self.place_waiting_reads()
     }
 
+    /// Chooses the operation for a known step: the named one, or the class member that returns
+    /// first. `None` if none is available yet.
     fn maker(&mut self, by: By) -> Option<u32> {
         match by {
             By::Op(op) => (op < self.called).then_some(op),

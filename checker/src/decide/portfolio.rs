@@ -129,6 +129,7 @@ impl<M: Model> Portfolio<'_, M> {
         others
     }
 
+    /// Runs the search with lazy writes on the partition as it is.
     fn search_unsimplified(&self, limits: Limits<'_>) -> Option<Result> {
         let (found, algorithm) =
             with_lazy_writes(Problem::of(self.model, Vec::new(), self.ops), limits)?;
@@ -137,7 +138,7 @@ impl<M: Model> Portfolio<'_, M> {
 
     /// The search that suits the object, if there is one.
     fn search_by_object(&self, limits: Limits<'_>) -> Option<Result> {
-        // Such a search may visit every operation before it first checks its limits.
+        // An object's own search may visit every operation before it first checks its limits.
         if limits.steps < self.ops.len() as u64 {
             return None;
         }
@@ -146,6 +147,8 @@ impl<M: Model> Portfolio<'_, M> {
         Some(self.named(self.ops, found, algorithm))
     }
 
+    /// Simplifies the partition, and runs this round's searches on the result within `all` steps.
+    /// `stalled_at` is the operation at which an earlier search gave up.
     fn decide_simplified(
         &self,
         round: u32,
@@ -211,7 +214,7 @@ struct Searches<'a, M: Model> {
     model: &'a M,
     hints: &'a dyn Hints<M>,
     ops: &'a [Op<M::Input, M::Output>],
-    /// The steps that all together may take.
+    /// The step budget of all the round's searches together.
     all: u64,
     /// The limits of each search.
     limits: Limits<'a>,
@@ -263,7 +266,8 @@ impl<M: Model> Searches<'_, M> {
         (Found { work, ..wide }, Algorithm::BreadthFirstSearch)
     }
 
-    /// Looks for a window that ends where a search stalled, with a part of a round's steps.
+    /// Tries to prove that a window of operations ending at `stalled_at` has no linearization, with
+    /// 1/`part` of a round's steps. Returns the operation that no order gets past.
     fn refute(&self, stalled_at: Option<u32>, part: u64, work: &mut Work) -> Option<u32> {
         let refutation = self
             .refuter()
@@ -300,7 +304,7 @@ impl<M: Model> Searches<'_, M> {
     }
 }
 
-/// Whether more steps or less memory might help.
+/// Whether the search gave up because it ran out of steps or memory.
 fn is_stalled(found: &Found) -> bool {
     matches!(
         found.answer,

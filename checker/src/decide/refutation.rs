@@ -6,6 +6,7 @@
 //! them, none of the whole exists.
 //!
 //! # Why
+//! this is sound
 //!
 //! Let an order of the whole partition be given, and let the *old* operations be those that must
 //! have happened before the window begins: the returns up to some return *y*. Cut the order just
@@ -60,7 +61,7 @@ type WindowSearch<M> = fn(
     Limits<'_>,
 ) -> Found;
 
-/// A partition in which a window is looked for.
+/// Proves a partition illegal by finding a short window of it that has no linearization.
 pub(crate) struct Refuter<'a, M: Model> {
     pub(crate) model: &'a M,
     pub(crate) hints: &'a dyn Hints<M>,

@@ -124,6 +124,8 @@ impl Schedule<'_> {
         results
     }
 
+    /// Combines the partitions' results and costs. Of several illegal partitions it reports the one
+    /// that took the fewest steps.
     fn judge(&self, results: &[Option<Result>], spent: &[Work]) -> Outcome {
         let fewest = |part: &usize| {
             results[*part]

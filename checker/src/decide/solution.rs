@@ -21,7 +21,7 @@ pub(crate) struct Solution {
     pub(crate) partitions: usize,
 }
 
-/// The decision itself; operations by number in the history.
+/// The verdict on all partitions. Operations are numbered as in the history.
 pub(crate) enum Solved {
     Orders(Vec<(Option<Value>, Vec<u32>)>),
     /// The key of a partition that has no order, and the operation whose return no order gets past,

@@ -11,8 +11,8 @@ pub(crate) const MOST_STATES: usize = 512;
 pub(crate) struct Stretch<'a, I, O> {
     /// The operations that must have taken effect before the stretch begins.
     pub(crate) old: Vec<&'a Op<I, O>>,
-    /// When the last old one returned. What was called by then and is not old may have happened
-    /// before the stretch begins, or happens in it, or never.
+    /// When the last operation of `old` returned. Any other operation called by then may take
+    /// effect before the stretch, within it, or never.
     pub(crate) begins: Position,
     /// The operations called after `begins`, and the impure ones that were open then.
     pub(crate) ops: Vec<Op<I, O>>,

@@ -24,8 +24,8 @@ use crate::spec::verdict::{Counterexample, Exhausted, Judgement, Reason, Verdict
 pub struct AnyBeginning {
     /// Linearizable if each key has a first value that explains it; illegal if a key has none.
     pub judgement: Judgement,
-    /// The keys that have to start as something, with that value; of an illegal key, the value that
-    /// its counterexample starts with.
+    /// The keys that need an initial value other than the default, with that value. For an illegal
+    /// key it is the value that the counterexample assumes.
     pub beginnings: Vec<(Option<Value>, Value)>,
 }
 
@@ -98,6 +98,8 @@ pub fn check_from_plausible(
 /// Whether a key with these operations is tried with a first value; `None` admits all.
 type Admits<'a> = Option<&'a dyn Fn(&Value, &[Recorded]) -> bool>;
 
+/// Judges each key from the initial values that `admits` allows, and combines the verdicts. Stops
+/// at the first illegal key.
 fn check_from(
     model: Model,
     history: &RecordedHistory,

@@ -1,5 +1,5 @@
-//! Judging histories in columns: what the fast algorithms cover is judged where it lies, and only
-//! the rest is made into operations.
+//! Judges histories that are stored in columns. The fast algorithms read the rows directly, and
+//! only the remaining keys are expanded into operations.
 //!
 //! A register of ten million operations is decided in the time that it takes to look at each of
 //! them a few times, so nothing here makes an object of one. What no fast algorithm covers is
@@ -74,6 +74,8 @@ struct ColumnCheck<'a> {
 }
 
 impl<'a> ColumnCheck<'a> {
+    /// Decides registers by the zone algorithm, and replays the order that it finds. Keys that the
+    /// algorithm does not cover (`excused`) go on to the search.
     fn decide_registers(self) -> Decision<'a> {
         let initial = self.initial.as_ref().map(canonical).unwrap_or_default();
         let initial = self.history.values().find(&initial);
@@ -101,7 +103,8 @@ impl<'a> ColumnCheck<'a> {
         }
     }
 
-    /// Searches the keys that zones do not cover. `order` is that of the others.
+    /// Searches the keys that the zone algorithm does not cover, marked in `excused`. `order`
+    /// linearizes the other keys.
     fn search_rows(self, mut excused: Vec<bool>, mut order: Vec<Vec<u32>>) -> Decision<'a> {
         let mut judgement = self.judgement(&excused);
         let mut illegal = Vec::new();
@@ -187,7 +190,8 @@ impl<'a> ColumnCheck<'a> {
         })
     }
 
-    /// The parts of the judgement that do not depend on the verdict.
+    /// A judgement with the cost of the keys that the zone algorithm decided (those not `excused`),
+    /// and a placeholder verdict.
     fn judgement(&self, excused: &[bool]) -> Judgement {
         let judged = (0..self.keys.len()).filter(|&key| !excused[key as usize]);
         let steps: usize = judged.map(|key| self.keys.operations(key)).sum();
@@ -208,6 +212,8 @@ impl<'a> ColumnCheck<'a> {
         Decision::concluded(judgement)
     }
 
+    /// The decision for a conflict that the zone algorithm found. Concluding it shrinks and
+    /// explains only the conflict's operations.
     fn illegal(self, excused: &[bool], conflict: Conflict) -> Decision<'a> {
         let judgement = self.judgement(excused);
         let key = self.keys.value(self.history, conflict.register);
@@ -224,7 +230,8 @@ impl<'a> ColumnCheck<'a> {
         Decision::illegal(judgement, conclude)
     }
 
-    /// Decides what no fast algorithm covers, key by key. `order` is that of all the others.
+    /// Decides the keys that the fast algorithms left open, marked in `excused`. `order` linearizes
+    /// the other keys.
     fn decide_rest(
         self,
         mut judgement: Judgement,

@@ -16,7 +16,7 @@ use crate::spec::operations::answer;
 const MOST_TRIED: usize = 5_000;
 const MOST_WORK: usize = 200_000_000;
 
-/// The most operations that are told one by one: more than these are read in a table.
+/// The most operations that an explanation lists one by one.
 const TOLD_MOST: usize = 12;
 
 /// The most states that a headline lists.
@@ -57,7 +57,8 @@ pub(crate) fn explain<S: Eq + Hash, I, O>(
     by_numbers(&model, operations, sentence, step, &state)
 }
 
-/// The state after an operation, all by number, so that the rest is compiled once for all models.
+/// Maps the numbers of a state and an operation to the number of the next state. Numbers let the
+/// callers be compiled once for all models.
 type NextState<'a> = &'a dyn Fn(u32, usize) -> Option<u32>;
 
 fn by_numbers<I, O>(
@@ -83,7 +84,7 @@ fn by_numbers<I, O>(
                 state(&states)
             )
         }
-        // All others fit, so it is this one that no order of them has a place for.
+        // All other completed operations can be ordered, so the headline blames `op`.
         [op] if best.completed + 1 == total => {
             format!(
                 "{}, which fits into no order of the other operations",

@@ -54,7 +54,7 @@ impl Scene<'_> {
         precedes(self.operations, first, then)
     }
 
-    /// The number of an operation, if it is shown.
+    /// The index of a recorded operation in the counterexample, if it is part of it.
     pub(crate) fn place_of(&self, operation: &Operation<Call, Answer>) -> Option<usize> {
         self.operations
             .iter()

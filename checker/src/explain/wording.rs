@@ -23,7 +23,8 @@ pub(crate) struct Wording {
     pub(crate) contradiction: fn(&Scene<'_>) -> Option<Explanation>,
     /// The most operations that `contradiction` is asked about.
     pub(crate) most_operations: usize,
-    /// When a headline begins with the anchor.
+    /// When a headline names the anchor, the operation that replaces the dropped prefix of the
+    /// history.
     pub(crate) anchor: NameAnchor,
 }
 
@@ -48,7 +49,7 @@ impl Wording {
             merged: |_, _| None,
             inserts: |f| matches!(f, Function::Enqueue | Function::Append),
             contradiction: |_| None,
-            // Some patterns compare every two operations with every third.
+            // The limit is low because some patterns take cubic time in the number of operations.
             most_operations: 200,
             anchor: NameAnchor::Always,
         }

@@ -21,9 +21,9 @@ pub(crate) struct Words<'a> {
     operations: Vec<&'a Operation<Call, Answer>>,
     /// The operations as the counterexample has them.
     relaxed: &'a [Operation<Call, Answer>],
-    /// The whole history that they are from.
+    /// The whole history from which the counterexample was shrunk.
     original: &'a [Operation<Call, Answer>],
-    /// The operation (an index) that stands for all before it.
+    /// The index of the operation that replaces the dropped prefix of the history.
     anchor: Option<u64>,
     /// Decimals of a second; `None` where times cannot be trusted and events are named instead.
     decimals: Option<usize>,
@@ -126,7 +126,8 @@ impl<'a> Words<'a> {
         ended.is_some_and(|ended| ended < then.called || is_linked)
     }
 
-    /// All that was recorded and can have happened, but for what had ended before the anchor.
+    /// The recorded operations that did not fail, except those that returned before the
+    /// counterexample's starting operation (the anchor) was called.
     pub(crate) fn since_anchor(&self) -> impl Iterator<Item = &'a Operation<Call, Answer>> {
         let anchor = self.anchor();
         let counts = move |op: &&Operation<Call, Answer>| {
@@ -147,8 +148,7 @@ impl<'a> Words<'a> {
         shown.any(|op| op.call.index == operation.call.index)
     }
 
-    /// Operations that are left out, though they ended before the last that is shown, and came
-    /// after the one that stands for all before it.
+    /// The recorded operations that the counterexample omits between its start and its last return.
     pub(crate) fn left_out(&self) -> impl Iterator<Item = &'a Operation<Call, Answer>> {
         let start = self.anchor.unwrap_or_default();
         let shown: FxHashSet<u64> = self.operations.iter().map(|op| op.call.index).collect();
@@ -315,7 +315,7 @@ impl<'a> Words<'a> {
             .map_or_else(|| "never".to_owned(), |end| self.time(end))
     }
 
-    /// A moment of the recording.
+    /// Formats an event's time in seconds, or names the event if times cannot be trusted.
     pub(crate) fn time(&self, origin: &Origin) -> String {
         match (self.decimals, origin.time) {
             (Some(decimals), Some(time)) => seconds(time, decimals),
@@ -449,7 +449,8 @@ impl<'a> Words<'a> {
         }
     }
 
-    /// A list of which the counterexample has left out elements: those that it has kept, and dots.
+    /// Formats the list that a read returned, with dots for the elements that the counterexample
+    /// omits. `None` if the list is short or nothing is omitted.
     fn elided(&self, op: usize, whole: &Value) -> Option<String> {
         let (Value::List(whole), Some(kept)) = (whole, self.kept(op)) else {
             return None;

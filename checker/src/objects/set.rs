@@ -70,7 +70,8 @@ impl Follow for Set {
         input.element() == other.element()
     }
 
-    /// A read of all needs each element that it saw, and no other.
+    /// The adds and removes that turn `state` into the result of a read of the whole set; `None`
+    /// for other operations.
     fn needs(
         state: &SetState,
         _input: &SetInput,

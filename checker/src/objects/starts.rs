@@ -40,7 +40,8 @@ impl Starts {
         }
     }
 
-    /// Adds the start of a collection. Returns whether there was room for it.
+    /// Adds a candidate for a collection's initial elements. If that exceeds a limit, marks the
+    /// list as incomplete and returns false.
     pub(crate) fn add(&mut self, elements: Vec<Value>, is_likely: bool) -> bool {
         self.elements += elements.len();
         if self.likely.len() + self.unlikely.len() == STARTS_MAX || self.elements > ELEMENTS_MAX {
@@ -55,7 +56,8 @@ impl Starts {
         true
     }
 
-    /// Adds the start whose elements these dequeues took.
+    /// Adds the elements that these dequeues returned as a candidate for the initial queue. Returns
+    /// whether there was room.
     pub(crate) fn add_taken(&mut self, dequeues: &[&Dequeued<'_>]) -> bool {
         let elements = dequeues.iter().map(|dequeue| dequeue.element.clone());
         let is_likely = dequeues
@@ -101,7 +103,7 @@ pub(crate) fn first_return(
     first.and_then(|op| op.returned).unwrap_or(Position::MAX)
 }
 
-/// A dequeue that may have taken an element of the start.
+/// A dequeue that may have taken one of the queue's initial elements.
 pub(crate) struct Dequeued<'a> {
     pub(crate) op: &'a Recorded,
     pub(crate) element: &'a Value,

@@ -14,7 +14,7 @@ use crate::spec::verdict::Reason;
 pub(crate) struct Place {
     /// The operation's number, in the order of the calls.
     pub(crate) op: u64,
-    /// The last return before its call, by number.
+    /// The number of the last return before the operation's call.
     pub(crate) since: u64,
     /// The number of the operation's own return; `u64::MAX` if none is known.
     pub(crate) until: u64,
@@ -94,11 +94,12 @@ pub(crate) struct Handover<M: Model> {
     pub(crate) next: u64,
 }
 
-/// An operation that was called before an object was watched.
+/// An operation of the short history from which the search resumes when a fast path hands a key
+/// over.
 pub(crate) struct Earlier<M: Model> {
     pub(crate) input: M::Input,
     pub(crate) fate: Fate<M::Output>,
-    /// When it was called and when it returned, as numbers that rise.
+    /// The logical times of the operation's call and return.
     pub(crate) called: u64,
     pub(crate) returned: Option<u64>,
 }

@@ -29,7 +29,7 @@ pub(super) struct Bounds {
     pub(super) configurations: usize,
     /// The most bytes for the states of all configurations.
     pub(super) bytes: usize,
-    /// Steps at one return.
+    /// The most search steps to spend on one return.
     pub(super) steps: u64,
 }
 
@@ -40,7 +40,7 @@ pub(super) struct Link {
     pub(super) op: u64,
     /// The operation that must come before.
     pub(super) after: Option<u64>,
-    /// Whether it must come before another one.
+    /// Whether a later call of the same process is linked to follow this operation.
     pub(super) before_another: bool,
 }
 
@@ -60,7 +60,7 @@ struct Slot {
     /// The label to use if the operation takes effect at another operation's return.
     ahead: MachineLabel,
     pure: bool,
-    /// The event of its return.
+    /// The number of the event at which the operation returns.
     returns: u64,
     /// The slot of the operation that must come before, until that has returned.
     after: Option<usize>,

@@ -11,7 +11,7 @@ use super::{EventId, StreamLimits};
 use crate::spec::model::Model;
 use crate::spec::verdict::Reason;
 
-/// An object that is watched.
+/// The online check of one key: by a fast path, or by search.
 pub(crate) enum Key<M: Follow> {
     Fast(Box<dyn FastPath<M>>),
     BySearch(Box<Watch<M>>, WatchNumbers),
@@ -46,7 +46,7 @@ impl<M: Follow> Key<M> {
         matches!(self.standing(), WatchState::GivenUp(_)) || self.is_late()
     }
 
-    /// Whether there is anything that catching up could find out.
+    /// Whether the search holds events of this key that may still need a check.
     pub(super) fn lags(&self) -> bool {
         match self {
             Key::Fast(..) => false,
@@ -199,7 +199,8 @@ pub(crate) struct WatchNumbers {
     late: bool,
 }
 
-/// The number of an operation that ends.
+/// How the search knows an operation that is ending: by a number, as already applied, or not at
+/// all.
 enum Number {
     Watched(u64),
     /// The operation is known to have taken effect.

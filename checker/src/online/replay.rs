@@ -1,4 +1,4 @@
-//! Where a recorded history went wrong, by telling it to a stream.
+//! Finds the shortest illegal prefix of a recorded history by feeding it to the online checker.
 //!
 //! A judge of whole histories often knows only that no order explains one. To cut it to its
 //! shortest illegal prefix by bisection takes a judgement of millions of operations for each of

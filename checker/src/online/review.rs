@@ -35,10 +35,12 @@ const IN_THE_END: u64 = 32;
 const COSTLY_BASE: u64 = 8;
 const COSTLY_EACH: u64 = 1 << 15;
 const USUAL_BYTES: usize = 128;
-/// How much more memory a judgement may take than the states of a key that is followed.
+/// Judging a key's whole history may take this many times the memory limit of the event-by-event
+/// check.
 const MORE_BYTES: u64 = 8;
 
-/// A stream that judges the keys whole which it cannot follow.
+/// Wraps an online checker, and judges a key's whole history when checking it event by event is too
+/// hard.
 pub(super) struct Reviewed<B: Decode> {
     followed: Box<dyn Following>,
     object: Reviewer<B>,
@@ -69,8 +71,8 @@ struct KeyLog<B: Decode> {
     legal: Position,
     /// How many events the key had when it was last judged.
     judged: usize,
-    /// A factor on the threshold for costly following. It grows whenever judging the key whole
-    /// fails too.
+    /// Multiplies the steps after which the event-by-event check of this key counts as too costly.
+    /// It grows whenever judging the key's whole history fails too.
     patience: u64,
 }
 
@@ -81,7 +83,8 @@ struct LoggedOperation<I, O> {
     called: Position,
     ended: Position,
     event: Origin,
-    /// An earlier one that the same process completes at the same time.
+    /// The operation that the same process completed at the very time of this call, and which must
+    /// come first.
     after: Option<u32>,
 }
 
@@ -463,7 +466,8 @@ impl<B: Decode> Watched for Reviewed<B> {
     }
 }
 
-/// Adds reviews to what follows the keys, unless the limits allow no memory of the past.
+/// Wraps an online checker so that it judges the whole history of keys that it gives up, unless
+/// `limits` allows no memory for past operations.
 pub(crate) fn reviewed<B: Decode>(
     followed: Box<dyn Following>,
     object: B,

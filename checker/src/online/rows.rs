@@ -13,7 +13,7 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 /// No state.
 pub(crate) const NONE: u32 = u32::MAX;
 
-/// Where the mask starts.
+/// The index in a row at which the bit mask of applied operations starts.
 const MASK: usize = 2;
 
 /// Fewer rows than this are scanned linearly, without the hash index.

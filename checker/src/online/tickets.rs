@@ -1,4 +1,4 @@
-//! From events that were paired while they were read to the calls and ends that a stream is told.
+//! Feeds the calls and outcomes that a history reader has paired to a [`Stream`].
 
 use rustc_hash::FxHashMap;
 use testimony_history::{Outcome, Paired};
@@ -45,7 +45,8 @@ impl Tickets {
                 }
             }
         }
-        // Calls rank before ends of the same time, so nothing that follows refers to these.
+        // Drop the tickets of ended operations. Calls rank before ends of the same time, so no
+        // later call links to them.
         for operation in ended {
             self.0.remove(&operation);
         }

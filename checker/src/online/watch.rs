@@ -46,24 +46,25 @@ use super::machine::{Machine, Migration};
 use super::{EventId, StreamLimits};
 use crate::spec::verdict::Reason;
 
-/// Fewer events than this are held without a probe.
+/// The fewest buffered events that trigger a check of the history so far.
 const HELD: usize = 256;
 
 /// An event that ends an operation.
 #[derive(Clone, Copy)]
 pub(super) struct EndEvent {
     pub(super) id: EventId,
-    /// The caller's name for the event.
+    /// Where the event is in the caller's recording, for reporting a violation.
     pub(super) origin: Origin,
 }
 
 /// The search that follows one key.
 pub(crate) struct Watch<M: Follow> {
     standing: WatchState,
-    /// Explains everything before the first event held, and rests on nothing that is not known to
-    /// be part of a legal prefix.
+    /// The possible configurations before the first buffered event. They depend only on a prefix
+    /// that is known to be legal.
     checkpoint: Frontier,
-    /// Explains the events held up to `played`; `None` if that is none of them.
+    /// The possible configurations after the first `played` buffered events; `None` if none has
+    /// been applied.
     settled: Option<Frontier>,
     played: usize,
     events: VecDeque<HeldEvent>,
@@ -73,7 +74,7 @@ pub(crate) struct Watch<M: Follow> {
     first: u64,
     /// The last event up to which the prefix is known to be legal.
     legal: EventId,
-    /// The number of held events at which the next probe is due.
+    /// The number of buffered events at which the history so far is checked next.
     due: usize,
     late: bool,
 }
@@ -89,14 +90,14 @@ pub(super) enum WatchState {
     GivenUp(Reason),
 }
 
-/// An event that is held. The number is the event's in the whole history.
+/// A buffered call or end of an operation.
 #[derive(Clone, Copy, Debug)]
 enum HeldEvent {
     Call(u64),
     End {
         op: u64,
         at: EventId,
-        /// The caller's name for it.
+        /// Where the event is in the caller's recording, for reporting a violation.
         origin: Origin,
         completed: bool,
     },
@@ -106,7 +107,7 @@ enum HeldEvent {
 struct Tracked<I, O> {
     input: I,
     fate: Fate<O>,
-    /// The last event before its call.
+    /// The last event before the operation's call.
     since: EventId,
     ended: EventId,
     after: Option<u64>,
@@ -152,7 +153,7 @@ impl<M: Follow> Watch<M> {
         self.late
     }
 
-    /// Whether there is anything that a probe could find out.
+    /// Whether there are buffered events, which may still need a check.
     pub(super) fn lags(&self) -> bool {
         !self.events.is_empty()
     }
@@ -457,7 +458,8 @@ impl<M: Follow> Watch<M> {
         }
     }
 
-    /// Calls the object illegal from an event on, which is known from elsewhere.
+    /// Marks the key as illegal from `event` on without a search, because the caller has proved
+    /// that.
     pub(super) fn condemn(&mut self, event: EndEvent) {
         self.standing = WatchState::Illegal(event.id, event.origin);
         self.forget();

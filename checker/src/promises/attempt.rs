@@ -57,7 +57,8 @@ impl From<String> for Failure {
 pub(super) struct Attempt<'a> {
     pub(super) model: Model,
     pub(super) initial: Option<&'a Value>,
-    /// How much later than its time a return may have been, by the clock of another client.
+    /// The nanoseconds to add to each return's time, to allow for the error between the clients'
+    /// clocks.
     pub(super) slack: Moment,
     budget: Budget,
     visits: Cell<u64>,

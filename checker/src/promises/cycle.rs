@@ -69,7 +69,7 @@ pub(super) fn shortest(
     neighbours.map(edge).collect()
 }
 
-/// The endings that completed operations must have observed.
+/// Each completed operation with its conditions on which updates it must have seen last.
 fn endings<'a>(
     all: &'a [Recorded],
     facts: &'a [OperationFacts],

@@ -18,7 +18,7 @@ use crate::spec::verdict::{Reason, Verdict, Witness};
 pub(super) struct LikelyMoment {
     /// A position in the whole history.
     pub(super) position: Position,
-    /// The rank among the operations at that position.
+    /// Breaks ties between operations that probably took effect at the same position.
     pub(super) rank: u32,
 }
 
@@ -30,7 +30,7 @@ pub(super) type Moments = Vec<(u64, LikelyMoment)>;
 pub(super) struct Decider<'a> {
     pub(super) promise: Promise,
     pub(super) moments: &'a Moments,
-    /// Whether to name suspects even where that takes the shrinker's time.
+    /// Whether to find the operations behind a violation even if that needs a run of the shrinker.
     pub(super) explains: bool,
 }
 

@@ -29,7 +29,8 @@ pub struct Undelivered {
     pub missing: u64,
     /// The dequeues of unknown outcome on the queues that miss elements.
     pub unknown_dequeues: u64,
-    /// How many missing elements those dequeues may have taken: one each, from its own queue.
+    /// How many missing elements the dequeues of unknown outcome may have taken: one each, from its
+    /// own queue.
     pub excused: u64,
 }
 
@@ -106,7 +107,8 @@ impl fmt::Display for Undelivered {
 struct ValueFate {
     value: Value,
     initially: u32,
-    /// The initial copies, and those whose enqueue completed.
+    /// How many copies of the value must be delivered: the initial ones, and those whose enqueue
+    /// completed.
     owed: u32,
     delivered: u32,
     first_enqueue: Option<u32>,
@@ -270,7 +272,8 @@ impl<'a> QueueOperations<'a> {
         let Some(first) = places.min_by_key(|&place| &self.fates[place].value) else {
             return Ok(());
         };
-        // Against unknown dequeues the headline counts all missing elements, so all are shown.
+        // Show the first lost element and the initial ones. If there are dequeues of unknown
+        // outcome, the headline counts all missing elements, so show them all.
         let is_shown = |place: usize| {
             let fate = &self.fates[place];
             place == first || fate.initially > 0 || (excusable > 0 && fate.missing() > 0)

@@ -46,7 +46,8 @@ pub use words::meaning;
 /// A promise that is only shown beside the verdict is given up after this many undecided keys.
 const HARD_KEYS_MAX: usize = 3;
 
-/// The steps for an order across linearizable keys, a fraction of a second.
+/// The step budget for finding one order across keys that are each linearizable; a fraction of a
+/// second.
 const ACROSS_KEYS_STEPS: u64 = 1_000_000;
 
 /// Judges a recording by the model, the initial value and the promise of its header.
@@ -118,7 +119,8 @@ struct KeyPart {
     is_linearizable: bool,
 }
 
-/// The operations that count, each with its client in the place of its process.
+/// Keeps the operations that have an answer or may have an effect, and replaces each one's process
+/// by its client.
 fn by_clients(history: RecordedHistory) -> RecordedHistory {
     let clients = Vec::from_iter(
         history
@@ -279,7 +281,7 @@ impl<'a> Inquiry<'a> {
             );
         }
         let key = excerpt(operations);
-        // Only a lease gives a renewal its meaning.
+        // The mutex model has no renewals, so a key with a lease renewal cannot be linearized.
         let is_plain = !key.operations().iter().any(timed::is_renewal);
         let witness = if is_plain { self.linearize(&key) } else { None };
         let likely = witness.clone().or_else(|| self.order_of_updates(&key));

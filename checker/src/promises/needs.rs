@@ -8,7 +8,8 @@ use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::spec::operations::Recorded;
 
-/// The needs of one operation, and the other operations on its key.
+/// The conditions that one operation's answer puts on the updates it saw, and the other operations
+/// on its key.
 #[derive(Clone, Default)]
 pub(super) struct OperationFacts {
     pub(super) needs: Box<[Rc<Need>]>,
@@ -20,7 +21,7 @@ pub(super) struct OperationFacts {
     pub(super) height: Option<Box<i128>>,
 }
 
-/// What the operations on one key share.
+/// The operations and updates of one key, shared by the facts of all its operations.
 #[derive(Default)]
 pub(super) struct KeyFacts {
     pub(super) number: u32,
@@ -50,7 +51,8 @@ impl OperationFacts {
     }
 }
 
-/// The facts of all operations, with the needs of the wanted ones.
+/// Computes, for each operation that `is_wanted`, the conditions that its answer puts on the
+/// updates it saw. The result has an entry for every operation.
 pub(super) fn facts(
     attempt: &Attempt<'_>,
     all: &[Recorded],

@@ -18,7 +18,7 @@ use crate::spec::partition::narrow;
 /// An operation, and the moment to which its call is moved.
 struct MovedCall {
     op: Recorded,
-    /// `None` if the call stays where it was.
+    /// The new time of the call; `None` if it stays where it was.
     to: Option<Moment>,
 }
 
@@ -225,9 +225,9 @@ fn without_renewals(
     (excerpt(others), renewed)
 }
 
-/// If a process uses a lock again after an unknown outcome, its releases cannot be paired with its
-/// acquires. This leaves out such processes, and the refusals that they may explain. A renewal that
-/// succeeds settles the doubt, if only the acquire before it can have given the lock.
+/// A lock's history without the processes that use it again after an unknown outcome, whose
+/// releases cannot be paired with their acquires, and without all refusals. `None` if there is no
+/// such process. A successful renewal right after an unknown acquire resolves that outcome.
 pub(super) fn untangled(history: &RecordedHistory) -> Option<RecordedHistory> {
     let mut unsure = FxHashSet::default();
     let mut tangled = FxHashSet::default();

@@ -43,7 +43,7 @@ pub(super) fn decide(
     pairs: Option<&[Pair]>,
 ) -> Result<(), Failure> {
     let mut facts = facts(attempt, all, &|_| true)?;
-    // Under a session guarantee, an update that tells nothing has no view in which it could fail.
+    // Under a session guarantee, an update that returns no result puts no condition on what it saw.
     for (op, facts) in all.iter().zip(&mut facts) {
         if !spans_keys(promise) && answer(op) == Some(&Answer::default()) {
             facts.needs = Box::default();
@@ -130,7 +130,8 @@ struct ViewSearch<'a> {
 }
 
 impl ViewSearch<'_> {
-    /// Repairs each answer in turn; whether that changed anything.
+    /// Adds ordering edges until each operation in `judged` sees the updates that its answer needs,
+    /// or needs a guess that is not allowed. Returns whether the graph changed.
     fn sweep(&mut self, judged: &[u32], may_guess: bool) -> Result<bool, Failure> {
         let mut open: Vec<u32> = judged.iter().rev().copied().collect();
         let mut has_changed = false;
@@ -140,8 +141,9 @@ impl ViewSearch<'_> {
             match self.repair(op, may_guess)? {
                 ClauseStep::Nothing => continue,
                 ClauseStep::Added => open.push(op),
-                // Repair the owner of the guess both before and after `op`: it loses a shown update
-                // at once, but its place in the order only when `op` has moved.
+                // A guessed edge for `owner` was retracted. Check `owner` both before and after
+                // `op`: it stops seeing an update at once, but loses its place in the order only
+                // when `op` has moved.
                 ClauseStep::Retracted(owner) => open.extend([owner, op, owner]),
             }
             has_changed = true;
@@ -149,6 +151,8 @@ impl ViewSearch<'_> {
         Ok(has_changed)
     }
 
+    /// Adds ordering edges so that `op` sees the updates that its answer needs, or retracts a
+    /// guessed edge that prevents it. Unless `may_guess`, it adds only forced edges.
     fn repair(&mut self, op: u32, may_guess: bool) -> Result<ClauseStep, Failure> {
         let (clauses, shortcut) = self.flaws(op);
         self.has_flaws |= !clauses.is_empty() || !shortcut.is_empty();
@@ -163,7 +167,7 @@ impl ViewSearch<'_> {
             match self.choices.settle(&mut self.graph, clause, may_guess)? {
                 ClauseStep::Nothing => {}
                 ClauseStep::Added => step = ClauseStep::Added,
-                // The other clauses may rest on that guess.
+                // Stop here, because the remaining clauses may depend on the retracted guess.
                 retracted @ ClauseStep::Retracted(_) => return Ok(retracted),
             }
         }

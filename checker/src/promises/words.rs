@@ -199,7 +199,8 @@ fn of_cycle(cycle: &[CycleEdge], all: &[Recorded], words: &Words<'_>) -> Option<
         0 => format!(
             "circular information flow: each of {count} operations comes before the next, and the last before the first"
         ),
-        // For two operations, the general headline says the same.
+        // A cycle of two operations needs no headline of its own, because the default one describes
+        // it.
         1 if count == 2 => return None,
         1 => format!(
             "causality violation: {misses}, which leads to it through a cycle of {count} operations"
@@ -337,7 +338,8 @@ fn headline(
     let is_acquire = |&op: &usize| words.relaxed(op).input.f == Function::Acquire;
     let acquires: Vec<usize> = told.iter().copied().filter(is_acquire).collect();
     match (missed, &acquires[..]) {
-        // An earlier operation may be wrong only in the light of a later one.
+        // Blame the operation that missed an update only if it is the last one shown. An earlier
+        // one may be wrong only given a later one.
         (Some(miss), _) if told.last() == Some(&(miss.observer as usize)) => {
             format!(
                 "{}, but had to come after {}",

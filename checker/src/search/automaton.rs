@@ -39,7 +39,7 @@ struct LabelProperties {
     tells: bool,
 }
 
-/// An operation of which only the label is known.
+/// An operation whose input and answer are replaced by one interned number, its label.
 pub(crate) type Labelled = Op<Label, ()>;
 
 /// A partition as the searches take it.
@@ -288,11 +288,11 @@ struct Transitions {
 }
 
 impl Transitions {
-    /// The most labels that a row is made for.
+    /// The most distinct operations (labels) for which transitions are cached in a dense table.
     const MOST_LABELS: usize = 512;
     /// The most entries of the table.
     const MOST_ENTRIES: usize = 1 << 21;
-    /// How many maps there are.
+    /// The number of hash maps over which the transitions outside the dense table are spread.
     const MAPS: usize = 64;
 
     #[inline(always)]

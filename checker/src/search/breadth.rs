@@ -39,7 +39,7 @@ pub(super) struct Breadth<'a, 'm> {
     trails: Trails,
     candidates: Vec<u32>,
     key: Vec<u64>,
-    /// The furthest return that some configuration never gets past, as far as was looked ahead.
+    /// The furthest return at which the lookahead has ruled out a configuration.
     blocked: u32,
     steps: u64,
     /// How many configurations were expanded, at all positions together.

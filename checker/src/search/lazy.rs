@@ -59,15 +59,19 @@ use rules::{Rules, Tabled};
 const PATIENCE: u64 = 32;
 /// The factor by which the allowed steps grow with each further stall at the same return.
 const GROWTH: u64 = 4;
-/// The steps without progress after which other algorithms are more promising.
+/// After this many steps without progress the search gives up, because other algorithms are more
+/// promising.
 const MOST_STALLED_STEPS: u64 = 512;
 /// Before giving up, the search allows one step for this many returns that it has already passed.
 const RETURNS_PER_STALLED_STEP: u64 = 32;
-/// With more unknown updates than this, a window seldom ends; the simplified search drops most.
+/// With more updates of unknown outcome than this, the search does not try to refute a window,
+/// which would seldom finish. The simplified search drops most of those updates.
 const MANY_UNKNOWN: u8 = 16;
-/// The length of the smallest window, in returns.
+/// The fewest returns in a window, the recent part of the history that a stalled search tries to
+/// prove illegal.
 const SMALLEST: u32 = 8;
-/// The most open updates at the start of a window.
+/// The most open updates at the start of a window that the search tries to refute. Every subset of
+/// them has to be tried.
 const MOST_UPDATES: u32 = 2;
 
 /// Searches operations without links, in the order of their calls. `None` if more than 64 are open

@@ -13,7 +13,8 @@ use super::window::configuration::Configuration;
 use super::window::{NONE, Window};
 use crate::spec::partition::narrow;
 
-/// For each position of a window, what to look ahead to.
+/// For each return, the later operations whose answers can already rule out a state of an object
+/// that only grows.
 pub(super) struct Lookahead {
     /// For each position, the first pure and the first other operation called later whose answer
     /// can rule out a state. Both are kept because a log's contents say more than its length, but
@@ -29,7 +30,8 @@ impl Lookahead {
         if !(prunings.lookahead && any) {
             return Lookahead { next: Vec::new() };
         }
-        // For each operation, count the earlier updates that are not growth.
+        // For each operation, count the earlier updates that may do more than extend the state,
+        // such as overwrites.
         let mut others = Vec::with_capacity(window.len() + 1);
         let mut count = 0;
         for op in 0..window.len() {

@@ -179,13 +179,13 @@ pub(crate) struct DeadTable {
     /// Whether a configuration also counts as dead with a superset of its used operations.
     dominance: bool,
     keys: Vec<u64>,
-    /// The first of each key's used sets.
+    /// For each key, the head of its linked list of sets of used optional operations.
     first: Vec<u32>,
     used: Vec<u64>,
-    /// The next used set of the same key.
+    /// For each set of used optional operations, the next set in the list of the same key.
     next: Vec<u32>,
     slots: Slots,
-    /// How many used sets were compared with others.
+    /// How many sets of used optional operations have been compared.
     looked: Cell<u64>,
 }
 

@@ -21,7 +21,8 @@ pub(crate) const NONE: u32 = u32::MAX;
 #[derive(Debug)]
 pub(crate) struct Class {
     pub(crate) ops: Vec<u32>,
-    /// The bit of its first operation; the others follow.
+    /// The bit of the class's first operation in the set of used operations. The other members have
+    /// the following bits.
     pub(crate) first_bit: usize,
 }
 

@@ -20,11 +20,11 @@ pub struct ShrinkLog {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PassLog {
-    /// A short name.
+    /// The pass's short name.
     pub name: &'static str,
     /// A description of the pass.
     pub does: &'static str,
-    /// Candidates that it had checked.
+    /// How many candidate histories the pass checked.
     pub tried: u64,
     /// Candidates that were still illegal.
     pub accepted: u64,
@@ -32,12 +32,12 @@ pub struct PassLog {
     pub refused: u64,
     /// Candidates whose check ran out of steps.
     pub undecided: u64,
-    /// Operations that it removed. The shrinker may start over and keep the smaller result, so an
-    /// operation can count more than once.
+    /// How many operations the pass removed. The shrinker may start over and keep the smaller
+    /// result, so an operation can count more than once.
     pub removed: u64,
-    /// Steps spent on its candidates.
+    /// The steps spent on checking the pass's candidates.
     pub steps: u64,
-    /// Whether the budget or the stop flag cut it short.
+    /// Whether the budget or the stop flag ended the pass early.
     pub out_of_budget: bool,
 }
 
@@ -45,15 +45,15 @@ pub struct PassLog {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Kept {
-    /// The `index` of its invocation.
+    /// The `index` of the operation's invocation.
     pub operation: u64,
     /// The operation as it was recorded.
     pub sentence: String,
-    /// Why it stays.
+    /// Why the shrinker kept the operation.
     pub reason: &'static str,
 }
 
-/// A kind of sound step: its name, and what it does.
+/// The name and description of a shrinking pass.
 #[derive(Clone, Copy)]
 pub(crate) struct Pass {
     name: &'static str,

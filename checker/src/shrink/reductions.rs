@@ -34,7 +34,8 @@ pub(crate) trait Reductions<I = Call, O = Answer> {
     fn anywhere(&self, _operation: &Operation<I, O>) -> Option<Outcome<O>> {
         None
     }
-    /// The one element that is left, where an anchor needs to know that it is the only one.
+    /// The only element that the operations concern, if there is just one. An operation on it then
+    /// determines the whole state.
     fn only_element(&self, _operations: &[Operation<I, O>]) -> Option<Value> {
         None
     }
@@ -93,7 +94,8 @@ pub(crate) trait Reductions<I = Call, O = Answer> {
     fn folded(&self, _operations: &[Operation<I, O>], _apart: Option<u64>) -> Option<Folded<I, O>> {
         None
     }
-    /// Where one pass over the operations sees a contradiction. The shrinker judges it first.
+    /// The part of the history in which a quick scan finds a likely contradiction. The shrinker
+    /// tries that part first.
     fn lead(&self, _operations: &[Operation<I, O>]) -> Option<Lead> {
         None
     }
@@ -109,11 +111,11 @@ impl<I, O> Reductions<I, O> for NoReductions {}
 pub(crate) enum Lead {
     /// These operations; the object proves that it is sound to drop all others.
     Only(Vec<usize>),
-    /// The operations from an anchor to a later answer.
+    /// The operations from one that reveals the state to a later one whose answer contradicts it.
     Between(usize, usize),
     /// The operations on these elements.
     Elements(Vec<Value>),
-    /// The excerpt of these places.
+    /// The operations on this range of a log's offsets, or of a queue's batches of values.
     Places(Range<usize>),
 }
 
@@ -130,7 +132,8 @@ pub(crate) struct Relaxed<I, O> {
 pub(crate) enum Anchor<I, O> {
     /// The state that objects start with.
     Start,
-    /// The state after this form of the operation, which is legal everywhere.
+    /// The state that this rewritten operation sets. The rewritten operation is legal in every
+    /// state.
     State(Relaxed<I, O>),
 }
 

@@ -71,7 +71,7 @@ const FOLDING_FACTOR: u64 = 20;
 /// The cost of a judgement per operation, beyond the steps of its search.
 const STEPS_PER_OPERATION: u64 = 10;
 
-/// More operations than this are cut and anchored first.
+/// A history with more operations than this is first narrowed to the part around its contradiction.
 const LONG: usize = 64;
 /// A history with more operations than this is not relaxed one operation at a time. It is too long
 /// to read anyway, and each check is slow.
@@ -79,7 +79,7 @@ const MOST_RELAXED: usize = 4096;
 /// The most unknown outcomes after a step that removes no operation. Each multiplies the orders
 /// that the confirmation has to try: ten open appends to a log have ten million.
 const MOST_OPENED: usize = 2;
-/// The most operations that a person takes in at once.
+/// A counterexample of at most this many operations is easy to read, so some passes skip it.
 const SMALL: usize = 10;
 /// If narrowing to two contradicting answers leaves at most this many operations, no second attempt
 /// is made.
@@ -181,8 +181,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let (whole, with_lead, small_enough) = match self.narrow_between_answers(lead.as_ref()) {
             Some(whole) => (whole, self.shrink_nearby(), FEW),
             None if is_short && matches!(lead, Some(Lead::Elements(_))) => {
-                // A contradiction about elements takes two operations; an excerpt may show one in a
-                // single operation.
+                // Skip the second attempt if the result is already minimal: two operations, or one
+                // if the object can be cut to a range of offsets or turns.
                 let small_enough =
                     1 + usize::from(self.reductions.places(&self.current).is_empty());
                 (self.current.clone(), self.shrink_all(lead), small_enough)
@@ -192,7 +192,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         if with_lead.operations.len() <= small_enough {
             return with_lead;
         }
-        // A history may have several contradictions, and the lead need not name the smallest.
+        // Shrink again without the object's hint: a history may have several contradictions, and
+        // the hint need not name the smallest.
         self.follows_leads = false;
         self.go_back_to(Shrunk {
             operations: whole,
@@ -232,7 +233,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
         self.new_phase().excerpt();
         self.new_phase().erase();
-        // Fewer elements may leave more places between them.
+        // Try an excerpt again, because dropping elements may have created more places to cut.
         self.new_phase().excerpt();
         self.new_phase().cut();
         self.new_phase().start_late();
@@ -307,7 +308,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             self.current = fewer;
             self.count_removed(Pass::UNNOTICED, before.len());
             self.notes.extend(notes);
-            // Completed operations can be folded, but open ones often cannot.
+            // Try merging updates before their outcomes are made unknown, because often only
+            // completed ones can be merged.
             if self.reductions.folds() {
                 self.relax_groups(Forget::Answer);
                 self.fold();
@@ -634,6 +636,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         line != 0 && before.is_some_and(|before| before.call.line == line)
     }
 
+    /// Whether the operation represents others that shrinking merged into it or dropped before it.
     fn stands_for_others(&self, operation: &Operation<I, O>) -> bool {
         let stands = |note: &Note| [JOINED, LATEST].contains(&&*note.text);
         let mut notes = self.notes.iter();

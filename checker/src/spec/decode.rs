@@ -167,7 +167,8 @@ pub(crate) fn is_pure<B: Decode>(object: &B, operation: &Recorded) -> bool {
 pub(crate) fn decode_key<B: Decode>(operations: &[Recorded]) -> Vec<Op<B::Input, B::Output>> {
     let decode = |(source, operation): (u32, &Recorded)| {
         let (input, seen) = decode_one::<B>(operation).ok()?;
-        // An operation of unknown outcome may take effect late.
+        // Drop a link to a predecessor of unknown outcome, which may take effect after this
+        // operation.
         let after = operation
             .after
             .filter(|&before| operations[before as usize].returned.is_some());

@@ -49,9 +49,9 @@ pub struct Accusation {
 /// One step of a cycle: `from` must take effect before `to`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CycleEdge {
-    /// The `index` of an operation's invocation.
+    /// The invocation `index` of the operation that must come first.
     pub from: u64,
-    /// The `index` of an operation's invocation.
+    /// The invocation `index` of the operation that must come second.
     pub to: u64,
     /// Why `from` must take effect before `to`.
     pub why: Why,
@@ -64,7 +64,8 @@ pub enum Why {
     RealTime,
     /// The second operation observed what the first wrote.
     ReadsFrom,
-    /// The value that it wrote or observed was current before the value that the other wrote.
+    /// The value that the first operation wrote or observed was current before the value that the
+    /// second wrote.
     WriteOrder,
     /// The first transaction did not see what the second wrote: an anti-dependency.
     Missed,

@@ -93,7 +93,8 @@ pub trait Model: Sync {
         false
     }
 
-    /// Whether any state is [lost](Model::is_lost) to the operation.
+    /// Whether the operation's answer can rule out a state in advance, that is, whether
+    /// [`is_lost`](Model::is_lost) can be true for it.
     fn tells_growth(&self, input: &Self::Input, seen: Option<&Self::Output>) -> bool {
         let _ = (input, seen);
         false

@@ -17,11 +17,13 @@ pub(crate) struct Op<I, O> {
     pub(crate) input: I,
     /// The answer, if one was recorded.
     pub(crate) seen: Option<O>,
-    /// When it was called.
+    /// When the operation was called.
     pub(crate) called: Position,
-    /// When it must have happened by; `None` if it need not have happened at all.
+    /// The position by which the operation must have taken effect; `None` if it need not have
+    /// happened at all.
     pub(crate) returned: Option<Position>,
-    /// The operation of this partition that must come before it although positions do not say so.
+    /// The operation of this partition that must precede this one, although their positions do not
+    /// show it.
     pub(crate) after: Option<u32>,
 }
 

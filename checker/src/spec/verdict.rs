@@ -10,11 +10,11 @@ use super::explanation::Explanation;
 /// the history; for a recorded history they need not be named.
 #[derive(Clone, Debug)]
 pub struct Judgement<I = Call, O = Answer> {
-    /// The answer.
+    /// The verdict, with its evidence.
     pub verdict: Verdict<I, O>,
     /// The operations of the history, failed ones included.
     pub operations: usize,
-    /// The independent parts it was cut into.
+    /// How many independent partitions, one for each key, the history was split into.
     pub partitions: usize,
     /// The steps spent on deciding, over all partitions and rounds; shrinking and explaining
     /// excluded.
@@ -78,7 +78,7 @@ impl Standing {
     /// A clearer name for [`Standing::Broken`], since a "broken" run is one that tested too little.
     pub const VIOLATED: Self = Standing::Broken;
 
-    /// The word in reports.
+    /// The word that reports use for this result.
     pub fn name(self) -> &'static str {
         match self {
             Standing::Holds => "holds",
@@ -93,7 +93,7 @@ impl Standing {
 pub enum Algorithm {
     /// Windowed depth-first search; good for any model.
     WindowedSearch,
-    /// The zones of a register's distinct values.
+    /// The zone algorithm of Gibbons and Korach, for registers whose values are each written once.
     Zones,
     /// A proof that a window of the history has no order, whatever state it starts in.
     WindowedRefutation,
@@ -123,15 +123,15 @@ pub enum Algorithm {
     SetSights,
     /// Depth-first search that puts off the order of [writes](crate::Model::overwrites).
     LazySearch,
-    /// The replay of transactions, each when the keys are as it found them.
+    /// A serial replay that runs each transaction once its keys have the values that it read.
     Replay,
     /// The graph of the certain dependencies between transactions.
     DependencyGraph,
     /// The search for an order of blind writes and unread appends.
     VersionSearch,
-    /// The sums of a bank's balances.
+    /// The check that each read of a bank's balances has the right total.
     Audit,
-    /// The decider of a [promise](crate::promises).
+    /// The check of a [promise](crate::promises), such as a guarantee weaker than linearizability.
     Promise,
     /// The search of a register that lets updates of unknown outcome happen only on demand.
     BridgedSearch,
@@ -149,7 +149,7 @@ pub struct Witness {
 /// An order of the operations of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionWitness {
-    /// The partition.
+    /// The partition's key; `None` for operations without a key.
     pub key: Option<Value>,
     /// The `index` of each operation's invocation, in the order in which they took effect. Unknown
     /// operations that are absent did not take effect.
@@ -167,7 +167,7 @@ pub struct Exhausted {
     pub partitions: usize,
     /// The `index` of the invocation whose return no order tried got past, if any was.
     pub furthest: Option<u64>,
-    /// Steps spent on that partition.
+    /// The steps spent on the undecided partition that `key` names.
     pub steps: u64,
     /// The cause of the difficulty, if the search got stuck somewhere.
     pub difficulty: Option<Difficulty>,
@@ -190,16 +190,16 @@ pub struct Difficulty {
 /// Why a check gave up. Later releases may add variants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// The step budget.
+    /// The step budget ran out.
     Steps,
-    /// The memory budget.
+    /// The memory budget ran out.
     Bytes,
     /// The caller raised the stop flag.
     Stopped,
     /// No algorithm covers this history; says what is out of bounds.
     NotCovered(String),
-    /// The history is linearizable if it is read otherwise, and nothing in it tells which is right;
-    /// says how.
+    /// The verdict depends on how the history is interpreted, and the history does not settle that.
+    /// The text describes the other interpretation.
     Reading(String),
     /// Evidence for a verdict did not hold: a defect of the checker, or of a model.
     EvidenceFailed(String),
@@ -216,11 +216,11 @@ pub enum Reason {
 /// explains the judged history would explain this one.
 #[derive(Clone, Debug)]
 pub struct Counterexample<I = Call, O = Answer> {
-    /// The partition it is from.
+    /// The key of the partition that the counterexample comes from.
     pub key: Option<Value>,
     /// The operations that contradict each other, with their original places in the file.
     pub operations: History<I, O>,
-    /// The relaxations, operation by operation.
+    /// Notes on how shrinking weakened individual operations.
     pub notes: Vec<Note>,
     /// The method that confirmed the counterexample.
     pub confirmed_by: ConfirmedBy,
@@ -230,10 +230,10 @@ pub struct Counterexample<I = Call, O = Answer> {
     pub original_operations: usize,
 }
 
-/// One relaxation of one operation.
+/// Describes how shrinking weakened one operation of a counterexample.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
-    /// The `index` of its invocation.
+    /// The `index` of the weakened operation's invocation.
     pub operation: u64,
     /// The relaxation, such as "its return does not matter".
     pub text: String,
@@ -256,11 +256,12 @@ pub enum ConfirmedBy {
     ThriftySearch,
     /// The search with all its prunings, used if the searches without them take too long.
     PrunedSearch,
-    /// Only the algorithm that found it: everything else took too long.
+    /// Only the algorithm that found the counterexample supports it; every independent check took
+    /// too long.
     Finder,
     /// No second method is needed: the balances in a bank's read are wrong in any order.
     Balances,
-    /// The decider of its promise, given these operations alone.
+    /// The promise's own check, run again on the counterexample alone.
     SecondCheck,
 }
 

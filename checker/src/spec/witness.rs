@@ -1,4 +1,4 @@
-//! The verifier of witnesses: replays an order and believes nothing.
+//! Verifies a witness by replaying its order on the model.
 //!
 //! It shares no code with the search. An order respects real time if and only if no operation in it
 //! returned before the latest call among those placed earlier, so one pass with one maximum
@@ -41,7 +41,7 @@ pub enum WitnessError {
     /// The model does not accept the operation at its place.
     #[error("the model does not accept operation {index} at its place: {operation}")]
     Illegal {
-        /// The operation.
+        /// The `index` of the rejected operation's invocation.
         index: u64,
         /// The model's description of the operation.
         operation: String,

@@ -75,8 +75,8 @@ pub struct Assessment {
     pub strongest: Vec<Level>,
     /// The weakest levels that are broken.
     pub broken_at: Vec<Level>,
-    /// The contradictions that break those levels. If the verdict is illegal, its counterexample is
-    /// the first.
+    /// The contradictions that break the levels in `broken_at`. If the verdict is illegal, its
+    /// counterexample is the first.
     pub contradictions: Vec<Contradiction>,
     /// The anomalies that were met, by Elle's names; the history may have others too.
     pub anomalies: Vec<String>,
@@ -92,13 +92,13 @@ pub struct Contradiction {
     pub levels: Vec<Level>,
     /// The name that people know, such as "write skew".
     pub name: &'static str,
-    /// Elle's names for it, such as `G2-item`.
+    /// Elle's names for the anomaly, such as `G2-item`.
     pub anomalies: Vec<String>,
     /// The edges of the contradiction's cycle; or, if it has none, the reads that it is about.
     pub dependencies: Vec<Dependency>,
-    /// The erased history, and its words. They call its transactions T1, T2, ... in their order.
+    /// The shrunk history and its explanation, which calls the transactions T1, T2, ... in order.
     pub evidence: Counterexample,
-    /// The initial values of the erased history's keys, where null does not stand for them.
+    /// The initial values of the counterexample's keys, where they are not null.
     pub first_values: FirstValues,
     /// Whether these transactions may keep the level after all, if keys are deleted as in SQL.
     pub(super) rests_on_deletes: bool,
@@ -108,7 +108,7 @@ pub struct Contradiction {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Dependency {
-    /// The earlier transaction, by its place in the erased history.
+    /// The earlier transaction, by its index in the counterexample.
     pub from: u32,
     /// The later transaction.
     pub to: u32,

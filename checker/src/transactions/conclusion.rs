@@ -1,4 +1,4 @@
-//! From the standing of the levels to a verdict with its evidence.
+//! Turns the results for the isolation levels into a verdict with its evidence.
 
 use testimony_history::{Level, Rule, Transaction};
 

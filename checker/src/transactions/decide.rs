@@ -28,11 +28,12 @@ pub(super) struct LevelDecider<'a> {
     /// The recovered versions: first counting the rows that predicates missed, then allowing
     /// phantoms.
     versions: [OnceCell<Versions<'a>>; 2],
-    /// Whether rows that predicates left out have no steps, so that no order can be searched for.
+    /// Whether the rows that predicate reads did not return have not been expanded into reads. An
+    /// order can then be verified against them, but not searched for.
     defers_rows: bool,
 }
 
-/// About the memory that a search for the causes of all absences takes.
+/// The approximate memory needed to search for the version behind every read that found nothing.
 pub(super) fn bytes_to_search(history: &Transactions) -> usize {
     graph::BYTES_OF_A_STEP * (history.absences().len() + history.deferred_rows())
 }
@@ -61,7 +62,8 @@ impl<'a> LevelDecider<'a> {
         if !is_partial || level.rule() == Rule::ReadUncommitted {
             return Ok(order);
         }
-        // Where few transactions overlap, the order of the steps explains the other reads too.
+        // The order ignored reads that found nothing for an ambiguous reason. If few transactions
+        // overlap it explains them too, so try it before searching.
         if is_proof(level.rule()) && verify(self.history, level, &order, meter.budget).is_ok() {
             meter.spend(self.history.absences().len());
             return Ok(order);
@@ -76,7 +78,8 @@ impl<'a> LevelDecider<'a> {
         attribution::order(self.history, level, &order, &decide, meter)
     }
 
-    /// Like [`decide`](Self::decide), but ignores the open reads.
+    /// Like [`decide`](Self::decide), but ignores the reads that found nothing and may have seen
+    /// any of several versions.
     fn decide_steps(&self, level: Level, meter: &mut Meter<'_>) -> Result<Vec<u32>, Setback> {
         let rule = level.rule();
         let precedence = level.precedence();

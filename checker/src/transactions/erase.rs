@@ -11,7 +11,8 @@ use testimony_history::{FirstValues, Micro, Transaction, Value, Verb};
 pub(super) struct Eraser {
     /// Registers, whose value stays whole even if it is a list.
     pub(super) registers: FxHashSet<Value>,
-    /// A key, and a value that no transaction of the whole history wrote to it. It stays.
+    /// A key, and a value that was read from it although no transaction wrote it. It is never
+    /// erased, because it is the anomaly.
     pub(super) garbage: Option<(Value, Value)>,
     pub(super) first_values: FirstValues,
     /// The possible causes of each read that found nothing, by the index of its transaction and by
@@ -21,11 +22,12 @@ pub(super) struct Eraser {
 
 /// A write that may be why a read found nothing. Without it, the read would be blamed.
 pub(super) struct CauseNeeded {
-    /// The index of its transaction; `None` stands for more causes than a part should have.
+    /// The index of the writing transaction; `None` if the read has too many possible causes to
+    /// keep.
     pub(super) writer: Option<u64>,
     pub(super) key: Value,
     pub(super) value: Value,
-    /// How often that transaction writes this value to the key.
+    /// How often the writing transaction writes this value to the key.
     pub(super) times: usize,
 }
 
@@ -98,8 +100,9 @@ impl Eraser {
         erased
     }
 
-    /// Erases rows from the answer of a predicate read. Whether it still tells the truth: a row
-    /// that it lacks now, or lacked without the cause, must have no value here that matches.
+    /// Removes from a predicate read's answer the rows whose writes were dropped. Returns whether
+    /// the read can stay: no remaining value may match the predicate on a key whose row, or whose
+    /// cause of absence, was dropped.
     fn erase_rows(
         &self,
         reader: &Transaction,

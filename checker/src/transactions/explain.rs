@@ -17,7 +17,8 @@ use crate::spec::explanation::{CycleEdge, Explanation};
 use crate::spec::verdict::{ConfirmedBy, Counterexample};
 use words::Account;
 
-/// A history with more steps is not searched for a cycle to tell.
+/// The most reads and writes in a counterexample for which the explanation looks for a dependency
+/// cycle.
 const STEPS_MAX: usize = 200;
 
 const AS_IN_SQL: &str = "This takes each delete for a write that conflicts with all other writes of \
@@ -115,7 +116,8 @@ fn account(history: &Transactions, level: Level) -> Account {
     })
 }
 
-/// A flaw or a cycle that needs no open read.
+/// Explains a violation by a single-key anomaly or a dependency cycle, using only reads whose
+/// version is known.
 fn plain_account(history: &Transactions, level: Level) -> Option<Account> {
     let decider = LevelDecider::new(history);
     let versions = decider.versions(level.rule());

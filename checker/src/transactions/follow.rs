@@ -33,15 +33,17 @@ const STEPS: u64 = 20_000_000;
 pub struct Follower {
     level: Level,
     lag: Position,
-    /// In the order of calls. An open transaction has an unknown outcome, and no end.
+    /// The recent transactions, in call order. An open one has an unknown outcome and no end.
     window: Vec<Transaction>,
     /// When each open operation was called.
     open: FxHashMap<u64, Position>,
     now: Position,
     judged_at: Position,
-    /// The state after the settled transactions; `None` once the window slides.
+    /// The database after the transactions that have left the window; `None` once that state is no
+    /// longer tracked.
     settled: Option<SettledDatabase>,
-    /// Whether the settled value of a register may be a guess.
+    /// Whether a register was written without a known read before it, so that its value before the
+    /// window may be a guess.
     has_blind_writes: bool,
     /// Whether an answer showed a write; otherwise nothing was tested.
     is_tested: bool,
@@ -163,7 +165,9 @@ impl Follower {
                 ended.outcome = match outcome {
                     Outcome::Completed(answer) => {
                         let told = micros_of(&call, Some(&answer)).ok();
-                        // Writes that no call announces look like garbage while they are open.
+                        // Give up if the answer has more micro-operations than the call. While the
+                        // transaction was open, reads of its unannounced writes would look like
+                        // garbage.
                         ended.input = told.filter(|micros| micros.len() <= ended.input.len())?;
                         if ended.input.iter().any(Micro::deletes) {
                             return None;
@@ -172,7 +176,8 @@ impl Follower {
                     }
                     Outcome::Failed => Outcome::Failed,
                     Outcome::Unknown => {
-                        // Its reads have no answers, so nothing says which values it replaced.
+                        // A transaction of unknown outcome has no read results, so its writes count
+                        // as blind.
                         let overwrites =
                             |micro: &Micro| matches!(micro.verb, Verb::Write | Verb::Insert);
                         self.has_blind_writes |= ended.input.iter().any(overwrites);
@@ -274,7 +279,8 @@ impl Follower {
                 return WindowFinding::Violation;
             }
         }
-        // Erasing may make a forked key agree, and read uncommitted does not judge such keys.
+        // Read uncommitted cannot be refuted here: it ignores keys whose reads disagree, and
+        // removing old elements may make those reads agree.
         let can_refute = self.level.implies(Level::ReadCommitted);
         match decide(&self.eraser.erase(&as_it_was()), self.level) {
             WindowFinding::Violation if can_refute => WindowFinding::Violation,

@@ -1,4 +1,4 @@
-//! Goes through the levels, and skips those that another has settled.
+//! Decides the isolation levels in turn, and skips those whose result follows from another's.
 
 use testimony_history::{Level, Precedence, Rule, Transactions};
 
@@ -43,7 +43,7 @@ enum Family {
     Cycles,
     Visibility,
     PerKey,
-    /// Forms that would only crowd a summary.
+    /// Uncommon variants of levels, which summaries omit.
     Rare,
 }
 

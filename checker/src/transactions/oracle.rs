@@ -22,7 +22,8 @@ const TRIES: u32 = 120_000;
 /// or the search is hopeless.
 const FEW: usize = 12;
 
-/// With more deletes, it is taken for granted that some way to read them keeps the level.
+/// The most deletes for which all SQL interpretations are tried. With more, one of them is assumed
+/// to keep the level.
 const DELETES_MAX: usize = 6;
 
 /// Whether the transactions, in the order of their calls, keep a level; `None` if they have too
@@ -160,7 +161,7 @@ struct Oracle<'a> {
     statements: Vec<Vec<usize>>,
     level: Level,
     order: Vec<usize>,
-    /// By transaction in the order: those that it must not miss.
+    /// For each transaction in the order, the transactions whose writes it must see.
     pasts: Vec<Subset>,
     tries: u32,
 }
@@ -224,7 +225,8 @@ impl Oracle<'_> {
                 && !self.all[of].input[statement].selects(&read.key, value))
     }
 
-    /// Whether some writes, committed or not, could make an answer of the first state.
+    /// Whether read `at` of transaction `of` can be explained by the key's initial value and some
+    /// writes, committed or not.
     fn is_made_of_writes(&self, of: usize, at: usize) -> bool {
         let read = &self.micros[of][at];
         let shown = self.shown(read);
@@ -305,7 +307,8 @@ impl Oracle<'_> {
             .sum()
     }
 
-    /// The pasts with which a transaction can commit next; `None` if there are too many choices.
+    /// Each possible set of transactions that `next` must see if it commits next; empty if it
+    /// cannot commit now. `None` if there are too many choices.
     fn admit(&mut self, next: usize) -> Option<Vec<Subset>> {
         let rule = self.level.rule();
         let micros = &self.micros[next];
@@ -348,7 +351,8 @@ impl Oracle<'_> {
         Some(sorted_once(pasts))
     }
 
-    /// The past of a transaction, if it can commit next after its reads saw and missed these.
+    /// The transactions that the level requires `next` to see, given that its reads `saw` some
+    /// commits. `None` if its reads `missed` one of them.
     fn past(&self, next: usize, saw: Subset, missed: Subset) -> Option<Subset> {
         let rule = self.level.rule();
         let micros = &self.micros[next];

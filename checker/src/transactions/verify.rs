@@ -39,7 +39,8 @@ struct Database<'a> {
     latest_calls: Vec<u32>,
 }
 
-/// Whether an order that passes for a rule proves it.
+/// Whether verifying an order proves that the rule holds. For weaker rules the verification is only
+/// partial.
 pub(super) fn is_proof(rule: Rule) -> bool {
     matches!(rule, Rule::Snapshot | Rule::Serializable)
 }
@@ -137,7 +138,8 @@ impl Database<'_> {
         let latest = &mut self.latest_start[client];
         let last = &mut self.last_completed[client];
         *latest = transaction.max(*latest);
-        // One of unknown outcome may start at any time after the completed ones before it.
+        // A transaction of unknown outcome may start at any time after its client's earlier
+        // completed ones.
         let mut is_in_turn = last.is_none_or(|last| {
             last > transaction || self.stages[last as usize] == ExecutionStage::Committed
         });
@@ -178,7 +180,8 @@ impl Database<'_> {
         })
     }
 
-    /// Whether the open reads of a transaction find nothing, as they did.
+    /// Whether the transaction's ambiguous reads that found nothing can also find nothing at this
+    /// point of the execution.
     fn finds_nothing(&self, transaction: u32) -> bool {
         let history = self.history;
         history.open_reads(transaction).all(|(_, absence)| {

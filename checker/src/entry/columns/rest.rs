@@ -1,8 +1,7 @@
 //! The keys that no fast algorithm covers, judged each for itself by their operations.
 //!
-//! An operation with all that a report says of it takes some three hundred bytes. Judges look at
-//! less than half of that, so that is all they are given. Whole operations are made once there is
-//! something to be explained.
+//! A full operation, with all that a report shows, takes about 300 bytes. The algorithms need less
+//! than half of that, so full operations are built only for an explanation.
 
 use testimony_history::Value;
 use testimony_history::compact::{CompactHistory, Fate, NEVER, Row};

@@ -39,8 +39,8 @@ impl Judge<Call, Answer> for OwnJudge<'_> {
     }
 
     fn solve(&self, history: &RecordedHistory, budget: &Budget) -> Result<Solution, String> {
-        // Reads are first taken as pure. That is wrong if a step forks, and the search is then
-        // repeated.
+        // First assume that reads are pure. That is wrong if a step has several possible next
+        // states, and the search is then repeated.
         let model = &OwnStates::of(self.0.model, true);
         let first = TypedJudge { model }.solve(history, budget)?;
         let has_reads = || {
@@ -65,6 +65,8 @@ impl Judge<Call, Answer> for OwnJudge<'_> {
         answer(operation).is_some() && self.0.model.reads(&operation.input.f)
     }
 
+    /// For each operation, whether it can change the state, which is so unless it is declared as a
+    /// read.
     fn matters(&self, history: &RecordedHistory, _budget: &Budget) -> Vec<bool> {
         history
             .operations()
@@ -148,6 +150,8 @@ impl Reductions for OwnJudge<'_> {
         !self.is_pure(&operations[place])
     }
 
+    /// Lets a counterexample start at a completed overwrite, because the state after it does not
+    /// depend on earlier operations.
     fn anchor(&self, operation: &Recorded, _only: Option<&Value>) -> Option<Anchor<Call, Answer>> {
         self.is_overwrite(operation).then(|| {
             Anchor::State(Relaxed {
@@ -158,6 +162,8 @@ impl Reductions for OwnJudge<'_> {
         })
     }
 
+    /// The outcome of a completed overwrite, which is legal in every state; `None` for other
+    /// operations.
     fn anywhere(&self, operation: &Recorded) -> Option<Outcome<Answer>> {
         self.is_overwrite(operation)
             .then(|| operation.outcome.clone())

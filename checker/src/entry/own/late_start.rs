@@ -19,7 +19,7 @@ use crate::spec::operations::{Recorded, answer, open, prefix, select};
 
 /// How many returns before the contradiction a counterexample may start.
 const FURTHEST: usize = 512;
-/// The most configurations at one return, and the most steps: some seconds.
+/// Limits on the configurations at one return and on all steps. They end the sweep within seconds.
 const MOST_CONFIGURATIONS: usize = 100_000;
 const MOST_STEPS: u64 = 20_000_000;
 
@@ -28,7 +28,7 @@ type Candidate = (u32, u128);
 
 /// A summary of the possible configurations after a return.
 struct Cut {
-    /// The operations that have been called, and those of them that are open.
+    /// How many operations have been called. `open` lists those that have not returned.
     called: usize,
     open: Vec<usize>,
     states: Vec<u32>,
@@ -47,7 +47,8 @@ struct Sweep<'a> {
     steps: u64,
 }
 
-/// See [`Reductions::endings`](crate::shrink::reductions::Reductions::endings).
+/// Shorter versions of an illegal history, in which one operation sets the states that the dropped
+/// prefix can reach. See [`Reductions::endings`](crate::shrink::reductions::Reductions::endings).
 pub(super) fn late_starts(
     states: &OwnStates<'_>,
     operations: &[Recorded],
@@ -119,7 +120,8 @@ impl Sweep<'_> {
         self.states.model.reads(&self.operations[op].input.f)
     }
 
-    /// Lets open operations happen, in every way, until the one that returns has.
+    /// Advances all configurations past the return of `returning`, by applying open operations in
+    /// every order until it has taken effect. `None` if a limit is exceeded.
     fn pass(&mut self, returning: usize) -> Option<()> {
         while self
             .operations

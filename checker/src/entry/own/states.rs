@@ -48,6 +48,8 @@ impl<'m> OwnStates<'m> {
     }
 }
 
+/// A recorded answer as the single value that is compared with the model's answers; null if it has
+/// none.
 fn told(answer: &Answer) -> Value {
     let told = answer
         .result

@@ -30,7 +30,7 @@ pub trait Program: Send {
     ) -> Result<Vec<Transition>, String>;
 }
 
-/// A program, with the transitions that it has told.
+/// A user's model: its program, and a cache of the transitions that the program has returned.
 pub struct OwnModel {
     reads: Vec<Function>,
     overwrites: Vec<Function>,
@@ -42,7 +42,7 @@ type Known = Arc<[(Value, u32)]>;
 
 struct Table {
     program: Box<dyn Program>,
-    /// The initial state has number 0.
+    /// The states seen so far, numbered. The initial state has number 0.
     states: Interner<Value>,
     known: FxHashMap<(u32, Function, Value), Known>,
     bytes: usize,

@@ -43,7 +43,8 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     )
 }
 
-/// The guesses are exhaustive as long as the numbers have 64 bits.
+/// The counter's possible initial values. The list counts as incomplete if the history has a number
+/// that is no 64-bit integer.
 pub(super) fn starts(operations: &[&Recorded]) -> Starts {
     let mut values = operations
         .iter()

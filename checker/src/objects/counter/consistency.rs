@@ -21,11 +21,12 @@ struct CounterAct {
     source: u32,
     start: Moment,
     end: Option<Moment>,
-    /// How much it adds; 0 for a read.
+    /// How much the operation adds; 0 for a read.
     amount: i128,
     /// The value that the operation found, minus the initial value.
     found: Option<i128>,
-    /// Whether the adds called by its return cannot explain the value that it found.
+    /// Whether the adds called before this operation returned cannot explain the value that it
+    /// found.
     wrong: bool,
 }
 

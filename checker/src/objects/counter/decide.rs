@@ -64,9 +64,9 @@ impl Hints<Counter> for CounterHints {
         Some((found, Algorithm::CounterLevels))
     }
 
-    /// The old adds have taken effect. An open silent add that preceded the stretch may as well
-    /// come first in it, since no operation observed its sum. An open add that returned its sum may
-    /// or may not precede the stretch.
+    /// The counter's possible values at the start of a stretch. Adds that had returned always
+    /// count. An open add that returned its sum may or may not count. Any other open add may as
+    /// well come first in the stretch, since no operation observed its sum.
     fn possible_states(
         &self,
         model: &Counter,
@@ -156,6 +156,8 @@ fn as_monotone(initial: i128, ops: &[CounterOp]) -> Option<(MonotoneObject, bool
     Some((object, certain))
 }
 
+/// Classifies an operation for the greedy algorithm. `sign` is the counter's direction, and
+/// `stride` is the common amount of the adds without a result.
 fn role(op: &CounterOp, sign: Height, stride: i128) -> Role {
     match (op.input, op.seen) {
         (CounterInput::Read | CounterInput::Add(0), Some(CounterOutput::Value(seen))) => {

@@ -135,7 +135,8 @@ impl<'earlier> CounterScene<'earlier> {
         Some(bounds)
     }
 
-    /// The counter's value according to the anchor.
+    /// The amount of the add that replaces the history's dropped prefix (the anchor); 0 if there is
+    /// none.
     fn anchored(&self) -> i128 {
         let anchor = self.scene.words.anchor().map(|anchor| &anchor.call);
         let mut adds = self.adds.iter();

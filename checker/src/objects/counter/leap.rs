@@ -26,7 +26,7 @@ struct LeapAddition {
     amount: i128,
     called: Position,
     returned: Position,
-    /// The latest return of this one and those called before it.
+    /// The latest return among this add and the adds called before it.
     latest: Position,
 }
 
@@ -57,8 +57,9 @@ impl LeapBounds {
     }
 }
 
-/// The places of an answer, and of a later one that is too far from it, among operations on one key
-/// in the order of their calls: those with the fewest additions between them. O(n · processes).
+/// Finds two answers whose values differ by more than the adds between them explain, and returns
+/// their indices. Of several pairs it takes the one with the fewest adds. The operations are those
+/// of one key, in call order. O(n · processes).
 pub(super) fn leap(operations: &[Recorded]) -> Option<(usize, usize)> {
     let counter = LeapCounter::of(operations);
     let mut by_return = counter.readings.clone();
@@ -79,7 +80,8 @@ struct LeapCounter {
     readings: Vec<CounterReading>,
     /// The completed adds, in the order of their calls.
     added: Vec<LeapAddition>,
-    /// One entry for each operation of unknown outcome, in the order of the calls.
+    /// Running bounds on the sum of the adds of unknown outcome, with an entry for each such
+    /// operation in call order.
     unknown: Vec<UnknownAdds>,
 }
 

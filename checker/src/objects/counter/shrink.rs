@@ -23,7 +23,8 @@ impl Reductions for Counter {
         Relaxed::without_result(operation)
     }
 
-    /// An operation that returned the number becomes the addition that leads there from the start.
+    /// Lets a counterexample start at an operation that returned the counter's value, by rewriting
+    /// it as one add from the initial value to that value.
     fn anchor(&self, operation: &Recorded, _only: Option<&Value>) -> Option<Anchor<Call, Answer>> {
         let more = i64::try_from(divisor::value_after(operation)? - self.initial()).ok()?;
         let addition = Relaxed::instead_of(
@@ -47,6 +48,8 @@ impl Reductions for Counter {
         join_additions(operations, apart)
     }
 
+    /// Suggests operations for the shrinker to try first: an answer that no sum of the amounts can
+    /// reach, or else two answers that are too far apart.
     fn lead(&self, operations: &[Recorded]) -> Option<Lead> {
         let alone = divisor::unreachable(self.initial(), operations).map(|op| Lead::Only(vec![op]));
         alone.or_else(|| leap(operations).map(|(first, then)| Lead::Between(first, then)))

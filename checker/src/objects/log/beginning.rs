@@ -46,7 +46,8 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     }
 }
 
-/// One start for each possible length. An element never leaves its offset, so reads tell the rest.
+/// The log's candidate initial contents, one for each possible length. An element never leaves its
+/// offset, so reads supply the elements; unread ones get a placeholder.
 pub(super) fn starts(operations: &[&Recorded]) -> Starts {
     let appends = Insertions::of(operations, &Function::Append);
     let whole = operations.iter().find_map(|op| Some((op, whole_log(op)?)));

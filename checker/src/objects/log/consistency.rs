@@ -18,7 +18,7 @@ type KeyedLogOp = Operation<KeyedInput<LogInput>, LogOutput>;
 #[derive(Clone, Copy)]
 enum Appender {
     One(u32),
-    /// Several appends, or it was there from the start.
+    /// The element has several appends, or is in the initial log.
     Several,
 }
 
@@ -33,7 +33,8 @@ struct LogIndex<'a> {
 }
 
 impl Growing {
-    /// The key of a log whose operations have these numbers, in the order of their calls.
+    /// Collects the appends and observations of one log. `numbers` are its operations in call
+    /// order.
     pub(super) fn of_log(
         log: &Log,
         history: &Decoded<Log>,
@@ -104,7 +105,8 @@ impl<'a> LogIndex<'a> {
         }
     }
 
-    /// The observation of a completed operation.
+    /// Classifies what an operation's answer shows of the log. `end` is the time of its return, and
+    /// `initial` is the log's initial length.
     fn observation(
         &mut self,
         operation: &KeyedLogOp,

@@ -28,8 +28,8 @@ type LogOp = Op<LogInput, LogOutput>;
 pub(crate) struct LogHints;
 
 impl Hints<Log> for LogHints {
-    /// An element that was read, was not there at first, and was appended once at most, was
-    /// appended before it was first read.
+    /// Tightens deadlines: if an element has only one append and is not initial, that append took
+    /// effect before the first read of the element returned.
     ///
     /// Unknown appends for which there is no room are left out; see [`room`].
     fn simplify(&self, model: &Log, ops: &[LogOp], _budget: &Budget) -> Simplified<Log> {

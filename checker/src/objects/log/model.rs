@@ -50,7 +50,8 @@ pub struct LogState {
     last: Option<Arc<LogNode>>,
 }
 
-/// Logs that no operation can tell apart, taken for one; see [`crate::objects::log::decide`].
+/// Maps logs that no operation can tell apart to one representative; see
+/// [`crate::objects::log::decide`].
 #[derive(Debug)]
 pub(crate) struct LogAbstraction {
     /// Logs that must be kept apart from all others.
@@ -299,7 +300,8 @@ impl Model for Log {
         matches!(input, LogInput::Append(_))
     }
 
-    /// An element never leaves its offset.
+    /// Whether no further appends can make this answer legal, given that an element never leaves
+    /// its offset.
     fn is_lost(&self, state: &LogState, input: &LogInput, seen: Option<&LogOutput>) -> bool {
         match (input, seen) {
             (LogInput::Read, Some(LogOutput::Elements(elements))) => !state.is_prefix_of(elements),

@@ -35,6 +35,8 @@ impl LogAppends {
         })
     }
 
+    /// The condition that the appends visible to `op` must meet for its answer to be right; `None`
+    /// if the answer reveals nothing.
     fn need(&self, op: &Recorded) -> Result<Option<Need>, String> {
         let appended = |offset: u64| i128::from(offset) - self.log.initial().len() as i128;
         Ok(Some(match decode_one::<Log>(op)? {

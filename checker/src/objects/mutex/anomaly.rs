@@ -11,7 +11,7 @@ use crate::spec::operations::Recorded;
 /// A contradiction in the history of one mutex. Operations are numbers in that history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum MutexAnomaly {
-    /// Neither hold can have ended before the other began.
+    /// Two holds of the mutex overlap: neither can have ended before the other began.
     HeldTwice(Held, Held),
     /// The later hold has no higher fencing token, or both have the same.
     StaleToken(Held, Held),
@@ -20,7 +20,8 @@ pub(super) enum MutexAnomaly {
         release: usize,
         since: Option<usize>,
     },
-    /// A refusal that no hold overlaps; `since` is the last release before it.
+    /// An acquire was refused although no process can have held the mutex; `since` is the last
+    /// release before it.
     NotBusy {
         refusal: usize,
         since: Option<usize>,

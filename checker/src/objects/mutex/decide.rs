@@ -32,9 +32,8 @@ type MutexOp = Op<MutexInput, MutexOutput>;
 pub(crate) struct MutexHints;
 
 impl Hints<Mutex> for MutexHints {
-    /// Leaves out unknown acquisitions by processes that never release. Once such a one has the
-    /// mutex, it has it for good: all that can still be answered is a refusal. Where no operation
-    /// was refused, nothing that returned comes after, and the order does without it.
+    /// Drops the acquires of unknown outcome by processes that never release, unless some acquire
+    /// was refused. Such an acquire would hold the mutex forever, so it can only explain refusals.
     fn simplify(&self, _model: &Mutex, ops: &[MutexOp], _budget: &Budget) -> Simplified<Mutex> {
         if ops.iter().any(|op| op.seen == Some(MutexOutput::Refused)) {
             return Simplified::to(ops.to_vec());

@@ -20,11 +20,14 @@ impl Reductions for Mutex {
         })
     }
 
+    /// Lets a counterexample start after a completed release, because the mutex is then free, as at
+    /// the start.
     fn anchor(&self, operation: &Recorded, _only: Option<&Value>) -> Option<Anchor<Call, Answer>> {
         answer(operation)?;
         (operation.input.f == Function::Release).then_some(Anchor::Start)
     }
 
+    /// Suggests the operations of the first anomaly as a counterexample.
     fn lead(&self, operations: &[Recorded]) -> Option<Lead> {
         anomalies(operations).first()?.lead()
     }

@@ -38,7 +38,8 @@ impl<T: AsFormulas> OnRows for T {
     }
 }
 
-/// The lazy search, and the bridged one if that stalls or has too many unknown outcomes.
+/// Runs the search with lazy writes. If that gives up or does not apply, runs [`search_bridged`],
+/// which copes with many operations of unknown outcome.
 pub(crate) fn search_rows(
     object: Arithmetic,
     rows: &[Row<Formula>],
@@ -108,7 +109,8 @@ impl<'a> KeyRows<'a> {
             .all(|row| row.fate.happened() != (row.returned == NEVER) && row.called <= row.returned)
     }
 
-    /// The rows of the search, given the formula of an operation's number and row.
+    /// Translates the key's operations into rows for the search, using `formula`. `None` if an
+    /// operation has no formula, or its return does not match its outcome.
     #[inline]
     pub(crate) fn translate(
         self,

@@ -18,15 +18,15 @@ pub(super) struct QueueAnomaly {
 /// Why a dequeue cannot have answered as it did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cause {
-    /// By its return, its value had been dequeued more often than enqueued. This holds where values
-    /// repeat, too.
+    /// When the dequeue returned, its value had been dequeued more often than enqueued. This also
+    /// applies if values repeat.
     Surplus,
     /// Another value was enqueued before the dequeued one, and had not left.
     Overtook,
-    /// It found the queue empty, but at every moment one of the values was inside.
+    /// The dequeue found the queue empty, but at every moment some value was in it.
     NotEmpty,
-    /// The values had to leave by its return, and one dequeue of unknown outcome too few had been
-    /// called. `behind` is the last value that is known to have left by then.
+    /// More values had to leave the queue before the dequeue returned than dequeues of unknown
+    /// outcome can have taken. `behind` is the last value that is known to have left by then.
     Lost { behind: Arrival },
 }
 

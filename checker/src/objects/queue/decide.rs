@@ -143,7 +143,8 @@ fn judge(initial: &[Value], ops: &[QueueOp]) -> PartitionResult {
     }
 }
 
-/// The anomaly that decides the recorded operations of one queue, links left aside.
+/// Finds an anomaly that makes the recorded operations of one queue illegal. It ignores `after`
+/// links.
 pub(super) fn anomaly(initial: &[Value], operations: &[Recorded]) -> Option<QueueAnomaly> {
     let ops = &decode_key::<Queue>(operations);
     let timeline = Timeline::of(ops);

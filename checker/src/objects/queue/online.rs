@@ -14,7 +14,8 @@ use crate::online::{
 };
 use loose::LooseQueue;
 
-/// An exact queue gets the limits of a loose one, divided by this.
+/// The watcher with the exact queue model gets the stream's limits on steps and configurations
+/// divided by this number.
 const EXACT_DIVISOR: usize = 4;
 
 /// All queues of a stream.

@@ -52,8 +52,9 @@ impl Reductions for Queue {
         Some(filter(operations, |op| !moved(op).is_some_and(is_gone)))
     }
 
-    /// The queue's turns, but only if values repeat. Otherwise dropping values gives a clearer
-    /// result.
+    /// The batches of values ([`Turns`]) from which the shrinker may cut an excerpt. There are none
+    /// unless the queue starts empty and values repeat; for distinct values, dropping values gives
+    /// a clearer result.
     fn places(&self, operations: &[Recorded]) -> Range<usize> {
         if self.starts_empty() && turns::repeats(operations) {
             0..Turns::of(operations).len()

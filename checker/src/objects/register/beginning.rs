@@ -16,7 +16,8 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     from_found(operations, value_found)
 }
 
-/// A compare-and-set without an answer may also have found what it expected.
+/// The register's candidate initial values, including those that a compare-and-set of unknown
+/// outcome expected.
 pub(super) fn starts(operations: &[&Recorded]) -> Starts {
     let may_have_found = |op: &Recorded| match (&op.input.f, &op.input.value, answer(op)) {
         (Function::Cas, Some(Value::List(pair)), None) => pair.first().cloned(),

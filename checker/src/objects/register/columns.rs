@@ -112,7 +112,8 @@ struct ZoneFeeder<'a> {
 }
 
 impl ZoneFeeder<'_> {
-    /// Adds a stretch's rows to it, and returns those that it could not take.
+    /// Adds one thread's range of rows to the zones. Returns the rows that must be added
+    /// sequentially afterwards.
     fn feed_stretch(&self, mut stretch: ZoneStretch<'_>) -> Vec<u32> {
         let mut left = Vec::new();
         let rows = stretch.rows.clone();
@@ -125,6 +126,8 @@ impl ZoneFeeder<'_> {
         left
     }
 
+    /// Adds one operation to the zones, unless it failed. If the zone algorithm cannot express it,
+    /// its key is left to the search.
     fn feed_row(&self, number: u32, zones: &mut Zones) {
         let row = &self.history.rows()[number as usize];
         match role(row) {

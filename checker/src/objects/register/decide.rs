@@ -124,10 +124,10 @@ impl Hints<Cell> for CellHints {
     }
 }
 
-/// The values that some operation mentions: was answered, or compares with. All others behave
-/// alike, but for texts where texts are appended to: every operation is legal in one exactly if it
-/// is in the other, and leads to states that are alike again. A text that begins no mentioned one
-/// grows into none that is mentioned, or begins one. So one stands for all (a strong bisimulation).
+/// The values that some operation returned or compared with. No operation can tell the other values
+/// apart, so one representative stands for them all (a strong bisimulation). With appends, texts
+/// need a representative of their own, and the prefixes of these values stay distinct: only a
+/// prefix can grow into one of them.
 fn mentioned(ops: &[CellOp]) -> FxHashSet<Value> {
     let mut mentioned = FxHashSet::default();
     for op in ops {

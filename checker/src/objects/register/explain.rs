@@ -1,5 +1,4 @@
-//! The order graph of a cell: which value was there before which, and where that goes round in a
-//! circle.
+//! Explains a register's violation by a cycle in the precedence graph of its values.
 //!
 //! If only one operation made a value, the value was there once, without a gap, from that operation
 //! to the next update; so all operations that made or saw it stand together in any order. If one of
@@ -38,9 +37,9 @@ struct Before {
 /// All operations that made or saw one value that was made once.
 struct Group {
     value: Value,
-    /// The operation that made it; `None` for the initial value.
+    /// The operation that wrote the value; `None` for the initial value.
     maker: Option<usize>,
-    /// The operations that saw it.
+    /// The operations that saw the value.
     readers: Vec<usize>,
 }
 
@@ -56,7 +55,8 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     }
     let restored = with_sums(operations, words)?;
     let operations = &*restored;
-    // The value that the anchor left serves as the initial value.
+    // If the counterexample shows the operation that replaces its dropped prefix (the anchor), that
+    // operation's value serves as the initial one.
     let is_replaced = words.anchor().is_some_and(|anchor| words.shows(anchor));
     let groups = match groups((!is_replaced).then_some(initial), operations) {
         Ok(groups) => groups,
@@ -278,12 +278,13 @@ fn edge(operations: &[Operation<Call, Answer>], from: usize, to: usize, why: Why
     }
 }
 
-/// Why one group stands before another.
+/// Why one value must have been in the register before another.
 #[derive(Clone, Copy)]
 enum Precedence {
-    /// The first is that of the initial value, which comes before everything.
+    /// The earlier value is the initial one, which precedes all others.
     Initial,
-    /// An operation in the first ended before an operation in the second began.
+    /// An operation on the earlier value returned before an operation on the later value was
+    /// called.
     Time(Before),
     /// This compare-and-set replaced the first value by the second.
     Swap(usize),
@@ -330,8 +331,9 @@ fn shortest_cycle(
     Some(steps(&graph, from, to))
 }
 
-/// Why all of one group stand before all of another, if they do. Of several reasons the latest end,
-/// and then the earliest beginning: the most telling one.
+/// Why the value of `first` must precede that of `second`, if it must. Real time is the preferred
+/// reason. Of several pairs of operations it takes the clearest: the latest return, and then the
+/// earliest call.
 fn stands_before(
     first: &Group,
     second: &Group,

@@ -53,8 +53,8 @@ pub enum CellOutput {
     Was(bool),
 }
 
-/// Values that no operation can tell apart, taken for one. It makes a search faster and changes no
-/// answer; see [`crate::objects::register::decide`].
+/// Maps values that no operation can tell apart to one representative. That speeds up a search and
+/// changes no verdict; see [`crate::objects::register::decide`].
 #[derive(Debug)]
 pub(crate) struct RegisterAbstraction {
     /// Values that some operation mentions, and that must be kept apart from all others.
@@ -240,11 +240,13 @@ impl Model for Cell {
             && matches!(seen, None | Some(CellOutput::Done))
     }
 
-    /// A text, or no value at all, becomes a longer text; anything else is not appended to.
+    /// Whether the operation can only extend the state. Only an append does: it turns a text or an
+    /// absent value into a longer text.
     fn grows(&self, input: &CellInput, _seen: Option<&CellOutput>) -> bool {
         matches!(input, CellInput::Append(_))
     }
 
+    /// Whether no further appends to `state` can make this answer legal.
     fn is_lost(&self, state: &Value, input: &CellInput, seen: Option<&CellOutput>) -> bool {
         match (input, seen) {
             (CellInput::Read, Some(CellOutput::Value(value)))
@@ -259,6 +261,8 @@ impl Model for Cell {
         }
     }
 
+    /// Whether this answer constrains how the text may have grown, so that appends can make it
+    /// impossible.
     fn tells_growth(&self, input: &CellInput, seen: Option<&CellOutput>) -> bool {
         match seen {
             _ if matches!(input, CellInput::Add(_)) => false,

@@ -62,6 +62,8 @@ impl Values {
         Ok(key)
     }
 
+    /// The condition that the updates visible to `op` must meet for its answer to be right, usually
+    /// which writes may have been the last. `None` if the answer reveals nothing.
     fn need(&self, op: &Recorded) -> Result<Option<Need>, String> {
         let (value, is_equal) = match decode_one::<Cell>(op)? {
             (In::Append(_) | In::Add(_), Some(_)) if self.is_mixed => {

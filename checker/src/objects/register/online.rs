@@ -37,9 +37,9 @@
 //!   call of a closed value. The initial value is no exception: it began before everything, and
 //!   once anything is closed it is as well.
 //!
-//! It follows that a value may be written again as soon as it is closed. It is taken for a new one,
-//! and that is no assumption: no operation can still mean the old one. A read of a closed value
-//! that was not written again is a read of a value that no operation wrote.
+//! So a value may be written again once no open or future read can legally see its old write (it is
+//! closed). It then counts as a new value. A read of a closed value that was not written again
+//! counts as a read of an unwritten value.
 //!
 //! Memory holds the open operations, the values that began since the horizon, a few that may still
 //! be current, and the unread unknown writes, which may take effect at any later time.
@@ -68,7 +68,7 @@ use line::{Line, RegisterMoment, WrittenZone};
 
 /// A register whose values are told apart by when they were written.
 pub(crate) struct ZonedRegister {
-    /// The last event.
+    /// The logical time of the last event.
     now: RegisterMoment,
     /// The number of the next operation.
     next: u64,
@@ -101,18 +101,19 @@ struct Written {
     /// The write, if it is open.
     writer: Option<u64>,
     called: RegisterMoment,
-    /// When its zone began, if it is known to have been written.
+    /// The first return of an operation that wrote or read the value, which begins its zone. `None`
+    /// until the value is known to have been written.
     began: Option<RegisterMoment>,
 }
 
-/// An operation that stands for some of a register's past, with when it happened.
+/// A synthetic operation that summarizes part of a register's past for the search that takes over.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Past {
     access: PastAccess,
     /// The operation's number, if it is still open.
     op: Option<u64>,
     called: RegisterMoment,
-    /// If it neither returned nor is open, its outcome is unknown.
+    /// When the operation returned; `None` if it is still open or its outcome is unknown.
     returned: Option<RegisterMoment>,
 }
 

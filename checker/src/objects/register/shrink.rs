@@ -8,7 +8,8 @@ use crate::spec::operations::{Recorded, answer, unanswered};
 /// The shrinking steps for a register, or a key of a map.
 pub(super) struct CellReductions {
     pub(super) initial: Value,
-    /// Only a map has `remove` and `add`, and a counterexample must be a history of its model.
+    /// Whether the register is a key of a map. Only then may a counterexample use `remove` and
+    /// `add`.
     pub(super) is_map: bool,
 }
 
@@ -40,6 +41,8 @@ impl Reductions for CellReductions {
         })
     }
 
+    /// Lets a counterexample start at an operation after which the value is known, by rewriting it
+    /// as a write or a remove. If the value is the initial one, no rewrite is needed.
     fn anchor(&self, operation: &Recorded, _only: Option<&Value>) -> Option<Anchor<Call, Answer>> {
         let (value, text) = known_after(&operation.input, answer(operation)?)?;
         let (f, value) = match value {
@@ -55,6 +58,7 @@ impl Reductions for CellReductions {
         )))
     }
 
+    /// For a write or a map's remove, its outcome without a result, which is legal in every state.
     fn anywhere(&self, operation: &Recorded) -> Option<Outcome<Answer>> {
         let f = &operation.input.f;
         let overwrites = *f == Function::Write || self.is_map && *f == Function::Remove;

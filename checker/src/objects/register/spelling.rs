@@ -24,7 +24,7 @@ pub(super) enum Spelling {
 /// The ways to split a prefix of a text into appends.
 #[derive(Clone, Copy, Default)]
 struct TextPrefix {
-    /// The number of its splits, up to 2.
+    /// In how many ways the prefix splits into a written text and appends, counted up to 2.
     splits: u8,
     /// The last append of one split, and the length before it.
     last: Option<LastAppend>,
@@ -39,11 +39,11 @@ struct LastAppend {
 /// The operations that append one text.
 struct TextAppenders {
     first: u32,
-    /// Their number, counted up to 2.
+    /// How many operations append this text, counted up to 2.
     count: u8,
 }
 
-/// The beginnings and the appends of one key.
+/// Splits a text that was read into a written or initial text and the appends that followed it.
 #[derive(Default)]
 pub(super) struct Speller {
     beginnings: FxHashSet<Vec<u8>>,
@@ -57,6 +57,7 @@ pub(super) struct Speller {
 }
 
 impl Speller {
+    /// Registers a written or initial text, which appends may continue.
     pub(super) fn may_begin(&mut self, text: &[u8]) {
         self.beginnings.insert(text.to_vec());
         insert_sorted(&mut self.lengths[0], text.len());

@@ -60,7 +60,7 @@ pub(crate) const INITIAL: u32 = NONE - 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ZoneRow {
     pub(crate) called: u32,
-    /// [`NONE`] if it is unknown whether it happened.
+    /// When the operation returned; [`NONE`] if its outcome is unknown.
     pub(crate) returned: u32,
     pub(crate) register: u32,
     /// The value that was there before, if the operation tells.
@@ -93,7 +93,8 @@ pub(crate) struct Zones {
     /// The clusters: first that of each register's initial value, then one for each value id, then
     /// those of values that occur in a second register.
     clusters: Vec<Cluster>,
-    /// By register and value, the cluster of a value that another register had first.
+    /// The cluster for each register and value, where another register has already claimed the
+    /// value's default cluster.
     elsewhere: FxHashMap<(u32, u32), u32>,
     /// For each read, the previous read of the same value.
     earlier: Vec<u32>,
@@ -248,6 +249,8 @@ impl Zones {
         }
     }
 
+    /// For each register, whether the zone algorithm leaves it to other algorithms. A register with
+    /// a conflict counts as decided.
     fn excused(&self) -> Vec<bool> {
         let mut excused = self.out_of_play.clone();
         for clash in &self.clashes {
@@ -299,7 +302,8 @@ impl Zones {
         self.swaps[at]
     }
 
-    /// Makes a block of each chain, in order.
+    /// Builds a block for each chain of values that compare-and-sets link, in parallel, and sorts
+    /// the blocks by time. Records the conflicts found on the way.
     fn lay_out(&mut self, times: &impl Times, threads: usize) -> Vec<ClusterChain> {
         let parts = parallel::ranges(self.clusters.len(), threads);
         let parts = parallel::side_by_side(parts, |part| {
@@ -327,8 +331,9 @@ impl Zones {
         layout.blocks
     }
 
-    /// The block that begins with a cluster, if one does: its value was written, not by a
-    /// compare-and-set, and an operation noticed.
+    /// Builds the block for the chain of values that starts at cluster `first`. `None` if a
+    /// compare-and-set wrote the value, or if it is unobserved and need not have been written.
+    /// Fails if a value was seen before its write or after its replacement.
     fn block(&self, times: &impl Times, first: u32) -> Result<Option<ClusterChain>, Clash> {
         let &Cluster {
             first_return,

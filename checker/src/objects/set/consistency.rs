@@ -28,7 +28,7 @@ struct SetIndex<'a> {
 }
 
 impl Growing {
-    /// The key of a set whose operations have these numbers, in the order of their calls.
+    /// Collects the adds and observations of one set. `numbers` are its operations in call order.
     pub(super) fn of_set(
         set: &Set,
         history: &Decoded<Set>,

@@ -164,11 +164,11 @@ fn covers(ops: &[SetOp], elements: &Elements<'_>) -> Option<Vec<Covered>> {
 struct ElementUsage {
     /// Some completed add or remove did not report whether it changed the set.
     silent: bool,
-    /// A completed operation removed it, or may have.
+    /// Some completed operation removed the element, or may have.
     removed: bool,
     /// Some remove of the element has an unknown outcome.
     maybe_removed: bool,
-    /// Some operation on it alone found it missing.
+    /// Some operation other than a read of the whole set found the element absent.
     missed: bool,
 }
 

@@ -125,7 +125,7 @@ struct ElementFacts<'a> {
     element: &'a Value,
     /// The recorded removes and adds that may have changed the element, including those not shown.
     changes: [Vec<&'a Recorded>; 2],
-    /// The operations that found it there, or not there, when they took effect.
+    /// The operations that observed the element, each with whether it was present.
     found: Vec<(usize, bool)>,
     /// The operations after which the element was certainly present (`true`) or absent.
     left: Vec<(usize, bool)>,
@@ -190,7 +190,7 @@ impl<'a> ElementFacts<'a> {
                 && !words.ends_before(until, change)
                 && !since.is_some_and(|since| words.ends_before(change, since))
         };
-        // They are in the order of their calls.
+        // The updates are in call order, so the first match is the earliest.
         let changes = self.changes[usize::from(there)].iter();
         changes.copied().find(|change| is_between(&change))
     }

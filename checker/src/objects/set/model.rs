@@ -34,7 +34,7 @@ pub enum SetInput {
 }
 
 impl SetInput {
-    /// The element that it is about; `None` if about all.
+    /// The call's element; `None` for a read of the whole set.
     pub(crate) fn element(&self) -> Option<&Value> {
         match self {
             SetInput::Add(element) | SetInput::Remove(element) | SetInput::Contains(element) => {

@@ -110,7 +110,7 @@ fn starts_with(set: &Set, key: KeyRows<'_>, row: &compact::Row) -> bool {
             .is_some_and(|element| set.initial().binary_search(&element).is_ok())
 }
 
-/// The numbers that a history has for `true` and `false`.
+/// The value ids of `true` and `false` in a history.
 #[derive(Clone, Copy)]
 struct Truths {
     yes: Option<ValueId>,

@@ -22,12 +22,15 @@ impl Reductions for Set {
         Relaxed::without_result(operation)
     }
 
+    /// Lets a counterexample start at an operation after which the set is known: it fixes the
+    /// `only` element that changes, or finds the set empty as at the start.
     fn anchor(&self, operation: &Recorded, only: Option<&Value>) -> Option<Anchor<Call, Answer>> {
         let answer = answer(operation)?;
         let of_only = only.and_then(|only| anchor_of_only_element(only, &operation.input, answer));
         of_only.or_else(|| Anchor::if_empty(self.initial(), operation))
     }
 
+    /// For an add or a remove, its outcome without a result, which is legal in every state.
     fn anywhere(&self, operation: &Recorded) -> Option<Outcome<Answer>> {
         let updates = matches!(operation.input.f, Function::Add | Function::Remove);
         updates.then(|| unanswered(&operation.outcome))

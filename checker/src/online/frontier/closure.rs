@@ -23,14 +23,15 @@ pub(super) struct Closure<'f> {
     slots: &'f [Option<Slot>],
     classes: &'f [FrontierClass],
     machine: &'f mut dyn Steps,
-    /// The slot that returns.
+    /// The slot of the operation whose return is being processed.
     returning: usize,
     bounds: Bounds,
     /// The configurations in which the returning operation has not happened; each is expanded once.
     seen: Rows,
     /// The configurations in which the returning operation has happened: the next frontier.
     next: Rows,
-    /// For each slot, and then for each class, the operations that it matters to. Filled on demand.
+    /// For each open operation, and then each class of optional ones, the operations that it can
+    /// affect by going first. Filled on demand.
     reasons: Vec<Option<Relevance>>,
     steps: u64,
 }
@@ -137,7 +138,7 @@ impl<'f> Closure<'f> {
         row[self.place_of(class)]
     }
 
-    /// Where a row says how many of a class were used.
+    /// The index in a configuration's row that counts the used optional operations of `class`.
     fn place_of(&self, class: usize) -> usize {
         self.seen.width() - self.classes.len() + class
     }
@@ -155,6 +156,9 @@ impl<'f> Closure<'f> {
         slot.linked || !self.slots.iter().enumerate().any(earlier)
     }
 
+    /// Extends the configuration `row` by the required operation in `slot`. It skips a step that is
+    /// illegal, that affects no open operation, or that makes the preceding optional operation
+    /// pointless.
     fn apply(&mut self, row: &[u32], number: usize, slot: &Slot) {
         self.steps += 1;
         let state = rows::state(row);
@@ -178,6 +182,8 @@ impl<'f> Closure<'f> {
         self.reach(&after);
     }
 
+    /// Extends the configuration `row` by an optional operation of `class`, if that changes the
+    /// state in a way that affects another open operation.
     fn apply_optional(&mut self, row: &[u32], number: usize, class: &FrontierClass) {
         self.steps += 1;
         let state = rows::state(row);
@@ -200,7 +206,7 @@ impl<'f> Closure<'f> {
         self.reach(&after);
     }
 
-    /// Lets everything happen that an open operation needs, and then that one.
+    /// Applies the updates that the open read in `slot` needs for its answer, and then the read.
     fn prepare(&mut self, row: &[u32], slot: &Slot) {
         if let Some(needs) = self.machine.needs(rows::state(row), slot.label) {
             self.steps += 1;
@@ -208,7 +214,8 @@ impl<'f> Closure<'f> {
         }
     }
 
-    /// Meets needs one by one, each in every way there is.
+    /// Applies an open or optional operation for each input in `needs`, trying every choice, and
+    /// records the resulting configurations.
     fn meet(&mut self, row: &[u32], needs: &[MachineLabel]) {
         let Some((&need, others)) = needs.split_first() else {
             let mut row = row.to_vec();
@@ -294,8 +301,8 @@ impl<'f> Closure<'f> {
         self.machine.step(before, label) != Some(next)
     }
 
-    /// Whether some operation can follow the next one of a class, which leads to `next`, that could
-    /// not have come before it to the same effect.
+    /// Whether applying an optional operation of `class`, which leads to the state `next`, enables
+    /// another open operation or changes its effect.
     fn affects_another(&mut self, row: &[u32], class: usize, next: MachineState) -> bool {
         let state = rows::state(row);
         let slots = self.slots;

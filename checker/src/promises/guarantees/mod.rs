@@ -19,8 +19,8 @@ use crate::spec::budget::Budget;
 use crate::spec::decode::key_of;
 use crate::spec::operations::{Recorded, answer};
 
-/// In a history of more operations, only a stretch is judged. That can show that a promise is
-/// broken, but not that it is kept.
+/// The most operations that are judged as a whole. Of a longer history only an excerpt is judged,
+/// which can show that a promise is broken, but not that it is kept.
 const OPERATIONS_MAX: usize = 20_000;
 /// The steps for one promise over all keys, before those for each operation are added.
 const STEPS_BASE: u64 = 1_000;
@@ -83,7 +83,7 @@ pub(crate) fn guarantees(
 struct BriefCheck<'a> {
     inquiry: &'a Inquiry<'a>,
     keys: Vec<RecordedHistory>,
-    /// All that was recorded; the inquiry may have only a stretch of it.
+    /// The whole recorded history; `inquiry` may hold only an excerpt of it.
     history: &'a RecordedHistory,
     is_whole: bool,
     /// The steps for the next promise.
@@ -208,7 +208,8 @@ impl BriefCheck<'_> {
         };
         let is_core = |op: &Recorded| core.contains(&op.call.index);
         let (needed, sources): (Vec<_>, Vec<_>) = operations.iter().cloned().partition(is_core);
-        // Without real time, only the start is older than another version by itself.
+        // An example is direct if one process made two calls on a key, and the second saw an older
+        // version. If the promise ignores real time, only the initial value is known to be older.
         let direct = matches!(&needed[..], [first, then]
             if (heeds_real_time(promise) || spans_keys(promise) && sources.is_empty())
                 && first.process == then.process

@@ -8,7 +8,8 @@ use crate::promises::shrink::with_sources;
 use crate::spec::budget::Budget;
 use crate::spec::operations::Recorded;
 
-/// How many operations on the key are taken on either side of a suspect.
+/// How many operations of the key the excerpt includes before and after each operation that
+/// violates linearizability.
 const REACH: usize = 1_000;
 
 /// The operations on the suspects' key that are near the suspects, with the updates that their
@@ -40,7 +41,8 @@ pub(super) fn around(
     };
     let attempt = Attempt::new(model, initial, budget.clone());
     let core: Vec<u32> = (0..).take(all.len()).filter(|&op| is_near(op)).collect();
-    // A sum rests on all updates of its key.
+    // An answer that is a sum depends on all updates of its key, so only a short history may have
+    // such answers.
     let is_short = all.len() <= 10 * REACH;
     let rests_on_few =
         |facts: &OperationFacts| facts.needs.iter().all(|need| need.as_ending().is_some());

@@ -12,8 +12,9 @@ pub struct Setting<'a> {
     pub initial: Option<&'a Value>,
     /// The promise that the history is judged by, unless that is linearizability.
     pub promise: Option<Promise>,
-    /// Whether the reads at its end were made on purpose, after all faults were healed. Otherwise
-    /// one old value of a register is a stale read, and it takes two to call a write lost.
+    /// Whether the history ends with deliberate final reads, made after all faults were healed.
+    /// Otherwise one old value of a register is a stale read, and it takes two to call a write
+    /// lost.
     pub has_final_reads: bool,
 }
 
@@ -36,7 +37,7 @@ pub(super) struct FinalReads<'a> {
     pub(super) last: u32,
 }
 
-/// The counts of one key, or of several.
+/// Counts of the acknowledged, checked and lost updates of one key, or of several.
 #[derive(Clone, Copy, Default)]
 pub(super) struct LossTally {
     pub(super) acknowledged: u64,

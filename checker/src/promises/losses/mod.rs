@@ -53,11 +53,12 @@ pub struct Losses {
     pub acknowledged: u64,
     /// How many acknowledged updates could not be checked against a final read.
     pub unchecked: u64,
-    /// How many are gone, whatever the operations of unknown outcome did.
+    /// How many acknowledged updates are gone, whatever the operations of unknown outcome did.
     pub lost: u64,
-    /// How many more are gone, which operations of unknown outcome can explain.
+    /// How many further updates are gone in a way that operations of unknown outcome can explain.
     pub excused: u64,
-    /// How many operations of unknown outcome the excused updates rest on.
+    /// How many operations of unknown outcome may explain the missing updates that `excused`
+    /// counts.
     pub unknown: u64,
     /// By how much counters ended above all that may have been added.
     pub surplus: u64,
@@ -70,7 +71,8 @@ pub struct Losses {
 /// final reads.
 pub fn losses(history: &CompactHistory, setting: Setting<'_>) -> Option<Losses> {
     let model = history.model();
-    // Under such a promise an old answer at the end is no sign of a loss: it may even be right.
+    // If the promise lets reads lag, an old answer at the end is no sign of a loss: it may even be
+    // right.
     let lets_lag = |promise: Promise| promise != Promise::Linearizable && !promise.is_of_delivery();
     if setting.promise.is_some_and(lets_lag) && !setting.has_final_reads {
         return None;

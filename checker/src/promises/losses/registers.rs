@@ -8,7 +8,8 @@ use testimony_history::compact::{Action, Fate, Row, ValueId};
 use super::key::{FinalReads, KeyOperations, LossTally, returned};
 use crate::spec::values::canonical;
 
-/// Each piece is searched for in the whole text, so a text of more pieces stays unchecked.
+/// The most appends to one key that are checked for loss, because each takes a search of the whole
+/// final text.
 const APPENDS_MAX: u64 = 10_000;
 
 pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {

@@ -23,7 +23,8 @@ struct Survivors {
     /// The latest call and the latest return of a write whose value was seen again.
     called: Option<Position>,
     returned: Option<Position>,
-    /// The reads in the calm time that returned a value from before the kill.
+    /// The reads that returned a value from before the kill, made after the kill and before any
+    /// fault that could make them stale.
     old_reads: Vec<u32>,
 }
 

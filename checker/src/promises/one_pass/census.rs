@@ -17,25 +17,26 @@ pub(super) const DIVERGED: &str = "diverged";
 pub(super) const NEVER_SENT: &str = "never sent";
 pub(super) const EXCUSED: &str = "excused by unknown outcomes";
 
-/// The counts beside a verdict. It displays as those counts that are not zero.
+/// Statistics reported with a verdict, such as how many elements were acknowledged or lost. It
+/// displays the total and the counts that are not zero.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Census {
     /// The name of the counted items, such as `elements`.
     pub subject: &'static str,
-    /// The total, and then the parts of it that are worth telling.
+    /// The total first, and then the count of each category, such as `lost`.
     pub counts: Vec<CensusCount>,
     /// How many final reads were answered, and how many were not.
     pub final_reads: Option<(u64, u64)>,
     /// The `index` of the first final read.
     pub final_from: Option<u64>,
-    /// How long the elements of sets took to be everywhere.
+    /// How long the elements of sets took to appear in every read.
     pub spread: Option<Spread>,
     /// Whether the violation may only show that its object had contents before the history began.
     pub may_have_started_filled: bool,
 }
 
-/// How often one thing happened.
+/// The number of items in one category, such as lost elements, with examples.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CensusCount {

@@ -1,4 +1,4 @@
-//! A few operations of a history, on their way to a counterexample.
+//! Builds a counterexample from a few operations of a history.
 
 use testimony_history::{CompactHistory, History, Outcome, RecordedHistory, Value};
 
@@ -26,7 +26,7 @@ pub(super) fn by_client(history: &CompactHistory, numbers: &[u32]) -> RecordedHi
 /// The operations of a counterexample under construction. Its methods name operations by their
 /// numbers in the whole history.
 pub(super) struct Excerpt {
-    /// How its sentences speak of operations.
+    /// The words with which the explanation describes operations.
     pub(super) wording: Wording,
     numbers: Vec<u32>,
     recorded: RecordedHistory,

@@ -8,16 +8,17 @@ use testimony_history::{CompactHistory, Position};
 use super::inspection::{Inspection, operations, row};
 use crate::promises::timed::{call_time, return_time};
 
-/// A promise that names no quiet time allows at least this one, in nanoseconds.
+/// The shortest wait between the last update or heal and the final reads, if the promise names
+/// none; in nanoseconds.
 const QUIET_MIN: u64 = 1_000_000_000;
 
 /// Where the updates of a history end: at a return, or at the call of one of unknown outcome.
 #[derive(Clone, Copy, Default)]
 struct LastUpdates {
     end: Option<Position>,
-    /// The last update of the client whose updates end there.
+    /// The last update of the client whose updates end latest.
     own: u32,
-    /// Where the updates of all other clients end.
+    /// The position of the last update's end, ignoring the client whose updates end latest.
     others: Option<Position>,
 }
 
@@ -161,7 +162,8 @@ fn after_quiet_time(
     }
     let named = inspection.promise.quiet_time();
     let called = |op: u32| call_time(history, op as usize);
-    // A question about one element does not prolong the quiet time of the whole reads.
+    // Measure the wait up to the last read of a whole object. A `contains` counts only if there is
+    // no such read.
     let is_whole = |op: &&u32| row(history, **op).action != Action::Contains;
     let last = late.iter().rfind(is_whole).or(late.last());
     let Some(last) = last.and_then(|&op| called(op)) else {
@@ -174,7 +176,8 @@ fn after_quiet_time(
             ),
         };
     };
-    // Without a quiet time, the order of the calls says all that the updates' times could say.
+    // If the promise demands no wait, ignore the updates' times: the reads in `late` already follow
+    // every update.
     let updates =
         operations(history).filter(|(_, row)| is_update(row) && named != Some(Duration::ZERO));
     let ends = updates.filter_map(|(op, _)| return_time(history, op as usize).or(called(op)));
@@ -188,7 +191,8 @@ fn after_quiet_time(
         let is_final = |op: &u32| called(*op) >= Some(calm.saturating_add(quiet));
         reads.iter().copied().find(is_final)
     };
-    // A test that reads all through its quiet time is judged by the second half of it.
+    // Unless the promise names a wait, the final reads are those in the second half of the time
+    // after the last update or heal, and no earlier than `QUIET_MIN` into it.
     let quiet = named.unwrap_or((longest / 2).max(QUIET_MIN));
     let both = [
         first(late, quiet),

@@ -46,7 +46,8 @@ pub(super) struct Inspection<'a> {
     pub(super) census: Census,
     /// How many keys the history has.
     pub(super) keys: usize,
-    /// The first counterexample of the lowest rank.
+    /// The best counterexample so far, with the rank of the rule that it breaks. The lowest rank
+    /// wins, and then the first found.
     pub(super) breach: Option<(u8, Counterexample)>,
 }
 

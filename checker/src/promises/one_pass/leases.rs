@@ -164,7 +164,8 @@ impl LeasedLock {
                     Some(unmet[next].map_or(returned, |earliest: u64| earliest.min(returned)));
             }
         }
-        // Each gap with such a refusal needs an unknown acquire whose lease expires within the gap.
+        // If an acquire was refused between two known holds, an acquire of unknown outcome must
+        // have held the lock, with a lease that expires before the next hold.
         let mut unknown_acquires = self.unknown_acquires.into_iter();
         let mut gaps = unmet
             .into_iter()

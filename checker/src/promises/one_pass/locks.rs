@@ -3,8 +3,8 @@
 //! A process certainly holds from the return of its acquire to the invocation of its release. It
 //! may hold from the invocation of its acquire to the return of its release.
 //!
-//! With equal times or a clock error, the position of that invocation may lie before the position
-//! of that return. Such a hold is *brief*: it took place at some moment between the two.
+//! With equal times or a clock error, a release's invocation may rank before the return of its
+//! acquire. Such a hold is *brief*: it took place at some moment between the two.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::compact::{Action, Fate, NEVER};
@@ -28,7 +28,7 @@ struct HeldSpan {
     acquire: u32,
     /// How many permits the process holds, this one included.
     depth: usize,
-    /// The first and the last operation of the process that the stretch rests on.
+    /// The first and the last of the process's operations that are needed to show this hold.
     first: u32,
     last: u32,
 }
@@ -41,11 +41,11 @@ struct HolderState {
     unknown_releases: usize,
     /// The process's first operation since it last certainly held nothing.
     first: u32,
-    /// The acquires that it certainly holds, and those that it may hold.
+    /// The acquires whose permits the process certainly holds, and those whose permits it may hold.
     certain: Vec<u32>,
     possible: Vec<u32>,
-    /// By depth: the position behind its last possible hold. Holds that follow each other overlap
-    /// under equal times, and would count as two.
+    /// For each nesting depth, the position after the process's last possible hold. Under equal
+    /// times, consecutive holds would otherwise overlap and count as two.
     free_from: Vec<Position>,
 }
 
@@ -63,7 +63,7 @@ struct LockHolds<'a> {
 #[derive(Clone, Copy)]
 struct RefusedAcquire {
     op: u32,
-    /// The permits of the refused process itself.
+    /// The permits that the refused process itself held at the time.
     own: PermitCounts,
 }
 
@@ -282,7 +282,8 @@ impl LockHolds<'_> {
             inspection.check_stop()?;
             let new = self.certain[at];
             let is_brief = new.until < new.from;
-            // A brief hold meets the holds of other processes that last through all its moments.
+            // A hold whose exact moment is unknown (`is_brief`) conflicts only with other
+            // processes' holds that last through all its possible moments.
             let meets = |span: &HeldSpan| {
                 client(span) != client(&new) && (!is_brief || span.until > new.from)
             };
@@ -305,7 +306,8 @@ impl LockHolds<'_> {
         Ok(())
     }
 
-    /// A refusal needs a moment at which other processes may hold all that its own does not.
+    /// Checks each refused acquire. It is legal only if all permits may have been held at some
+    /// moment during the call.
     fn explain_refusals(
         &self,
         permits: usize,

@@ -21,7 +21,7 @@ impl NumberedOp {
     }
 }
 
-/// The return of an operation that has a number.
+/// The position of an operation's return, with the operation's offset or revision.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct NumberedReturn {
     position: Position,
@@ -29,9 +29,9 @@ struct NumberedReturn {
     op: u32,
 }
 
-/// The highest number of the completed operations that precede an operation.
+/// Finds the highest offset or revision among the completed operations that precede a given one.
 pub(super) struct HighestBefore {
-    /// The returns that had a higher number than all before them.
+    /// The returns whose offset or revision is higher than that of all earlier returns.
     returns: Vec<NumberedReturn>,
     /// By client: its operations that had a higher number than all its earlier ones. Empty if
     /// positions show the order of all calls.
@@ -72,10 +72,10 @@ impl HighestBefore {
     }
 }
 
-/// The lowest number of the operations that an operation precedes.
+/// Finds the lowest offset or revision among the operations that a given one precedes.
 #[derive(Default)]
 pub(super) struct LowestAfter {
-    /// The operations that have a lower number than all later ones.
+    /// The operations whose offset or revision is lower than that of all later ones.
     calls: Vec<NumberedOp>,
     /// By client: its operations that have a lower number than all its later ones. Empty if
     /// positions show the order of all calls.
@@ -123,18 +123,20 @@ fn of_client<'a>(
     own.get(&history.client(op)).map_or(&[], Vec::as_slice)
 }
 
-/// The highest number of the operations that may have taken effect before an operation returned.
+/// Finds the highest offset or revision among the operations that may have taken effect before a
+/// given one returned.
 #[derive(Clone, Default)]
 pub(super) struct HighestInvoked {
     records: Vec<HighestRecord>,
 }
 
-/// The highest numbers among the operations up to `from`. It holds until the next record.
+/// The highest offset or revision among the operations up to `from`. It holds until the next
+/// record.
 #[derive(Clone, Copy)]
 struct HighestRecord {
     from: u32,
     highest: NumberedOp,
-    /// The highest number of any client but that of `highest`.
+    /// The highest offset or revision from any client other than that of `highest`.
     other: Option<NumberedOp>,
 }
 

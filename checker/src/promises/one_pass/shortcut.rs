@@ -19,11 +19,12 @@ const BRIEF_STEPS: u64 = 300;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Shortcut {
-    /// See [`Inquiry::judge`].
+    /// The verdict on the promise, as from [`Inquiry::judge`].
     pub judgement: Judgement,
-    /// See [`Inquiry::others`].
+    /// Whether other promises hold, as from [`Inquiry::others`].
     pub other_promises: Vec<(Promise, Standing)>,
-    /// See [`undelivered`](crate::promises::undelivered).
+    /// The elements that the queues never delivered; see
+    /// [`undelivered`](crate::promises::undelivered).
     pub undelivered: Option<Undelivered>,
 }
 
@@ -120,7 +121,7 @@ fn failed(failure: Failure, inspection: &Inspection<'_>) -> Verdict {
 /// How linearizability stands after a brief attempt, and its witness if each key has one.
 fn linearize(inspection: &Inspection<'_>) -> (Standing, Witness) {
     let history = inspection.history;
-    // Only a lease gives a renewal its meaning.
+    // The mutex model has no renewals, so a history with a lease renewal cannot be linearized.
     let is_plain = operations(history).all(|(_, row)| row.action != Action::Renew);
     let is_allowed = inspection
         .reserve(history.len(), BYTES_PER_OPERATION)

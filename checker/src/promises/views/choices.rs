@@ -19,7 +19,8 @@ pub(super) struct Clause {
     pub(super) given: Vec<EdgeReason>,
     /// The operations that the clause follows from. The first is the one whose answer is wrong.
     pub(super) operations: Vec<u32>,
-    /// See [`Suspects::missed`].
+    /// The operation that the wrong answer failed to reflect, if there is exactly one; see
+    /// [`Suspects::missed`].
     pub(super) missed: Option<MissedOperation>,
 }
 
@@ -40,7 +41,7 @@ struct Lemma {
 
 struct Guess {
     edge: ViewEdge,
-    /// `None` while the edge is not in the graph.
+    /// When and for which operation the edge was guessed; `None` while it is not in the graph.
     made: Option<GuessOrigin>,
     lemmas: Vec<u32>,
 }

@@ -20,11 +20,11 @@ pub(super) struct ViewEdge {
 /// Why an edge is in the graph.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum EdgeReason {
-    /// The promise demands it.
+    /// The consistency promise itself demands the edge.
     Promised,
-    /// The lemma with this number proves it.
+    /// The lemma with this number proves the edge.
     Proved(u32),
-    /// It is the guess with this number.
+    /// The search guessed the edge; this is the number of the guess.
     Guessed(u32),
 }
 
@@ -45,7 +45,7 @@ pub(super) struct ViewGraph<'a> {
     /// By key: the places of its updates. A binary search through `places` would miss the cache at
     /// every step.
     update_places: Vec<Vec<u32>>,
-    /// By node: its rank, if it is an update.
+    /// For each node that is an update, its key and its rank among that key's updates.
     ranks: Vec<Option<UpdateRank>>,
     /// By key: the rank that [`ViewGraph::reorder`] gives out next.
     next_ranks: Vec<u32>,
@@ -110,7 +110,8 @@ impl<'a> ViewGraph<'a> {
             Some(update) if update.key == key => update.rank as usize,
             _ => places.partition_point(|&place| place < from),
         };
-        // Most stretches are short, or reach to the end.
+        // Most ranges of updates are short or reach to the end, so scan a few before a binary
+        // search.
         let length = match places[start..]
             .iter()
             .take(NEAR)

@@ -41,7 +41,8 @@ impl PromiseRules<'_> {
         op + u32::from(!spans_keys(self.promise)) * narrow(self.all.len())
     }
 
-    /// The node of what an operation's session hands to it.
+    /// The graph node that passes the effects or views of a session's earlier operations on to
+    /// `op`.
     fn session(&self, op: u32) -> u32 {
         op + 2 * narrow(self.all.len())
     }
@@ -101,7 +102,8 @@ impl PromiseRules<'_> {
         let mut link =
             |from, to, shows| graph.insert(ViewEdge { from, to, shows }, EdgeReason::Promised);
         if let Some(pairs) = pairs {
-            // If the budget ends, the search gives up at its first step, for the same reason.
+            // If the budget runs out here, the missing edges do no harm: the search gives up at its
+            // first step.
             for &(first, then) in pairs.iter().take_while(|_| attempt.may_go_on().is_ok()) {
                 link(first, then, true);
             }
@@ -150,7 +152,8 @@ impl PromiseRules<'_> {
     /// Orders the updates of the only key by real time.
     fn order_versions(&self, attempt: &Attempt<'_>, link: &mut dyn FnMut(u32, u32, bool)) {
         let updates = (0..narrow(self.all.len())).filter(|&op| self.is_update(op));
-        // If the budget ends, the search gives up at its first step, for the same reason.
+        // If the budget runs out here, the missing edges do no harm: the search gives up at its
+        // first step.
         for (first, then) in in_real_time(attempt, self.all, updates).unwrap_or_default() {
             link(first, then, false);
         }

@@ -14,7 +14,8 @@ use crate::promises::attempt::MissedOperation;
 use crate::promises::needs::OperationFacts;
 use crate::sorting::Sorting;
 
-/// A change to a view. Each list of repairs is complete: every right view has one of them.
+/// A change to the updates that an operation sees, or to their order. A list of repairs is
+/// exhaustive: every solution makes one of them.
 #[derive(Clone, Copy)]
 pub(super) enum Repair {
     Show(u32),
@@ -22,18 +23,18 @@ pub(super) enum Repair {
     Before(u32, u32),
 }
 
-/// The current view of one operation.
+/// The updates that one operation sees in the current graph.
 pub(super) struct Sight<'a> {
     rules: &'a PromiseRules<'a>,
     graph: &'a ViewGraph<'a>,
     facts: &'a OperationFacts,
     op: u32,
-    /// The first place that is looked at.
+    /// The first place in the order that is examined; earlier updates are ignored.
     floor: u32,
 }
 
 impl<'a> Sight<'a> {
-    /// The part of a view that its answer depends on.
+    /// The updates that `op` sees, from the earliest one on which its answer can depend.
     pub(super) fn of(rules: &'a PromiseRules<'a>, graph: &'a mut ViewGraph<'_>, op: u32) -> Self {
         let floor = match &rules.facts[op as usize].needs[..] {
             [] => graph.place(rules.view(op)),
@@ -50,7 +51,7 @@ impl<'a> Sight<'a> {
         Sight::above(rules, graph, op, floor)
     }
 
-    /// The part of a view from a place on.
+    /// The updates that `op` sees, from the place `floor` of the order on.
     pub(super) fn above(
         rules: &'a PromiseRules<'a>,
         graph: &'a mut ViewGraph<'_>,
@@ -139,13 +140,14 @@ impl<'a> Sight<'a> {
         updates
     }
 
-    /// The last of an ending's bases that the operation sees.
+    /// Of the writes on which the answer may be based, the last one that the operation sees.
     pub(super) fn base(&self, need: &Ending) -> Option<u32> {
         let seen = need.bases.iter().copied().filter(|&base| self.sees(base));
         seen.max_by_key(|&base| self.place(base))
     }
 
-    /// The repairs for each flaw of an ending.
+    /// Checks that the visible updates end as `need` demands: with one of its base writes, and then
+    /// exactly its tail. Returns the alternative repairs for each mismatch.
     pub(super) fn ending(&self, need: &Ending) -> Vec<Vec<Repair>> {
         let missing = need.tail.iter().filter(|&&update| !self.sees(update));
         let mut flaws: Vec<_> = missing.map(|&update| vec![Repair::Show(update)]).collect();
@@ -205,7 +207,8 @@ impl<'a> Sight<'a> {
             .map_or(newest, |&update| self.place(update));
         let mut bases = need.bases.clone();
         self.graph.attempt.visit(16 * bases.len());
-        // The nearest base on the proper side changes the least.
+        // Try first the candidate write that changes the order least: the nearest one after the
+        // last visible update, or, if there is a tail of appends, before that tail.
         bases.order_by_key(|&base| {
             (
                 (self.place(base) < newest) == need.tail.is_empty(),
@@ -287,7 +290,8 @@ impl<'a> Sight<'a> {
         need.total - counted.map(|&update| self.amount(update)).sum::<i128>()
     }
 
-    /// The repairs of a wrong sum.
+    /// The alternative changes to the visible updates that move their sum towards the answer;
+    /// `None` if the sum is right.
     pub(super) fn sum(&self, need: &Sum) -> Option<Vec<Repair>> {
         if let Some(end) = need.until.filter(|&end| !self.sees(end)) {
             return Some(vec![Repair::Show(end)]);
@@ -376,10 +380,12 @@ impl<'a> Sight<'a> {
         Some(ViewEdge { from, to, shows })
     }
 
-    /// The clause that one of the repairs is made, or else `unless` is met.
+    /// Builds a clause that demands one of `repairs`, the most plausible first, or else an edge of
+    /// `unless`.
     pub(super) fn clause(&self, mut repairs: Vec<Repair>, unless: &Clause) -> Clause {
         self.graph.attempt.visit(16 + 8 * repairs.len());
-        // Real systems serve stale reads sooner than they reorder updates, and foresee nothing.
+        // Try the likeliest repairs first: real systems serve stale reads more often than they
+        // reorder updates, and never show future updates.
         repairs.order_by(|repair| match *repair {
             Repair::Hide(node) => {
                 u32::from(self.rules.precedes(self.rules.operation(node), self.op))

@@ -86,10 +86,12 @@ pub(crate) struct Arithmetic {
     pub(crate) states: States,
 }
 
-/// The meaning of the state numbers. That decides where a window may start.
+/// What the state's number represents. That determines the possible states when a search starts in
+/// the middle of a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum States {
-    /// Values below [`States::UNNAMED`], which are only set and tested for equality.
+    /// Each state is the id of a value, below [`States::UNNAMED`]. Operations only set it and test
+    /// it for equality.
     Names,
     /// The bits of the state under `mask` are the sum of the `plus` of all updates so far, whatever
     /// their order. A window starts with zero in the other bits, which allows the most operations.
@@ -130,6 +132,9 @@ impl Rules for Arithmetic {
         (formula.is_legal_at(state), next)
     }
 
+    /// The states from which to search a window in the middle of the history: each value that its
+    /// operations compare with plus one other, or the sum of the updates so far. `None` if they are
+    /// unknown or too many.
     fn starts(&mut self, opening: &Opening<'_, Formula>) -> Option<Vec<u64>> {
         match self.states {
             States::Names => {

@@ -6,8 +6,8 @@
 //!
 //! - Spares happen only on demand, as a *bridge*: the shortest chain of them after which an open
 //!   operation is legal.
-//! - A dead configuration remembers only the spent spares that it missed, its *blame*. It rules out
-//!   its like wherever those are spent, whichever others are.
+//! - A dead end remembers only those used spares that it would have needed, its *blame*. The same
+//!   configuration is then skipped wherever these spares are used, whichever others are left.
 //!
 //! [`thrift`] keeps spares for the operations that cannot do without them.
 //!
@@ -38,9 +38,11 @@ use thrift::{RESTART_DISTANCE, Thrift};
 const FIRST_PATIENCE: u64 = 32;
 /// The factor by which each further attempt waits longer before it uses unknown updates.
 const PATIENCE_GROWTH: u64 = 4;
-/// A further attempt is made only if the step budget suffices for this many stalls.
+/// A further attempt is made only if the step budget is at least this many times the steps that the
+/// attempt may take without progress.
 const STALLS_PER_ATTEMPT: u64 = 128;
-/// Only operations within this many returns before a stall may claim an unknown update.
+/// When the search is stuck, only operations within this many returns of that point may reserve an
+/// update of unknown outcome.
 const CLAIM_DISTANCE: u32 = 12;
 
 /// Searches operations without links, in the order of their calls. `None` if the object is no
@@ -62,7 +64,8 @@ pub(crate) fn search_bridged(
     }
     let mut found = attempt(walker, 0, limits);
     let mut patience = FIRST_PATIENCE;
-    // More patience does not help in a short history, which one attempt has searched to its end.
+    // Cap the retries by the history's length: one attempt searches a short history exhaustively,
+    // so a longer wait before using unknown updates cannot help.
     let most = limits.steps.min((rows.len() as u64).saturating_pow(2)) / STALLS_PER_ATTEMPT;
     while found.answer == SearchAnswer::GaveUp(Reason::Steps)
         && found.work.steps < limits.steps
@@ -78,6 +81,8 @@ pub(crate) fn search_bridged(
     Some(found)
 }
 
+/// Runs the search once. It uses updates of unknown outcome only after `patience` steps without
+/// progress, or freely if that is 0. It finds an order or gives up.
 fn attempt(walker: Walker<'_, Arithmetic>, patience: u64, limits: Limits<'_>) -> Found {
     let rows = walker.rows;
     let mut search = BridgedSearch {
@@ -115,7 +120,8 @@ struct BridgedSearch<'a> {
     walker: Walker<'a, Arithmetic>,
     spares: Spares,
     thrift: Thrift,
-    /// How many operations had been called at the last write. Only those can be hidden before it.
+    /// How many operations had been called when the last write took effect. Only those can still be
+    /// linearized before that write.
     called_at_write: u32,
     frames: Vec<BridgedFrame>,
     dead: Dead,
@@ -143,15 +149,17 @@ struct BridgedFrame {
     others: Option<Box<Alternatives>>,
 }
 
-/// The moves and bridges that a frame has yet to try. The last of each list is tried next.
+/// The untried alternatives of a search frame: moves of open operations, and chains of unknown
+/// updates (bridges). The last of each list is tried next.
 #[derive(Default)]
 struct Alternatives {
     moves: Vec<Move>,
     bridges: Vec<Bridge>,
-    /// The classes not to spend here, because a later operation ran out of them when that was
-    /// tried.
+    /// The classes of unknown updates not to use here, because a later operation ran out of them
+    /// when that was tried.
     avoided: Vec<usize>,
-    /// The number of obstacles and avoided classes for which the bridges were listed.
+    /// The search's `obstacles` plus the length of `avoided` when `bridges` was computed. It is
+    /// computed again if that sum changes.
     listed_for: Option<usize>,
     blame: Blame,
 }
@@ -216,7 +224,8 @@ impl BridgedSearch<'_> {
         true
     }
 
-    /// Goes back to a position, and forgets the failures, which more bridges may mend.
+    /// Backtracks to `position` and forgets all dead ends, because they may be passable now that
+    /// unknown updates are allotted differently.
     fn start_again(&mut self, position: u32) {
         while self.walker.here.position > position && self.drop_frame().is_some() {}
         self.dead = Dead::default();
@@ -326,7 +335,8 @@ impl BridgedSearch<'_> {
         }
         self.looks += finder.looks;
         others.bridges = finder.bridges;
-        // A write fits every state, so it is worth more later than a compare-and-set.
+        // Prefer chains that help the returning operation, then those that use no unknown write,
+        // then short ones. A write is legal in every state, so it is worth saving for later.
         others.bridges.sort_by_key(|bridge| {
             let spends_write = self.spares.classes[bridge.classes[0]].from.is_none();
             (
@@ -347,6 +357,8 @@ impl BridgedSearch<'_> {
         self.walker.make(next, returning);
     }
 
+    /// Linearizes a chain of updates of unknown outcome, after the open write that starts it if
+    /// there is one, and then the operation that the chain makes legal.
     fn apply_bridge(&mut self, bridge: &Bridge) {
         let goal = bridge.goal;
         if let Some(write) = bridge.write {
@@ -364,7 +376,8 @@ impl BridgedSearch<'_> {
         self.walker.here.needs_update = false;
     }
 
-    /// Lets an update of a bridge happen. The value that it writes does not depend on the state.
+    /// Linearizes one update of a chain that makes `goal` legal: now, or just before the last write
+    /// if the goal goes there. The value that it writes does not depend on the state.
     fn update(&mut self, slot: u8, goal: Goal) {
         if goal.is_hidden {
             let Here { state, past, .. } = self.walker.here;
@@ -374,6 +387,9 @@ impl BridgedSearch<'_> {
         }
     }
 
+    /// Remembers the current configuration as a dead end, with the already used unknown updates
+    /// that it needed (`blame`). Also marks the returning operation as one at which the search has
+    /// failed.
     fn record_dead_end(&mut self, returning: u8, blame: &Blame) {
         // After `needs_update` only some moves were tried, so the configuration need not be dead.
         if self.walker.here.needs_update {

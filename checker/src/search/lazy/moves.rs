@@ -66,7 +66,8 @@ impl<R: Rules> Walker<'_, R> {
             }
             Move::Hidden(slot) => {
                 let state = self.apply(self.here.state, slot, HIDDEN, self.here.past);
-                // Moves `Now` would find a hidden update too, but only after going back.
+                // If the returning operation is an update, linearize it before the last write too.
+                // `Move::Now` would find that order as well, but only after backtracking.
                 if !has(self.here.done, returning) {
                     self.apply(state, returning, HIDDEN, self.here.past);
                 }

@@ -30,7 +30,8 @@ pub(super) struct Here {
     /// How many unknown operations have been called, and had been at the last write.
     pub(super) unknown: u8,
     pub(super) unknown_past: u8,
-    /// Whether the last move was a write that only an update can justify.
+    /// Whether the last move was a write that is useful only if an update, such as a
+    /// compare-and-set, follows at once.
     pub(super) needs_update: bool,
 }
 
@@ -57,7 +58,8 @@ pub(super) struct Walker<'a, R: Rules> {
     has_unknown: bool,
     /// The unknown operations that are no writes.
     pub(super) unknown_updates: u64,
-    /// The unknown operations that stay used after a return: all, except in a window.
+    /// A mask of the unknown operations that stay used after a return. It has all of them, except
+    /// while a window is being refuted, where they may be reused.
     pub(super) counted: u64,
     /// How many updates happened while no other operation was open.
     pub(super) alone: u64,
@@ -183,7 +185,8 @@ impl<'a, R: Rules> Walker<'a, R> {
             state = next;
             op += 1;
         }
-        // No later operation is open at these writes, so none is hidden before them.
+        // These writes need no flag in the trail: no later operation overlaps them, so none can be
+        // linearized before them.
         self.trail.extend(first..op);
         self.alone += updates;
         self.here.position += op - first;

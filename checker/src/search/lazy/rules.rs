@@ -4,14 +4,15 @@ use testimony_history::Position;
 
 use crate::search::automaton::{Automaton, Label, StateId};
 
-/// The most states from which a window is searched.
+/// The most start states from which the search tries to refute a window of the history.
 pub(super) const MOST_STATES: usize = 64;
 
 /// An operation as the search takes it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Row<L> {
     pub(crate) called: Position,
-    /// [`NEVER`](testimony_history::compact::NEVER) for an unknown outcome.
+    /// When the operation returned; [`NEVER`](testimony_history::compact::NEVER) if its outcome is
+    /// unknown.
     pub(crate) returned: Position,
     pub(crate) label: L,
 }

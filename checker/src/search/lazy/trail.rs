@@ -10,8 +10,8 @@ pub(super) const WRITE: u32 = 1 << 30;
 /// The flag of an operation that is linearized just before the last write.
 pub(super) const HIDDEN: u32 = 1 << 31;
 
-/// Marked operations, in the order of the moves. Which operation comes next is as good as random,
-/// so nothing here branches on it.
+/// The operations in the order in which the search applied them, with the flags `WRITE` and
+/// `HIDDEN`. The flags are unpredictable, so the code avoids branching on them.
 #[derive(Default)]
 pub(super) struct Trail(Vec<u32>);
 
@@ -39,7 +39,8 @@ impl Trail {
         self.0.truncate(length as usize);
     }
 
-    /// The order, with hidden operations before the write that hides them.
+    /// The linearization: each operation flagged `HIDDEN` moves in front of the last write before
+    /// it, and the flags are removed.
     pub(super) fn order(mut self) -> Vec<u32> {
         if self.0.iter().fold(0, |marks, op| marks | op) < HIDDEN {
             self.0.iter_mut().for_each(|op| *op %= WRITE);
@@ -54,7 +55,8 @@ impl Trail {
             order[select_unpredictable(op >= HIDDEN, spare, at + shift)] = op % WRITE;
             shift = select_unpredictable(op & WRITE != 0, 0, shift + usize::from(op >= HIDDEN));
         }
-        // Fill the gap before each write with the operations that it hides.
+        // Fill the gap before each write with the operations that were later linearized just before
+        // it.
         let mut gap = 0;
         for (at, &op) in self.0.iter().enumerate() {
             order[select_unpredictable(op >= HIDDEN, gap, spare)] = op % WRITE;

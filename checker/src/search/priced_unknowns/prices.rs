@@ -34,7 +34,7 @@ pub(super) struct Prices<'w> {
     /// The weight of each operation.
     weights: Vec<i64>,
     by_operation: Vec<i64>,
-    /// The most that the cheapest way has cost, in thousandths of what all operations cost.
+    /// The highest cost of the cheapest path so far, in thousandths of the sum of all prices.
     best: i64,
     /// How many changes of prices raised the cost of the cheapest path too little.
     futile_changes: i64,

@@ -23,7 +23,8 @@ pub(super) enum WalkEnd {
     /// The walk passed every return. For each optional operation, this counts how often its class
     /// was used while it was the latest one called.
     Paid(Vec<i64>),
-    /// There is no way past this operation's return that an order could afford.
+    /// Every path past this operation's return costs more than all unknown operations called by
+    /// then, so no order exists.
     TooExpensive(u32),
     GaveUp(Reason),
 }
@@ -56,7 +57,7 @@ impl Open {
     }
 }
 
-/// The cheapest way to a place that is known.
+/// The cheapest known path to a configuration.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Way {
     cost: i64,
@@ -92,7 +93,7 @@ pub(super) struct Walk<'a, 'm> {
     stored: u64,
     turns: u64,
     limits: Limits<'a>,
-    /// The number of lookups before the walk began.
+    /// How many transitions the automaton had looked up before this search began.
     looked: u64,
 }
 

@@ -15,7 +15,7 @@ use crate::spec::verdict::Note;
 
 /// The elements of the last operation are tried first only if it has at most this many.
 const FEW: usize = 2;
-/// More elements than this are halved first.
+/// While a history has more elements than this, the shrinker tries to drop half of them at once.
 const MANY: usize = 256;
 /// The pairs of quarters of the elements to try keeping. Late quarters come first, because a run
 /// ends soon after its first violation.

@@ -13,9 +13,9 @@ use crate::spec::verdict::Note;
 pub(super) const LOCALIZE_PASSES: u64 = 40;
 /// The fixed number of steps that narrowing may cost on top of its passes.
 const STEPS_LOCALIZE: u64 = 300_000;
-/// The distance of the first start that is tried from the end, in operations.
+/// The length, in operations, of the first suffix that the shrinker tries as a counterexample.
 const NEAREST: usize = 1;
-/// The factor by which the distance from the end grows with each further start.
+/// The factor by which each suffix that the shrinker tries is longer than the last.
 const FARTHER: usize = 2;
 /// How many operations at the end of the suspected prefix are tried before all of it is judged.
 const NEARBY: usize = 4096;
@@ -211,6 +211,8 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         })
     }
 
+    /// Cuts the history to an illegal prefix, and then tries to start it at a late operation that
+    /// reveals the state.
     fn cut_and_anchor(&mut self) {
         self.pass = Pass::CUT;
         self.lift_limits();

@@ -1,5 +1,5 @@
-//! Chooses for each open read the version that it saw. The problem is NP-complete; the search is
-//! exact.
+//! Chooses the version that each *open read* saw: a read that found nothing, which several versions
+//! could explain. The problem is NP-complete; the search is exact.
 //!
 //! With every choice made, the history is an ordinary one, and the other algorithms decide it. If
 //! they refute it, the few choices that suffice for that are never made together again. The last of
@@ -25,13 +25,13 @@ const WINDOW: usize = 24;
 /// The factor by which the windows grow from one round to the next.
 const GROWTH: usize = 6;
 
-/// The cost of copying and deciding one step of a history.
+/// The budget steps charged for copying and deciding one read or write of a history.
 const STEP_PRICE: usize = 16;
 
-/// Decides a history without open reads.
+/// Decides a history in which the version that each read saw is known.
 type Decide<'a> = &'a dyn Fn(&Transactions, &mut Meter<'_>) -> Result<Vec<u32>, Setback>;
 
-/// The choice that an open read saw a version.
+/// The assumption that a read which found nothing saw a particular version.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct ReadChoice {
     read: usize,
@@ -50,18 +50,19 @@ struct AttributionSearch<'a, 'b> {
     history: &'a Transactions,
     causes: Causes<'a>,
     decide: Decide<'a>,
-    /// By transaction: its place in an order that explains all other reads.
+    /// Each transaction's position in an order that explains all reads whose version is known.
     ranks: Vec<u32>,
-    /// By absence: the version that it is taken to have seen.
+    /// For each read that found nothing, the version that it is assumed to have seen.
     seen: Vec<u32>,
-    /// By absence: the version that the current trial gives it; `NONE` between trials.
+    /// For each read that found nothing, its version in the current trial; `NONE` between trials.
     tried: Vec<u32>,
     /// The known conflicts, by the last read of each.
     conflicts: BTreeMap<usize, Vec<ChoiceConflict>>,
     meter: &'a mut Meter<'b>,
 }
 
-/// An order that explains the open reads too, starting from one that explains all others.
+/// Finds an order that also explains the reads which found nothing and may have seen several
+/// versions. It starts from `relaxed`, which explains all other reads.
 pub(super) fn order(
     history: &Transactions,
     level: Level,
@@ -112,7 +113,8 @@ pub(super) fn order(
 }
 
 impl AttributionSearch<'_, '_> {
-    /// Gives each read the version that the order has there, or else the nearest cause.
+    /// Makes a first guess for each ambiguous read that found nothing: the version that is current
+    /// in `order` if that explains the read, or else the nearest one that does.
     fn guess(&mut self, order: &[u32]) -> Result<(), Setback> {
         let history = self.history;
         let mut current: Vec<u32> = history.keys().iter().map(|key| key.initial).collect();
@@ -134,6 +136,8 @@ impl AttributionSearch<'_, '_> {
         Ok(())
     }
 
+    /// The versions that could explain why `read` found nothing, those written nearest to the
+    /// reader first.
     fn nearest_causes(&mut self, read: usize) -> Result<Vec<u32>, Setback> {
         let absence = &self.history.absences()[read];
         let mut causes = self.causes.of(absence);
@@ -189,7 +193,8 @@ impl AttributionSearch<'_, '_> {
         }
     }
 
-    /// Changes choices until a window keeps the level.
+    /// Changes the versions assumed for reads that found nothing, until the transactions of
+    /// `window` satisfy the isolation level.
     fn settle(&mut self, window: &[u32]) -> Result<(), Setback> {
         loop {
             let members = self.with_writers(window);
@@ -294,7 +299,8 @@ impl AttributionSearch<'_, '_> {
                 self.seen[read] = free;
                 continue;
             }
-            // Every cause of this read is ruled out, so the earlier choices behind that conflict.
+            // Every version that this read could have seen is ruled out. So the earlier choices
+            // that rule them out form a new conflict.
             let overwriter = self.causes.overwriter(&self.history.absences()[read]);
             let mut choices = Vec::new();
             let mut suspects = Vec::from_iter(overwriter);

@@ -12,7 +12,8 @@ use super::graph::Graph;
 use super::spines::reads;
 use super::versions::Versions;
 
-/// The graph of a level, for a history without a flaw that breaks it.
+/// Builds the graph of the dependencies that are certain at `level`. The history must have no
+/// single-key anomaly that already breaks the level.
 pub(super) fn certain(versions: &Versions<'_>, level: Level) -> Graph {
     let history = versions.history;
     let rule = level.rule();
@@ -132,7 +133,8 @@ fn link_versions(graph: &mut Graph, versions: &Versions<'_>, with_anti: bool) {
             }
         }
     }
-    // A write without a place comes after the chain that begins with the initial version.
+    // A write whose position no answer shows must follow all versions that are known to succeed the
+    // initial one directly.
     let mut ends = vec![None; history.keys().len()];
     for access in versions.unplaced() {
         let key = access.key as usize;

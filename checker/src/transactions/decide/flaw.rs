@@ -11,7 +11,7 @@ pub(crate) enum Kind {
     Garbage,
     Duplicate,
     Aborted,
-    /// A committed element stands behind an aborted one.
+    /// A list has a committed element directly after one from an aborted transaction.
     DirtyUpdate,
     Intermediate,
     Incompatible,

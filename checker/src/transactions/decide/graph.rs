@@ -74,6 +74,8 @@ impl Graph {
         ends.filter_map(|node| self.owner(node)).collect()
     }
 
+    /// Adds a helper node that belongs to no transaction, and returns it. It connects many nodes to
+    /// many others with few edges.
     pub(super) fn junction(&mut self) -> u32 {
         self.first.push([NONE; 2]);
         self.nodes().end - 1

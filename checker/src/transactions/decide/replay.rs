@@ -13,8 +13,8 @@ use testimony_history::compact::transactions::{NONE, Step};
 use testimony_history::compact::{Fate, NEVER};
 use testimony_history::{Precedence, Transactions, Verb};
 
-/// How often the average step may be tried. Many unread appends that wait for many readers would
-/// take quadratic time here, and take linear time in the graph.
+/// The replay gives up after this many attempts per read or write, on average. Many unread appends
+/// that wait for many readers would take quadratic time here, but linear time in the graph.
 const TRIES: usize = 32;
 
 /// A version, and the transactions that wait for it to come or to lose a reader.
@@ -29,17 +29,18 @@ struct VersionSlot {
 struct TransactionReplay<'a> {
     history: &'a Transactions,
     slots: Vec<VersionSlot>,
-    /// By version: whether an answer shows an element behind it.
+    /// For each version of a list, whether some read shows a later element appended to it.
     is_followed: Vec<bool>,
     /// By key: its current version.
     current: Vec<u32>,
-    /// By transaction: the next that waits in the same slot.
+    /// For each waiting transaction, the next one that waits for the same version.
     behind: Vec<u32>,
     has_happened: Vec<bool>,
     /// The transactions that wait for a completed one of their client.
     followers: FxHashMap<u32, Vec<u32>>,
     woken: Vec<u32>,
-    /// The versions that the steps tried so far have found.
+    /// For each read or write of the transaction being tried, its key's previous version, for
+    /// rolling back.
     undo: Vec<u32>,
     tries: usize,
     order: Vec<u32>,

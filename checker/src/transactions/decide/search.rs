@@ -36,7 +36,7 @@ struct ChainOrder {
     ground: u32,
     /// The edges that the choice added to the graph; empty once it is taken back.
     edges: Vec<u32>,
-    /// The choices that fall with this guess, itself included.
+    /// The choices to undo if this guess is retracted, including itself.
     dependents: Vec<u32>,
 }
 
@@ -46,7 +46,7 @@ struct VersionSearch<'a, 'b> {
     has_anti_edges: bool,
     order: RankedGraph<'a>,
     choices: Vec<ChainOrder>,
-    /// The grounds of the choices that stand, by the last versions of their chains.
+    /// The justification of each ordering in force, keyed by the last versions of its two chains.
     standing: FxHashMap<[u32; 2], u32>,
     grounds: Grounds,
     meter: &'a mut Meter<'b>,
@@ -174,8 +174,8 @@ impl VersionSearch<'_, '_> {
             .chain([overwrites])
     }
 
-    /// The ground on which a transaction cannot write after a version: it leads to the version's
-    /// writer, or to one of its readers.
+    /// Why `writer` cannot write after `version`, if it cannot: the graph has a path from it to the
+    /// version's writer or to one of its readers. Returns the number of that justification.
     fn obstacle(&mut self, version: u32, writer: u32) -> Option<u32> {
         let ground = |cause: u32| self.choices.get(cause as usize).map(|choice| choice.ground);
         let is_guessed =

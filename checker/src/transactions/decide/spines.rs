@@ -11,9 +11,9 @@ use super::flaw::{Flaws, Kind};
 pub(crate) struct Spines {
     /// By transaction: whether it completed, or has an unknown outcome and was seen.
     pub(crate) is_committed: Vec<bool>,
-    /// By key: whether two answers disagree, so that it has no spine.
+    /// For each key, whether its reads disagree, so that they are not all prefixes of one list.
     pub(crate) is_forked: Vec<bool>,
-    /// By key: the last version of its spine.
+    /// For each key, the last version of the longest list that was read.
     pub(super) ends: Vec<u32>,
     /// By version: the length of the list that it ends; `NONE` if it is unread.
     pub(super) places: Vec<u32>,
@@ -69,7 +69,7 @@ impl Spines {
                 spines.see(history, reader, key, version, flaws);
             }
         }
-        // Only two forks are noted, because each takes a pass over the history.
+        // Report at most two keys whose reads disagree, because each takes a pass over the history.
         for key in (0..spines.ends.len())
             .filter(|key| spines.is_forked[*key])
             .take(2)
@@ -79,6 +79,8 @@ impl Spines {
         spines
     }
 
+    /// Handles a list read that does not fit the key's order of versions: marks the key as forked,
+    /// records each element as seen, and reports duplicates.
     fn take_odd(&mut self, history: &Transactions, reader: u32, read: Step, flaws: &mut Flaws) {
         self.is_forked[read.key()] = true;
         let mut met = FxHashSet::default();

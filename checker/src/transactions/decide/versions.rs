@@ -43,7 +43,7 @@ pub(crate) struct Versions<'a> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum WriteStage {
     Unwritten,
-    /// Its transaction wrote the key again.
+    /// The transaction that wrote this version later wrote the key again.
     Intermediate,
     Final,
 }

@@ -18,7 +18,8 @@ use crate::spec::verdict::Reason;
 
 struct VisibilityEdges<'a> {
     versions: &'a Versions<'a>,
-    /// The cause of each edge that is added here is the reader.
+    /// The dependency graph. Each edge added here is tagged with the transaction whose read
+    /// requires it.
     graph: &'a mut Graph,
     /// The graph of causal dependencies, if the level is causal.
     causes: Option<&'a Graph>,
@@ -221,7 +222,8 @@ impl VisibilityEdges<'_> {
                 .or_default()
                 .push(write);
         }
-        // By node: the session's transactions below this number are among its causes.
+        // For each node, a bound: the current session's transactions with lower numbers causally
+        // precede the node.
         let mut horizons = vec![0; sorted.len()];
         for (session, writes) in (0..).zip(&writes).filter(|(_, writes)| !writes.is_empty()) {
             meter.spend(sorted.len());

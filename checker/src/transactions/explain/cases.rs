@@ -1,4 +1,5 @@
-//! Tells a violation that rests on open reads, with a case for each of their causes.
+//! Explains a violation that depends on reads which found nothing, with a case for each version
+//! that they may have seen.
 
 use testimony_history::compact::transactions::NONE;
 use testimony_history::{Level, Transactions};
@@ -9,10 +10,10 @@ use crate::transactions::decide::attribution::causes::Causes;
 /// The most cases that an explanation lists.
 const CASES_MAX: usize = 8;
 
-/// One choice of a cause for each open read.
+/// One case of an explanation: a choice of version for each ambiguous read that found nothing.
 #[derive(Clone)]
 struct CauseCase {
-    /// By absence: the version that it saw.
+    /// For each read that found nothing, the version that it saw in this case.
     seen: Vec<u32>,
     /// The choices in words.
     premises: Vec<String>,

@@ -1,4 +1,4 @@
-//! Finds the cycle that an erased history is about, and names it.
+//! Finds the dependency cycle in a shrunk history, and names its anomaly.
 
 use std::collections::VecDeque;
 

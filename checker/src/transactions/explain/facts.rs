@@ -1,4 +1,4 @@
-//! Every dependency of an erased history, each with the sentence that shows it.
+//! Lists every dependency of a shrunk history, each with the sentence that shows it.
 
 use testimony_history::compact::transactions::{NONE, Step};
 use testimony_history::{Level, Precedence, Rule, Value, Verb};
@@ -16,12 +16,12 @@ pub(super) struct Fact {
     pub(super) why: Why,
     /// The read or write that shows the dependency.
     pub(super) step: Option<Step>,
-    /// The place of that read among all reads.
+    /// The index, among all reads, of the read that shows the dependency; 0 if none does.
     pub(super) at: usize,
     pub(super) text: String,
 }
 
-/// The steps of an erased history that count at a level.
+/// The reads and writes of a shrunk history that matter at an isolation level.
 pub(super) struct Facts<'a> {
     versions: &'a Versions<'a>,
     level: Level,

@@ -1,4 +1,5 @@
-//! From the suspects of a violation to an erased history in which every step is needed.
+//! Shrinks the transactions suspected of a violation to a history in which every read and write is
+//! needed.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::compact::Fate;
@@ -65,7 +66,8 @@ pub(super) fn shrink(
         spent: 0,
     };
     let mut best: Option<Vec<Transaction>> = None;
-    // A violation that needs no open read has a far shorter proof without their causes.
+    // First try without the writes that may explain reads which found nothing. If the violation
+    // does not depend on those reads, its proof is then far shorter.
     let ways = [(false, false), (true, false), (false, true), (true, true)];
     for &(with_chains, with_causes) in &ways[..if history.has_open_reads() { 4 } else { 2 }] {
         for suspects in suspects {
@@ -137,7 +139,8 @@ impl TransactionShrinker<'_> {
     fn extract(&mut self, members: &[u32]) -> Vec<Transaction> {
         let history = self.versions.history;
         let spines = &self.versions.spines;
-        // Erasing could make the answers of a forked key agree on an order that nothing proves.
+        // Unless an anomaly is already known, drop the keys whose reads disagree. Removing elements
+        // could make those reads agree on an order that nothing proves.
         let rule = self.level.rule();
         let skips_forks = self.versions.flaws.against(rule).next().is_none();
         let extract = |&member: &u32| {

@@ -5,7 +5,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use rustc_hash::FxHashMap;
 use testimony_history::{Micro, Value, Verb};
 
-/// A list, or a register as a list of its last value.
+/// The length and hash of a key's list after the transactions that have left the window. A register
+/// counts as a list of its last value.
 #[derive(Clone, Copy, Default)]
 struct SettledValue {
     length: u32,
@@ -18,9 +19,9 @@ struct SettledValue {
 #[derive(Default)]
 pub(super) struct SettledDatabase(FxHashMap<Value, SettledValue>);
 
-/// An answer that does not go on from the settled state.
+/// A read that contradicts the state left by the transactions before the window.
 pub(super) struct Mismatch {
-    /// Whether another order of unread appends might explain it.
+    /// Whether another order of unread appends might explain the read.
     pub(super) rests_on_a_guess: bool,
 }
 
@@ -66,7 +67,8 @@ impl SettledDatabase {
                     .split_at_checked(state.length as usize)
                     .ok_or(is_stale)?;
                 if old.iter().fold(0, chained) != state.hash {
-                    // One unread element suffices: an append in the window may precede it.
+                    // The stored order is a guess if even one of its elements was never read,
+                    // because an append in the window may precede that element.
                     return Err(Mismatch {
                         rests_on_a_guess: state.confirmed < state.length,
                     });

@@ -37,7 +37,7 @@ struct Floors<'a> {
 
 #[derive(Clone, Copy, Default)]
 struct BoundsAtCall {
-    /// The highest floor.
+    /// The highest lower bound on the counter when the operation was called.
     highest: i128,
     /// The sum of the negative amounts that had returned.
     gone: i128,
@@ -84,6 +84,8 @@ impl<'a> Floors<'a> {
         }
     }
 
+    /// Handles the call of `op`: saves the current lower bound for its return, and counts a
+    /// negative amount as possibly applied.
     fn call(&mut self, op: u32) {
         let highest = self.floors.iter().map(|floor| floor.least).max();
         self.at_call[op as usize] = BoundsAtCall {

@@ -14,9 +14,9 @@
 //! returns before its own. What is added after the last number that was seen follows, each add at
 //! its call or at the last point, whichever is later.
 //!
-//! So an add that returned before the last look at a number must be among those below the next one:
-//! most are settled by that. To choose the others is NP-hard (Gibbons and Korach 1997), but what
-//! they make up is little where reads are many.
+//! So an add that returned before the last read of a value was called must precede the next value,
+//! which places most adds. Choosing the others is NP-hard (Gibbons and Korach 1997), but their sum
+//! is small if reads are frequent.
 //!
 //! # What is not tried, and why nothing is lost
 //!
@@ -67,7 +67,7 @@ struct LevelSearch<'a> {
     dead: Settled,
     /// The unknown adds that the choices on the stack have used.
     used: UsedSpares,
-    /// One for each stage that was reached.
+    /// The search stack, with a frame for each observed value reached so far.
     frames: Vec<LevelFrame>,
     work: Work,
     furthest: usize,

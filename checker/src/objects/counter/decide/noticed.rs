@@ -12,7 +12,7 @@ use crate::objects::counter::model::{CounterInput, CounterOutput};
 
 /// The slack that an observed sum leaves for adds that may precede it.
 struct SumObservation {
-    /// The place of its return.
+    /// The place on the timeline at which the observing operation returned.
     until: u32,
     /// How much the optional adds before the observation can have raised or lowered the sum.
     slack: Slack,

@@ -21,7 +21,7 @@ use crate::spec::partition::narrow;
 struct Silent {
     appends: u32,
     places: u32,
-    /// One of the appends.
+    /// The number of the element's last append that returned no offset.
     append: u32,
     /// The class of the appends, if there are several.
     class: Option<u32>,
@@ -115,7 +115,8 @@ impl<'a> SilentAppends<'a> {
         silent_appends
     }
 
-    /// How many appends of each class are there beyond the places that are known.
+    /// For each class of appends of one element, how many more appends it has than offsets known to
+    /// hold the element.
     fn spare(&self) -> Vec<u32> {
         let mut spare = vec![0; self.classes as usize];
         for silent in self.of.values() {
@@ -126,6 +127,8 @@ impl<'a> SilentAppends<'a> {
         spare
     }
 
+    /// Counts an append of `element` that returned no offset. If the element must fill a known
+    /// offset, its second append creates a class of interchangeable ones.
     fn append(&mut self, element: &'a Value, op: u32) {
         let silent = self.of.entry(element).or_default();
         silent.append = op;
@@ -137,6 +140,8 @@ impl<'a> SilentAppends<'a> {
     }
 }
 
+/// Classifies a log operation for the greedy algorithm, by how it changes or observes the log's
+/// length.
 fn role(op: &LogOp, silent_appends: &SilentAppends<'_>) -> Role {
     match (&op.input, &op.seen) {
         (LogInput::Append(_), Some(LogOutput::Offset(_))) => Role::Told,

@@ -3,7 +3,7 @@
 use rustc_hash::FxHashMap;
 use testimony_history::{Answer, Call, Function, Operation, Outcome, Position, Value};
 
-/// The appends of a whole history, those of some elements and all together.
+/// The times of a history's appends, both in total and for selected elements.
 pub(super) struct Appends<'a> {
     all: AppendTimes,
     of: FxHashMap<&'a Value, ElementAppends<'a>>,

@@ -27,8 +27,8 @@ pub(super) fn offsets(start: usize, operations: &[Recorded]) -> Range<usize> {
     start..end.unwrap_or(start).max(start)
 }
 
-/// The operations on the elements at those offsets, which are behind `start`. O(n), and the length
-/// of all reads.
+/// Restricts a log's history to its `start` initial elements and the elements at `offsets`, which
+/// come after them. O(n), plus the length of all reads.
 pub(crate) fn excerpt(
     start: usize,
     operations: &[Recorded],

@@ -1,4 +1,4 @@
-//! Leaves out the beginning of a log, which all operations that are left came after.
+//! Shrinks a log's history by dropping a prefix of the log on which all reads agree.
 //!
 //! Let an order of the history be given, each operation at a moment between its call and its
 //! return.
@@ -23,7 +23,8 @@ use crate::sorting::Sorting;
 use crate::spec::operations::{Recorded, answer, result};
 use crate::spec::values::canonical;
 
-/// Folds the operations of a log that starts with `start` elements. O(n log n).
+/// Drops a prefix on which all reads agree from the history of a log with `start` initial elements.
+/// O(n log n).
 pub(super) fn folded(start: usize, operations: &[Recorded]) -> Option<Folded<Call, Answer>> {
     FoldedLog { start, operations }.without_beginning()
 }
@@ -36,10 +37,10 @@ struct FoldedLog<'a> {
 
 /// The part of a log, right after its initial elements, that may be left out.
 struct Beginning<'a> {
-    /// The elements, if any read saw them.
+    /// The elements of the prefix to drop, if a read returned them.
     seen: Option<&'a [Value]>,
     length: usize,
-    /// The position by which all of these elements were in the log.
+    /// The position in the history by which the whole prefix had been appended.
     by: Position,
 }
 

@@ -48,8 +48,8 @@ struct Process {
     last: Option<u32>,
     holding: Option<usize>,
     released: Option<usize>,
-    /// The place from which it may have had two operations under way. An operation of unknown
-    /// outcome stays under way.
+    /// The place on the timeline from which the process may have had two operations open. An
+    /// operation of unknown outcome stays open.
     overlaps_from: Option<u32>,
 }
 
@@ -228,7 +228,8 @@ impl<'a> Holds<'a> {
         self.suspected.iter().copied().filter(is_proven).collect()
     }
 
-    /// An order of operations without links, unless a contradiction is suspected.
+    /// A linearization that ignores `after` links; `None` if an anomaly is suspected or the
+    /// algorithm does not cover the history.
     pub(super) fn order(mut self) -> Option<Vec<u32>> {
         if !self.is_covered || !self.suspected.is_empty() {
             return None;

@@ -38,7 +38,8 @@ pub(super) struct Passage {
     pub(super) out_until: u32,
 }
 
-/// An operation that found the queue empty, and a place where it was.
+/// A dequeue that found the queue empty, and a place on the timeline at which the queue can have
+/// been empty.
 #[derive(Clone, Debug)]
 pub(super) struct Empty {
     pub(super) op: u32,
@@ -120,8 +121,8 @@ fn numbers(ops: &[QueueOp], which: impl Fn(&QueueOp) -> bool) -> Vec<u32> {
         .collect()
 }
 
-/// The intervals of all values that were certainly enqueued. The caller has ruled out
-/// [`Cause::Surplus`].
+/// The enqueue and dequeue intervals of the values that certainly entered the queue, except those
+/// in `repeated`. The caller has ruled out [`Cause::Surplus`].
 fn passages(
     initial: &[Value],
     ops: &[QueueOp],

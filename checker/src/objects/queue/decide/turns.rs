@@ -1,4 +1,5 @@
-//! Dequeues that one client made in turn although positions do not say so: those of a drain.
+//! Decides queues whose dequeues are ordered by `after` links rather than by their times, as those
+//! of a drain are.
 //!
 //! Let *a* be the value that a drain took right before *b*. A queue gives what it was given in that
 //! order, so *a* was enqueued before *b* as well: not after *b* must have been, and *b* not before

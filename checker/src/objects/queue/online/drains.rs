@@ -17,11 +17,11 @@ pub(crate) struct Drained {
     queues: Box<dyn Watched>,
     /// How many elements each queue begins with.
     initial: u64,
-    /// How many events are held at most.
+    /// The most events to buffer while waiting for a drain's outcome.
     window: usize,
     /// The events since the call of the oldest drain whose end is not known.
     held: VecDeque<HeldReport>,
-    /// How many operations were held so far.
+    /// How many calls have been buffered so far, which is also the number of the next one.
     numbers: u64,
     /// The outcomes of the held drains, where known.
     drains: FxHashMap<u64, Option<Outcome<Answer>>>,
@@ -55,7 +55,8 @@ struct DrainContents {
     has_unknown_drain: bool,
 }
 
-/// The key in the ticket of an operation that was held. No key has so high a number.
+/// Marks the ticket of a buffered operation, in place of its key's number. No real key has so high
+/// a number.
 const HELD: u32 = u32::MAX;
 
 impl Drained {

@@ -6,6 +6,7 @@
 //! be taken if no other is there whose enqueue had ended when its own was called.
 //!
 //! # Why that is the same
+//! this is equivalent to a FIFO queue
 //!
 //! Let operations happen one after the other, and take as the order of the queue that of its
 //! dequeues, and after these what is left. No two enqueues change places that do not overlap: the
@@ -34,9 +35,9 @@
 //!
 //! # Equal values
 //!
-//! Of those that may be taken the one goes first whose enqueue ended first. In any order that takes
-//! another, the two can change places: what is left ended later, so that fewer others wait for it,
-//! and it waits for no operation.
+//! Of the equal values that may be dequeued next, the one whose enqueue ended first is taken. In an
+//! order that takes another copy, the two can swap: the remaining copy's enqueue ended later, so it
+//! blocks fewer values, and no value blocks it.
 //!
 //! # What it does not cover
 //!
@@ -197,7 +198,8 @@ impl QueueContents {
         let left: Vec<QueuedValue> = self.entries.all.iter().filter(stays).cloned().collect();
         let mut ahead: Vec<QueuedValue> = self.ahead.iter().filter(stays).cloned().collect();
         if is_ahead && left.is_empty() {
-            // An operation may find the queue empty.
+            // This early dequeue empties the queue, which another dequeue may observe. That
+            // justifies all early dequeues so far.
             ahead.clear();
         } else if is_ahead {
             ahead.push(taken.clone());
@@ -295,7 +297,8 @@ impl Follow for LooseQueue {
         seen: Option<&QueueOutput>,
     ) -> Option<(LooseInput, Option<QueueOutput>)> {
         Some(match input {
-            // As if its outcome was unknown: only its dequeue can follow.
+            // Treat an enqueue that is applied before its return as one of unknown outcome, so that
+            // only the dequeue of its value can follow.
             LooseInput::Enqueue(_) => (input.clone(), None),
             LooseInput::Dequeue | LooseInput::DequeueAhead => {
                 (LooseInput::DequeueAhead, seen.cloned())
@@ -303,7 +306,8 @@ impl Follow for LooseQueue {
         })
     }
 
-    /// Initial elements count as enqueued by the first operations.
+    /// Attaches an enqueue's number and times to its value. The number is shifted, because initial
+    /// elements count as the first enqueues.
     fn placed<'a>(&self, input: &'a LooseInput, place: Place) -> Cow<'a, LooseInput> {
         let LooseInput::Enqueue(entry) = input else {
             return Cow::Borrowed(input);

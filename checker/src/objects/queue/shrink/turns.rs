@@ -1,4 +1,4 @@
-//! An excerpt of a queue: what went through it in some turns.
+//! Shrinks a queue's history to some consecutive batches of values, called turns.
 //!
 //! The value that goes in as the *n*-th comes out as the *n*-th. If *k* enqueues had ended when any
 //! other began, they are the first *k* in every order, and likewise *k* dequeues that took a value.
@@ -50,7 +50,8 @@ impl Turns {
         self.starts.len()
     }
 
-    /// The operations of some turns.
+    /// Keeps only the operations on a range of `turns` (consecutive batches of values), and the
+    /// empty dequeues that overlap them.
     pub(super) fn excerpt(&self, operations: &[Recorded], turns: &Range<usize>) -> Vec<Recorded> {
         let first = self.starts.get(turns.start).copied().unwrap_or(usize::MAX);
         let end = self.starts.get(turns.end).copied().unwrap_or(usize::MAX);

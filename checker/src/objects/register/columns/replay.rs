@@ -1,5 +1,5 @@
-//! The verifier of orders in columns: replays one and believes nothing. It shares no code with what
-//! finds orders; [`crate::spec::witness`] does the same with operations.
+//! Verifies an order for a history in columns by replaying it. It shares no code with the
+//! algorithms that find orders; [`crate::spec::witness`] does the same for full operations.
 //!
 //! An order comes in pieces, and each is replayed on its own thread, without knowing the state
 //! before it. So each notes, for each register, the value that it needs and the value that it
@@ -48,9 +48,10 @@ struct PartReplay<'a> {
 /// The net effect of a replay on one register.
 #[derive(Clone)]
 struct RegisterReplay {
-    /// The value that had to be there before; absent if any would do.
+    /// The value that the register must hold before this piece of the order; absent if any would
+    /// do.
     needed: ValueId,
-    /// The value that is there afterwards; absent if nothing happened.
+    /// The register's value after this piece of the order; absent if the piece does not touch it.
     left: ValueId,
     first_return: u32,
     last_call: u32,

@@ -17,9 +17,9 @@ use crate::consistency::time::{Moment, NEVER};
 struct VersionZone {
     /// When the update that wrote the version was called.
     made: Moment,
-    /// When the last operation that saw it was called.
+    /// When the last operation that saw the version was called.
     last_read: Moment,
-    /// The earliest return of that update and of the operations that saw the version.
+    /// The earliest return among the version's update and the operations that saw the version.
     first_end: Moment,
 }
 

@@ -38,10 +38,10 @@ pub(super) struct RegisterEffect {
     /// The operation's number in the history.
     pub(super) source: u32,
     pub(super) start: Moment,
-    /// `None` for an unknown outcome.
+    /// When the operation returned; `None` if its outcome is unknown.
     pub(super) end: Option<Moment>,
     pub(super) observation: VersionObservation,
-    /// The version that it makes if it takes effect.
+    /// The version that the operation writes if it takes effect.
     pub(super) made: Option<u32>,
 }
 
@@ -50,10 +50,10 @@ pub(super) struct RegisterEffect {
 pub(super) struct Version {
     /// When the update that wrote the version was called.
     pub(super) start: Moment,
-    /// When it was surely there: its update, or an operation that saw it, had ended. [`NEVER`] if
-    /// that is not known.
+    /// When the version had certainly been written: its update, or an operation that saw it, had
+    /// returned. [`NEVER`] if that is not known.
     pub(super) effect: Moment,
-    /// The index of the operation whose return is `effect`.
+    /// The index of the operation whose return first proved that the version had been written.
     pub(super) effect_by: u32,
     /// The version that this one is known to have replaced.
     pub(super) before: Option<u32>,
@@ -76,7 +76,8 @@ pub(crate) struct KeyVersions {
 type KeyedCellOp = Operation<KeyedInput<CellInput>, CellOutput>;
 
 impl KeyVersions {
-    /// The key whose operations have these numbers, in the order of their calls.
+    /// Works out which operations wrote and saw each version of one key. `numbers` are its
+    /// operations in call order.
     pub(super) fn of(
         initial: &Value,
         history: &Decoded<Cell>,
@@ -247,7 +248,7 @@ struct Makers {
     direct: FxHashMap<Value, Maker>,
     /// Appends by their text.
     appended: FxHashMap<Arc<str>, Maker>,
-    /// The lengths of those texts.
+    /// The distinct lengths of the appended texts, ascending.
     lengths: Vec<usize>,
     /// The whole text that an append made, once an operation has seen it.
     grown: FxHashMap<u32, Arc<str>>,

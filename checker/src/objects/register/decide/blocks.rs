@@ -14,7 +14,7 @@ use crate::decide::timeline::{NEVER, Timeline};
 use crate::objects::register::model::{CellInput, CellOutput};
 use crate::spec::partition::narrow;
 
-/// No operation, no value.
+/// The number that stands for a missing operation or value.
 pub(super) const NONE: u32 = u32::MAX;
 
 /// The value that is there at first; always number 0.
@@ -51,7 +51,8 @@ pub(super) struct Block {
     pub(super) last_call: u32,
 }
 
-/// A cell as blocks, and what else happens to it.
+/// A register's operations, grouped into blocks by the value that they write or read, and the role
+/// of each operation.
 pub(super) struct Blocks {
     /// The role of each operation.
     pub(super) roles: Vec<BlockRole>,
@@ -74,10 +75,10 @@ pub(super) enum Built {
 #[derive(Clone, Copy)]
 struct ValueFacts {
     by: u32,
-    /// Whether several operations can have made it.
+    /// Whether several operations can have written the value.
     has_several_writers: bool,
     seen: bool,
-    /// The value it was swapped from, and to.
+    /// The value that a compare-and-set replaced by this one, and the value that replaced this one.
     from: u32,
     to: u32,
     /// Where the value's readers start in the list of all readers.
@@ -280,6 +281,9 @@ impl<'a> Builder<'a> {
         }
     }
 
+    /// Builds a block for each chain of observed values that compare-and-sets link, and for each
+    /// completed write that was never observed. Fails if a chain is cyclic or contradicts real
+    /// time.
     fn assemble(&mut self, starts_empty: bool, timeline: &Timeline) -> Result<(), NoBlocks> {
         let readers = self.readers_by_value();
         let mut assembled = 0;
@@ -359,7 +363,8 @@ impl<'a> Builder<'a> {
         readers
     }
 
-    /// Adds a value to the last block, and all that follow it. Returns how many.
+    /// Adds the writer and readers of the value `from` to the last block, and then those of each
+    /// value that follows it by compare-and-set. Returns the number of values.
     fn chain(
         &mut self,
         from: usize,

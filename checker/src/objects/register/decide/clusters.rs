@@ -23,7 +23,7 @@ pub(super) fn decide(initial: &Value, ops: &[CellOp]) -> Option<Decided> {
     })
 }
 
-/// Row `n` is operation `n`.
+/// Gives the zone algorithm the times of a register's operations. Row `n` is operation `n`.
 struct Operations<'a>(&'a [CellOp]);
 
 impl Times for Operations<'_> {

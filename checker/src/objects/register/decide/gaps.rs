@@ -1,4 +1,4 @@
-//! Cells whose values are made once each, and that are emptied in between.
+//! A greedy algorithm for registers whose values are each written once, and may be removed.
 //!
 //! A block (see [`blocks`](super::blocks)) some operation of which returned before another was
 //! called is *certain*: there is a value from the first return to the last call, so certain blocks
@@ -13,9 +13,8 @@
 //! is needed, and one that is kept can do all that it could have done, later. Two removals may
 //! change places, the one that returns first going first. O(n log n).
 //!
-//! The operations that saw that there was something, whatever it was, are not part of this. They
-//! are left out at first: if there is no order then, there is none with them. If there is one they
-//! may fit in.
+//! Operations that saw only that some value was present are ignored at first. If there is no order
+//! without them, there is none with them. If there is one, they may fit into it.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -28,7 +27,7 @@ use crate::decide::hints::PartitionResult;
 use crate::decide::timeline::{Event, NEVER, Point, Timeline};
 use crate::spec::partition::narrow;
 
-/// A block's transition at the place of an event.
+/// How an event changes the status of a block, which is a value's write together with its readers.
 #[derive(Clone, Copy)]
 enum Turn {
     Nothing,
@@ -86,7 +85,7 @@ struct GapFiller<'a> {
     blocks: &'a Blocks,
     timeline: &'a Timeline,
     place: u32,
-    /// Whether there is some value.
+    /// Whether the register currently holds a value.
     present: bool,
     /// If a block's value is certainly present now, the place until which it is.
     certain: Option<u32>,
@@ -95,7 +94,8 @@ struct GapFiller<'a> {
     done: Vec<bool>,
     /// Which blocks have happened.
     happened: Vec<bool>,
-    /// Blocks that can happen at any moment.
+    /// The waiting blocks (a write with its readers) whose operations are all open, and so can take
+    /// effect at one moment.
     uncertain: Vec<u32>,
     /// Open removals, and the operations that saw nothing, by the place of their return.
     removals: BinaryHeap<Reverse<OpenByReturn>>,
@@ -150,6 +150,8 @@ impl GapFiller<'_> {
         Ok(turns)
     }
 
+    /// Starts the period in which the value of `block` must be in the register, after applying the
+    /// removals that cannot wait until its end. Two such periods must not overlap.
     fn begin(&mut self, block: u32) -> Result<(), Stuck> {
         if self.certain.is_some() {
             return Err(Stuck::Contradiction);
@@ -171,11 +173,15 @@ impl GapFiller<'_> {
         Ok(())
     }
 
+    /// Ends the period in which one value had to stay in the register, and applies the writes that
+    /// waited for that.
     fn end(&mut self) {
         self.certain = None;
         self.apply_uncertain_blocks();
     }
 
+    /// Queues a block (a write with its readers) whose operations have all been called. It is
+    /// applied at once if the register has a value that may be overwritten.
     fn admit_block(&mut self, block: u32) {
         self.uncertain.push(block);
         if self.present && self.certain.is_none() {
@@ -183,6 +189,8 @@ impl GapFiller<'_> {
         }
     }
 
+    /// Applies `block` when its first operation returns, unless it has happened. Fails if another
+    /// value must stay in the register now.
     fn meet_deadline(&mut self, block: u32) -> Result<(), Stuck> {
         if self.happened[block as usize] {
             return Ok(());
@@ -209,6 +217,8 @@ impl GapFiller<'_> {
         }
     }
 
+    /// Handles the return of `op`: if it still waits, applies the removal or the writes that its
+    /// answer needs.
     fn finish(&mut self, op: u32) -> Result<(), Stuck> {
         if self.done[op as usize] {
             return Ok(());
@@ -255,6 +265,7 @@ impl GapFiller<'_> {
         }
     }
 
+    /// Linearizes the waiting operations that saw that some value was present.
     fn see_something(&mut self) {
         while let Some(op) = self.saw_something.pop() {
             self.happens(op);

@@ -15,16 +15,18 @@ use super::CellOp;
 use crate::objects::register::model::{CellInput, CellOutput};
 use crate::objects::register::spelling::{Speller, Spelling, text};
 
-/// The name of the first state. Every other has the number of the update that made it.
+/// The id of the register's initial state. Every other state's id is the number of the update that
+/// made it.
 pub(super) const FIRST: i64 = -1;
 /// The name of a state that no order reaches.
 const UNREACHED: i64 = -2;
 
-/// The operations of a cell that starts as [`FIRST`]. `None` unless it has only reads, writes and
-/// appends of texts, and each read names its updates.
+/// Rewrites appends as writes and compare-and-sets of state ids, on a register that starts as
+/// [`FIRST`]. `None` unless there are only reads, writes and appends of texts, and each read
+/// identifies its updates.
 pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<CellOp>> {
     let mut speller = Speller::default();
-    // By text: the state and the value of its only writer.
+    // For each written text, the state id and the value of its writer; `None` if it has several.
     let mut writers = FxHashMap::default();
     writers.insert(text(initial)?, Some((FIRST, initial)));
     for (number, op) in (0_u32..).zip(ops) {

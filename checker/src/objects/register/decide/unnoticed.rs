@@ -105,6 +105,7 @@ impl Witnesses {
         true
     }
 
+    /// Whether `value` is not null, and no operation can tell it from other unobserved values.
     fn is_junk(&self, value: &Value) -> bool {
         *value != Value::Null && !self.values.keeps(value)
     }

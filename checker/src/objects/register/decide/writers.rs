@@ -204,7 +204,8 @@ impl<'a> Writers<'a> {
         }
     }
 
-    /// Which operations can have made the value; the start counts as one more.
+    /// The operation that can have written `value`. The initial value counts as having several
+    /// writers, because seeing it proves no write.
     fn of_value(&self, value: &Value) -> Writer {
         if value == self.initial {
             Writer::Several

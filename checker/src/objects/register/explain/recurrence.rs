@@ -25,8 +25,8 @@ struct Alternation<'a> {
     made: usize,
 }
 
-/// Explains an illegal history of one cell that starts as `initial`, if it was made some value too
-/// often.
+/// Explains an illegal history of a register that starts as `initial`, if some value appeared more
+/// often than operations can have written it.
 pub(super) fn explain(
     initial: &Value,
     operations: &[Operation<Call, Answer>],

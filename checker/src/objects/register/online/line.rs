@@ -12,8 +12,8 @@ pub(crate) type RegisterMoment = u64;
 /// The zone of a value that an operation is known to have written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct WrittenZone {
-    /// The first return of an operation that wrote or read it. It never changes, and names the
-    /// zone.
+    /// The first return of an operation that wrote or read the value. It never changes, and
+    /// identifies the zone.
     pub(super) first_return: RegisterMoment,
     /// The last call of an operation that wrote or read the value.
     pub(super) last_call: RegisterMoment,
@@ -26,7 +26,8 @@ pub(super) struct Line {
     zones: VecDeque<WrittenZone>,
     /// The call of the oldest open read, or the present. No read that was called earlier is open.
     horizon: RegisterMoment,
-    /// The latest call in any zone that began before the horizon.
+    /// The latest call in any value's zone that began before `horizon`, the call of the oldest open
+    /// read.
     latest_call: RegisterMoment,
     /// The zone of `latest_call`, named by its first return.
     latest_zone: RegisterMoment,

@@ -2,19 +2,22 @@
 
 use super::{Clash, NONE, nearly};
 
-/// A chain of clusters.
+/// The operations on a sequence of values that replace each other by compare-and-set. They are
+/// adjacent in every linearization.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClusterChain {
-    /// The first return in it.
+    /// The earliest return among the chain's operations.
     pub(super) first_return: u32,
-    /// The last call in it.
+    /// The latest call among the chain's operations.
     pub(super) last_call: u32,
-    /// Its first cluster.
+    /// The cluster of the chain's first value.
     pub(super) first: u32,
     pub(super) register: u32,
 }
 
 impl ClusterChain {
+    /// Whether one of the chain's operations returned before another was called (a forward zone),
+    /// so that its values occupy the register in between.
     fn is_forward(&self) -> bool {
         self.first_return < self.last_call
     }

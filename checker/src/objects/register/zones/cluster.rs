@@ -5,19 +5,19 @@ use super::{NONE, ZoneRow};
 /// A summary of the write and the reads of one value.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Cluster {
-    /// The first return.
+    /// The earliest return among the value's write and reads.
     pub(super) first_return: u32,
-    /// The last call.
+    /// The latest call among the value's write and reads.
     pub(super) last_call: u32,
-    /// The row that wrote it.
+    /// The row of the operation that wrote the value.
     pub(super) writer: u32,
-    /// The last row that read it.
+    /// The row of the last operation that read the value.
     pub(super) reader: u32,
     /// The first register that had the value.
     pub(super) register: u32,
 }
 
-/// The writer of an initial value.
+/// A placeholder for the writer of an initial value, which no operation wrote.
 pub(super) const START: u32 = NONE - 1;
 
 impl Cluster {

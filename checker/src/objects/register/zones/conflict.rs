@@ -107,6 +107,7 @@ impl<T: Times> Core<'_, T> {
         }
     }
 
+    /// Selects the compare-and-sets of the cycle of values through cluster `start`.
     fn circle(&mut self, start: u32) {
         let mut at = start;
         loop {

@@ -11,10 +11,10 @@ use super::cluster::Cluster;
 use super::{NONE, ZoneRow, Zones};
 use crate::spec::partition::narrow;
 
-/// Where a stretch ends and the next one begins.
+/// The border between the ranges of rows that two threads process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StretchBorder {
-    /// How many rows come before.
+    /// How many rows lie before the border.
     pub(crate) rows: usize,
     /// A bound on the value ids: every value in the rows before the border is below it.
     pub(crate) values: usize,
@@ -23,7 +23,7 @@ pub(crate) struct StretchBorder {
 /// Some rows, and the clusters of the values that first appear there.
 pub(crate) struct ZoneStretch<'z> {
     pub(crate) rows: Range<usize>,
-    /// The value of the first cluster.
+    /// The id of the value that `clusters[0]` describes.
     first: u32,
     clusters: &'z mut [Cluster],
     earlier: &'z mut [u32],

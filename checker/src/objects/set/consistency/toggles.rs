@@ -39,7 +39,7 @@ struct CertainToggle {
     called: Moment,
     /// The earliest end of this update and of those after it in its list.
     first_end: Moment,
-    /// The operation with that end.
+    /// The number of the update that returned at `first_end`.
     by: u32,
 }
 
@@ -164,7 +164,8 @@ impl<'a> Toggles<'a> {
         let operation = effect.operation;
         let (start, end) = effect.span;
         let end = end?;
-        // An operation is never the reason to doubt its own answer.
+        // Updates that reported no change may have taken effect anyway. Ignore them if this
+        // operation is one, so that it cannot excuse its own answer.
         let doubts = !says(operation, false);
         let contradiction = |(element, there): (usize, bool)| {
             let toggle = &self.all[element];

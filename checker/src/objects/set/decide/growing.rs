@@ -26,17 +26,17 @@ const NONE: u32 = u32::MAX;
 /// The constraints on the add of one element.
 #[derive(Clone, Copy)]
 struct Insertion {
-    /// The operation that adds it; [`NONE`] if none can.
+    /// The operation that adds the element; [`NONE`] if none can.
     by: u32,
-    /// Whether that operation reported that it changed the set.
+    /// Whether the element's add reported that it changed the set.
     is_reported: bool,
     /// Whether the element must be added.
     needed: bool,
     /// The last call of an operation that found the element absent.
     not_before: u32,
-    /// When it is added.
+    /// The linearization point of the element's add.
     place: u32,
-    /// How many groups of reads come before.
+    /// How many groups of equal whole-set reads precede the element's add.
     stage: u32,
 }
 

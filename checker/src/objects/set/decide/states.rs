@@ -55,11 +55,11 @@ pub(super) fn possible(
 /// The updates to an element before the stretch.
 #[derive(Clone, Copy, Default)]
 struct ElementPast {
-    /// It was there from the start, or was added for certain.
+    /// The element is in the initial set, or was certainly added.
     there: bool,
-    /// Something may have added it.
+    /// Some earlier operation may have added the element.
     maybe_there: bool,
-    /// Something may have removed it.
+    /// Some earlier operation may have removed the element.
     maybe_gone: bool,
 }
 

@@ -44,7 +44,7 @@ use alone::Alone;
 use outlook::Outlooks;
 use shelf::{Node, Shelf};
 
-/// No number.
+/// Marks a missing index or an impossible state.
 const NONE: u32 = u32::MAX;
 /// How many computed states of elements count as one step of the budget.
 const LOOKS_PER_STEP: u64 = 8;
@@ -52,7 +52,7 @@ const LOOKS_PER_STEP: u64 = 8;
 const CHECKS_PER_STEP: u64 = 128;
 /// The approximate heap size of a frame.
 const USUAL_BYTES: usize = 128;
-/// Pads a row of outlooks beyond the last element.
+/// Pads the array of the elements' states to a power of two.
 const PADDING: u32 = u32::MAX - 1;
 
 /// Looks for an order of a set's operations, which must have no `after` links. `None` if this
@@ -133,37 +133,37 @@ struct SetSearch<'a> {
     timeline: &'a Timeline,
     reads: &'a Reads,
     outlooks: Outlooks,
-    /// Outlooks of all elements, and what was seen of them.
+    /// Stores arrays with an entry for each element: its possible states, or whether a read saw it.
     shelf: Shelf,
     /// The tree of each distinct result of a whole read.
     rows: Vec<Node>,
-    /// The branch that results from a height, a branch and an observation; [`NONE`] if they
-    /// conflict.
+    /// Caches how a whole read narrows a subtree of the elements' states, by height, subtree and
+    /// the read's subtree. [`NONE`] means that they conflict.
     after: FxHashMap<(u32, Node, Node), Node>,
     agenda: Agenda,
     frames: Vec<SetFrame>,
     /// The whole reads that were placed since the last frame.
     placed_reads: Vec<WholeRead>,
     met: Settled,
-    /// The frame before the end, once that was reached.
+    /// The last search frame on the path that reached the end of the history, once one has.
     last_frame: Option<u32>,
     steps: u64,
     /// How often an open read was checked against an element.
     feasibility_checks: u64,
-    /// The last return that was not got past.
+    /// The place of the furthest return that the search has tried to pass.
     furthest: u32,
 }
 
 /// The search state: the updates and reads that may have taken effect so far.
 #[derive(Clone, Debug)]
 struct SetProgress {
-    /// The outlooks of all elements.
+    /// The possible states of every element, as the root of a shared tree.
     row: Node,
     /// The open reads that have not happened, in the order of their calls.
     waiting: Vec<u32>,
 }
 
-/// A whole read that has just happened, and the outlooks of all elements before it.
+/// A whole read that has just taken effect, and the possible states of all elements before it.
 #[derive(Clone, Copy)]
 struct LastRead {
     read: u32,
@@ -178,7 +178,8 @@ struct SetFrame {
     last: Option<LastRead>,
     /// How many unknown operations have happened at least.
     used: u32,
-    /// The frame before, and when reads happened since.
+    /// The parent frame in the search. `placed_reads` has the whole reads that were linearized
+    /// since.
     from: Option<u32>,
     placed_reads: Vec<WholeRead>,
     /// Whether the search has tried to pass the return without a further read.
@@ -454,7 +455,8 @@ impl<'a> SetSearch<'a> {
         })
     }
 
-    /// The outlooks after the call or the return of an operation on one element.
+    /// The possible states of all elements after the call or return of `op`; `None` if its element
+    /// has no state left.
     fn after_event(&mut self, row: Node, op: u32) -> Option<Node> {
         let Some(element) = self.elements.about(op) else {
             return Some(row);
@@ -463,14 +465,16 @@ impl<'a> SetSearch<'a> {
         Some(self.shelf.set(row, element, outlook))
     }
 
-    /// The outlooks after a read of all elements.
+    /// The possible states of all elements that agree with a whole read; `None` if some element has
+    /// none.
     fn after_read(&mut self, row: Node, read: u32) -> Option<Node> {
         let seen = self.rows[self.reads.of[read as usize] as usize];
         let after = self.see(row, seen, self.shelf.height());
         Some(after).filter(|&after| after != NONE)
     }
 
-    /// The branch after an observation; [`NONE`] if the observation is impossible.
+    /// Narrows a subtree of the elements' possible states to those that agree with a whole read's
+    /// subtree `seen`; [`NONE`] if some element has none left.
     fn see(&mut self, branch: Node, seen: Node, height: u32) -> Node {
         let Some(below) = height.checked_sub(1) else {
             return match branch {

@@ -8,7 +8,8 @@ use testimony_history::Value;
 
 use crate::spec::values::owned_bytes;
 
-/// The average length of a run: one element in this many ends a run, by its hash.
+/// The average length of the sorted chunks (runs) in which a set is stored. An element ends a run
+/// if its hash is a multiple of this.
 const USUAL_RUN: u64 = 32;
 
 /// Elements: sorted, each once.

@@ -17,8 +17,8 @@ use crate::sorting::Sorting;
 use crate::spec::values::integer;
 use crate::spec::verdict::Counterexample;
 
-/// The most work for listing the sums of one key's unknown additions, for each of them. Beyond it,
-/// every number between the least sum and the greatest passes.
+/// The widest range of possible sums for which the subset sums of a key's unknown additions are
+/// computed. If the range is wider, every number in it passes.
 const SUMS_MAX: i128 = 4_096;
 
 /// The values that a counter may end at.
@@ -206,7 +206,8 @@ fn seen_in_time(of_key: &KeyHistory<'_>, sights: &[CounterSight]) -> Vec<SeenAdd
     let mut early = sights.to_vec();
     early.retain(|sight| row(history, sight.op).returned < of_key.stretch.calm);
     early.order_by(|sight| row(history, sight.op).returned);
-    // Of the answers that returned after a call: the nearest to its least sum, and to its greatest.
+    // Among the answers that returned after an addition's call, the one closest to its lower bound
+    // and the one closest to its upper bound, each with that distance.
     let mut nearest = [(i128::MAX, 0); 2];
     let mut proofs = Vec::new();
     for op in Vec::from_iter(of_key.unknown()).into_iter().rev() {

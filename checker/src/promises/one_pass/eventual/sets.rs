@@ -43,7 +43,8 @@ pub(super) fn begin(census: &mut Census) {
     census.begin("elements", &names);
 }
 
-/// The fate of one element. Operations go by their numbers.
+/// The adds, removes and reads of one set element, summarized. Operations are given by their
+/// numbers.
 #[derive(Clone, Copy)]
 struct ElementFate {
     /// The element's acknowledged add that returned first, or else its first update; none for an
@@ -86,17 +87,17 @@ const UNTOUCHED: ElementFate = ElementFate {
 /// Inspects one set after the other.
 #[derive(Default)]
 pub(super) struct SetInspector {
-    /// The initial elements come first.
+    /// A summary for each element of the current set, the initial elements first.
     elements: Vec<ElementFate>,
     initial: Vec<Value>,
     initial_places: FxHashMap<Value, u32>,
-    /// The place of each other element of the present set, by the number of its value.
+    /// By value id: the index in `elements` of each element of the current set that is not initial.
     places: Vec<u32>,
-    /// By place: a final `contains` that denies an element, and one that affirms it.
+    /// By element index: a final `contains` that returned false, and one that returned true.
     probed: FxHashMap<usize, [Option<u32>; 2]>,
     /// The values that no add explains, each with the first answer that has it.
     invented: FxHashMap<Value, u32>,
-    /// How many elements ended up everywhere.
+    /// How many elements are in every final read, or under `set-full` in the last read.
     pub(super) stable: u64,
     /// When each stable element became known, and how much later a read still lacked it.
     pub(super) latencies: Vec<(u64, u64)>,
@@ -154,7 +155,8 @@ impl ElementFate {
         }
     }
 
-    /// Whether an update of it may have taken effect only while the final reads were under way.
+    /// Whether an update of the element with unknown outcome may have taken effect only during the
+    /// final reads.
     fn may_be_late(&self, of_key: &KeyHistory<'_>) -> bool {
         let was_seen =
             self.adds == 1 && returned(of_key.history, self.sighting) < of_key.stretch.calm;

@@ -18,10 +18,10 @@ use crate::spec::verdict::{Counterexample, Reason};
 /// How the consumers went through one stream.
 #[derive(Clone, Default)]
 pub(super) struct PollProgress {
-    /// The highest offset of each poll that named none.
+    /// The highest offset returned by each poll that did not ask for an offset.
     pub(super) consumed: Vec<NumberedOp>,
-    /// The offsets at which such a poll may begin because a client chose them: by a commit, or by
-    /// asking for an offset and then going on from there.
+    /// The offsets at which a poll without an offset may begin because a client chose them: by a
+    /// commit, or by an earlier poll that asked for one.
     pub(super) chosen: HighestInvoked,
     /// The offsets that polls passed over.
     pub(super) skipped: Vec<Range<i64>>,

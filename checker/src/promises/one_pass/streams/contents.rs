@@ -49,7 +49,8 @@ pub(super) struct OpenSends {
     sends: Vec<u32>,
     /// How many of the sends have an unknown outcome.
     pub(super) unknown: usize,
-    /// The offsets at which polls show the message, and which no send reported; rising in the end.
+    /// The offsets at which polls returned the message, and which no send reported. They are sorted
+    /// once all polls have been read.
     pub(super) copies: Vec<i64>,
 }
 
@@ -61,8 +62,9 @@ pub(super) struct StreamContents<'a> {
     pub(super) names: Vec<Arc<str>>,
     numbers: FxHashMap<Arc<str>, u32>,
     of_keys: FxHashMap<ValueId, u32>,
-    /// By stream and message. This and `stored` are trees, since messages and offsets come nearly
-    /// in order, and every lookup in a hash table missed the cache.
+    /// The sends that reported no offset, by stream and message. This and `stored` are trees, since
+    /// messages and offsets come nearly in order, and every lookup in a hash table missed the
+    /// cache.
     open: BTreeMap<(u32, ValueId), OpenSends>,
     pub(super) stored: BTreeMap<Address, Stored>,
     /// For each message that was sent to a stream, whether all those sends failed. Only a violation

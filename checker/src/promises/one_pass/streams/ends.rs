@@ -140,7 +140,8 @@ fn judge_unpolled(
     skipped.sort_unstable_by_key(|skip| skip.start);
     let mut skipped = skipped.iter().peekable();
     let mut skipped_until = 0;
-    // How many unknown polls are used up, and the poll that came past the run of the last one.
+    // Each poll of unknown outcome can explain one run of missing messages. `used` counts those
+    // polls, and `excused` is the completed poll that followed the last such run.
     let mut used = 0;
     let mut excused = None;
     for NumberedOp {

@@ -6,7 +6,7 @@
 use rustc_hash::FxHashMap;
 use testimony_history::compact::Fate;
 
-/// The calls about one stream, or about all streams.
+/// One consumer's polls and assigns that may have moved its cursor, in one stream or in all.
 #[derive(Clone, Copy, Default)]
 struct StreamMoves {
     /// The highest offset that a poll asked for.
@@ -46,7 +46,8 @@ impl ConsumerMoves {
         }
     }
 
-    /// Notes an assign of unknown outcome, which may give up all places but those in these streams.
+    /// Records an assign of unknown outcome, which may reset the consumer's cursor in every stream
+    /// except those in `kept`.
     pub(super) fn may_assign(&mut self, kept: &[u32]) {
         self.all.assigns += 1;
         for &stream in kept {

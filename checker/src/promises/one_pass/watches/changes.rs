@@ -81,12 +81,13 @@ pub(super) struct StoreChanges<'a> {
     /// The changes, sorted by revision, update and key. [`explain`](Self::explain) adds the
     /// unacknowledged ones.
     pub(super) all: Vec<Revised>,
-    /// The place of the change that was last shown.
+    /// The index in `all` of the last lookup, near which the next lookup starts.
     recent: usize,
     unacknowledged: BTreeMap<i64, BTreeMap<Arc<str>, Revised>>,
     /// For each change, the updates without a known revision that may have made it, earliest first.
     pub(super) open: FxHashMap<KeyChange, Vec<OpenUpdate>>,
-    /// The revision of each open update that alone can have made a change that was shown.
+    /// The inferred revision of each update that reported none, if only that update can have made
+    /// an observed change.
     pub(super) placed: FxHashMap<u32, i64>,
 }
 

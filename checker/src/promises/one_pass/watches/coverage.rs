@@ -171,8 +171,8 @@ pub(super) fn spanning(history: &CompactHistory, op: u32, revision: i64) -> Vec<
         .collect()
 }
 
-/// Counts the acknowledged changes that no watch delivered. Returns the first revision of one whose
-/// key is watched, but by no watch that came so far.
+/// Counts the acknowledged changes that no watch delivered. Returns the revision of the first one
+/// whose key is watched, but by no watch that reached that revision.
 pub(super) fn awaited(
     changes: &[Revised],
     keys: &KeyOrder,
@@ -212,7 +212,8 @@ pub(super) fn awaited(
 /// Finds a watch that covers a key at a revision: an interval tree, laid out in the sorted list.
 pub(super) struct WatchIndex<'a> {
     by_first: Vec<&'a WatchSpan>,
-    /// For the middle of each part of the list: the highest last revision in that part.
+    /// For each node of the implicit interval tree, the highest last revision of the watches in its
+    /// subtree.
     reach: Vec<i64>,
 }
 

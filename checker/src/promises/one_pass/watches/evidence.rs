@@ -33,7 +33,7 @@ pub(super) struct AccusedKey<'a> {
 struct KeptAnswer {
     op: u32,
     notices: Value,
-    /// The narrower range of keys that a read then asks for.
+    /// The narrower range of keys that the read asks for in the counterexample.
     range: Option<Value>,
 }
 

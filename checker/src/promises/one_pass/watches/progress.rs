@@ -1,4 +1,5 @@
-//! How far the store is known to have come at each moment, and revisions that fall behind that.
+//! Tracks the highest revision seen at each moment, and finds updates and reads that return an
+//! outdated one.
 
 use rustc_hash::FxHashMap;
 use testimony_history::compact::{Action, Fate};

@@ -170,8 +170,8 @@ impl KeyRange {
     }
 }
 
-/// Refuses a history in which a call or an answer has another shape. Passing over it would accuse
-/// the system of the recorder's mistake.
+/// Refuses a history with a malformed call or answer. Ignoring it would blame the system for the
+/// recorder's mistake.
 pub(super) fn check(history: &CompactHistory) -> Result<(), Reason> {
     for (op, operation) in operations(history) {
         let answer = answer_of(history, op);

@@ -47,7 +47,8 @@ struct NeededChange {
     deadline: i64,
     /// The operation whose answer needs the change.
     op: u32,
-    /// For a remove that found nothing: what shows the revisions between which it took effect.
+    /// For a remove that found no key: the operations that bound the revision at which it took
+    /// effect.
     bounds: RevisionBounds,
 }
 
@@ -59,7 +60,8 @@ struct StoreReplay<'a> {
     present: BTreeSet<u32>,
     /// The reads so far, each with the numbers of its keys.
     reads: Vec<(u32, Range<u32>)>,
-    /// The unseen changes that were taken to have happened.
+    /// The changes that no operation shows, but that the replay assumed in order to explain
+    /// answers.
     assumed: FxHashMap<ChangeKind, Vec<NeededChange>>,
 }
 
@@ -174,7 +176,8 @@ impl StoreReplay<'_> {
             self.assume(need, inspection);
         }
         let used = self.states[key as usize].used[usize::from(kind.removes)];
-        // An assumption was wrong if it used up the open update that this change needs.
+        // This change needs an update of unknown revision. If the replay already spent that update
+        // to explain an earlier answer, report that answer.
         if !is_acknowledged
             && let Some(&need) = self.assumed.get(&kind).and_then(|needs| needs.last())
             && self
@@ -272,8 +275,9 @@ impl StoreReplay<'_> {
         }
     }
 
-    /// Judges the removes that found nothing, if their key changed while they were under way. Of
-    /// the others it returns those whose key existed by the changes that are shown.
+    /// Checks the removes that reported their key as absent although the known changes say that it
+    /// existed. If the key changed during the call, the remove is judged here. For the others it
+    /// returns the unobserved removal that each needs.
     fn removes_of_absent_keys(
         &self,
         inspection: &mut Inspection<'_>,
@@ -361,8 +365,8 @@ impl StoreReplay<'_> {
         }
     }
 
-    /// Keeps the operations that need a change and those that exclude it. Returns whether room for
-    /// the change remains.
+    /// Adds to the counterexample the operations that require an unobserved change, and those that
+    /// rule it out. Returns whether a revision is still free for that change.
     fn keep_evidence(&self, need: NeededChange, kept: &mut KeptChanges) -> bool {
         let last = self.change(need.after).map(Revised::sighting);
         let RevisionBounds { past, next } = need.bounds;

@@ -53,8 +53,8 @@ impl KeptChanges {
     }
 }
 
-/// The updates that may make unseen changes, and the room that they have. Most histories need none
-/// of it, so each part is built when it is first asked for.
+/// The updates that may have made unobserved changes, and the revisions that are free for them.
+/// Most histories need neither, so each part is built on first use.
 pub(super) struct UnseenChanges<'a> {
     pub(super) history: &'a CompactHistory,
     pub(super) store: &'a StoreChanges<'a>,
@@ -63,7 +63,7 @@ pub(super) struct UnseenChanges<'a> {
     watches: &'a [WatchSpan],
     /// The updates without a known revision that may make each kind of change, earliest first.
     makers: OnceCell<FxHashMap<ChangeKind, Vec<OpenUpdate>>>,
-    /// The revisions that are full, each with the operation that shows it.
+    /// The revisions whose changes are all known, each with the operation that shows it.
     taken: OnceCell<Vec<NumberedOp>>,
     index: OnceCell<WatchIndex<'a>>,
 }

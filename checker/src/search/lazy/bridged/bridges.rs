@@ -6,25 +6,28 @@ use super::spares::{Blame, Claim, Spares};
 use crate::search::lazy::arithmetic::Arithmetic;
 use crate::search::lazy::position::{Walker, slots_of};
 
-/// If an operation needs any unknown write and none is left, it blames the writes among this many
-/// most recently spent updates.
+/// If an operation needs any write of unknown outcome and none is left, the failure is attributed
+/// to the writes among this many most recently used updates.
 const BLAMED_LAST: usize = 8;
 
 /// A chain of updates of unknown outcome that makes an open operation, the goal, legal.
 pub(super) struct Bridge {
-    /// The slot of an open write that comes first.
+    /// The slot of an open write that must precede the chain, to give the register the value that
+    /// the chain starts from.
     pub(super) write: Option<u8>,
     pub(super) classes: Vec<usize>,
     pub(super) goal: Goal,
 }
 
-/// The open operation at the end of a bridge.
+/// The open operation that a chain of unknown updates is to make legal.
 #[derive(Clone, Copy)]
 pub(super) struct Goal {
     pub(super) slot: u8,
-    /// Whether the bridge goes before the last write.
+    /// Whether the chain and its operation are linearized just before the last write, rather than
+    /// now.
     pub(super) is_hidden: bool,
-    /// How many operations have been called where the bridge goes.
+    /// How many operations had been called at the chain's place in the order. Only those may be
+    /// part of it.
     pub(super) called: u32,
 }
 
@@ -34,23 +37,24 @@ struct Hop {
     next: Option<usize>,
 }
 
-/// Collects the bridges from one configuration.
+/// Finds the chains of unknown updates that make open operations legal in one configuration.
 pub(super) struct BridgeFinder<'a> {
     pub(super) walker: &'a Walker<'a, Arithmetic>,
     pub(super) spares: &'a Spares,
-    /// The classes not to spend here, because a later operation ran out of them when that was
-    /// tried.
+    /// The classes of unknown updates not to use here, because a later operation ran out of them
+    /// when that was tried.
     pub(super) avoided: &'a [usize],
     pub(super) blame: &'a mut Blame,
     pub(super) bridges: Vec<Bridge>,
     /// Collects the unknown updates that were needed but unavailable, if the search has stalled
     /// here.
     pub(super) claims: Option<&'a mut Vec<Claim>>,
-    /// How many classes were looked at.
+    /// How many classes of unknown updates were examined; this counts against the step budget.
     pub(super) looks: u64,
 }
 
 impl BridgeFinder<'_> {
+    /// Collects the chains of unknown updates that make the operation `goal` legal.
     pub(super) fn add(&mut self, goal: Goal) {
         match self.walker.at(goal.slot).label.needed() {
             Some(value) => self.reach_value(value, goal),
@@ -58,8 +62,9 @@ impl BridgeFinder<'_> {
         }
     }
 
-    /// Whether a bridge to `goal` may use an unknown update of `class`. If the class is used up,
-    /// this records the blame, and after a stall also a claim on the class.
+    /// Whether an update of unknown outcome from `class` is available to help make `goal` legal. If
+    /// none is left, it records that as a cause of failure (`blame`). If the search is stuck here,
+    /// it also asks that one be reserved for `goal` on a retry (`claims`).
     fn may_spend(&mut self, class: usize, goal: Goal) -> bool {
         self.looks += 1;
         if self.spares.has_left(class, goal.called, self.blame) {
@@ -127,8 +132,9 @@ impl BridgeFinder<'_> {
         }
     }
 
-    /// An empty bridge that starts at the value `from`, or anywhere if that is `None`. `None` if
-    /// the register neither has that value nor gets it from an open write.
+    /// An empty chain of unknown updates that starts at the value `from`, or at any value if that
+    /// is `None`. Returns `None` if the register neither has that value nor gets it from an open
+    /// write.
     fn beginning(&self, from: Option<u64>, goal: Goal) -> Option<Bridge> {
         let here = &self.walker.here;
         let mut bridge = Bridge {
@@ -148,8 +154,9 @@ impl BridgeFinder<'_> {
         Some(bridge)
     }
 
-    /// A compare-and-set that did not match needs any change. Of the writes it takes the oldest,
-    /// which is the least likely to be needed later.
+    /// Finds single unknown updates that make `goal` legal if it accepts all values but one, as a
+    /// mismatched compare-and-set does. Of the writes it takes the oldest, which is the least
+    /// likely to be needed later.
     fn reach_another_value(&mut self, goal: Goal) {
         let spares = self.spares;
         let formula = self.walker.at(goal.slot).label;

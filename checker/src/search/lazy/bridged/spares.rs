@@ -16,7 +16,7 @@ const MOST_RESERVATIONS: u32 = 6;
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Spare {
     pub(super) class: usize,
-    /// Its place among the members of its class.
+    /// The update's index, in call order, among the unknown updates with the same effect.
     rank: usize,
 }
 
@@ -40,7 +40,7 @@ pub(super) struct Claim {
 #[derive(Clone, Copy, Default)]
 struct Reservation {
     op: u32,
-    /// How often the spare has been reserved.
+    /// How often this update of unknown outcome has been reserved.
     times: u32,
 }
 
@@ -54,10 +54,11 @@ pub(super) struct Blame {
 #[derive(Default)]
 pub(super) struct Spares {
     pub(super) classes: Vec<SpareClass>,
-    /// Classes by value, in the order of their first calls.
+    /// For each value, the classes of unknown updates that write it, in the order of their first
+    /// calls.
     leading_to: FxHashMap<u64, Vec<usize>>,
     leading_from: FxHashMap<u64, Vec<usize>>,
-    /// The writes that are not spent, each with its class.
+    /// The writes of unknown outcome that are still unused, each with its class.
     writes: BTreeSet<(u32, usize)>,
     reserved: FxHashMap<Spare, Reservation>,
     /// The unknown updates that have been used, in the order of their use.
@@ -112,8 +113,9 @@ impl Spares {
         self.writes.range(..(called, 0)).map(|&(_, class)| class)
     }
 
-    /// Whether a class has an available member among the first `called` operations. If not, its
-    /// last spent member is added to `blame`.
+    /// Whether `class` has an unknown update among the first `called` operations that is neither
+    /// used nor reserved for later. If not, its last used update is added to `blame` as a cause of
+    /// the failure.
     pub(super) fn has_left(&self, class: usize, called: u32, blame: &mut Blame) -> bool {
         let SpareClass { members, spent, .. } = &self.classes[class];
         let next = Spare {
@@ -134,8 +136,9 @@ impl Spares {
         self.reserved.get(&spare).copied().unwrap_or_default()
     }
 
-    /// The claims of `op` on a class with no available member: on the last spent member and on the
-    /// next one, as far as they are among the first `called` operations.
+    /// The requests to reserve an unknown update of `class` for `op`, which found none available.
+    /// They name the last used update and the next one, if those are among the first `called`
+    /// operations.
     pub(super) fn claims(&self, class: usize, called: u32, op: u32) -> impl Iterator<Item = Claim> {
         let SpareClass { members, spent, .. } = &self.classes[class];
         (spent.saturating_sub(1)..=*spent)
@@ -195,12 +198,16 @@ impl Spares {
         spare.rank < self.classes[spare.class].spent
     }
 
+    /// Whether all unknown updates whose lack caused an earlier dead end are used up now too, so
+    /// that the search would fail again.
     pub(super) fn are_spent(&self, blame: &Blame) -> bool {
         blame.spares.iter().all(|&spare| self.is_spent(spare))
     }
 }
 
 impl Blame {
+    /// Records that the failed search needed this already used update. Only the latest update of
+    /// each class is kept, because they are used in order.
     pub(super) fn add(&mut self, spare: Spare) {
         match self
             .spares
@@ -217,8 +224,8 @@ impl Blame {
         }
     }
 
-    /// Adjusts the blame for backtracking over one use of `class`, after which one member fewer is
-    /// spent. Returns whether the blame included the class.
+    /// Adjusts these causes of a failure when the search backtracks over one use of an unknown
+    /// update from `class`. Returns whether the failure depended on that class.
     pub(super) fn before_spending(&mut self, class: usize) -> bool {
         let Ok(at) = self
             .spares

@@ -1,8 +1,8 @@
 //! Decides when an operation may have a bridge: a chain of unknown updates that makes it legal.
 //!
-//! A bridge also covers up a wrong guess about completed operations. That is the fastest way on,
-//! but its spares may be missed thousands of calls later. So each further attempt looks longer for
-//! a way without them.
+//! A chain of unknown updates can also cover up a wrong guess about completed operations. That is
+//! the fastest way on, but those updates may be needed thousands of calls later. So each further
+//! attempt searches longer without them.
 
 use crate::search::lazy::arithmetic::Arithmetic;
 use crate::search::lazy::position::Walker;
@@ -15,17 +15,18 @@ const MOST_STALLED_STEPS: u64 = 512;
 const GROWTH: u64 = 4;
 
 pub(super) struct Thrift {
-    /// The steps without progress after which an operation gets bridges.
+    /// The steps without progress after which an operation may use updates of unknown outcome.
     patience: u64,
     may_bridge: Vec<bool>,
-    /// The furthest return that the search has reached since its last reservation.
+    /// The furthest return that the search has reached since it last reserved an unknown update and
+    /// restarted.
     pub(super) furthest: u32,
     stage: ThriftStage,
-    /// The steps that had been taken when the stage began.
+    /// The step count when the search last made progress or entered a new stage.
     since: u64,
 }
 
-/// The operations that were allowed bridges to get past the furthest return.
+/// Which operations may use updates of unknown outcome to get the search past its furthest return.
 #[derive(Clone, Copy)]
 enum ThriftStage {
     Nothing,
@@ -34,7 +35,8 @@ enum ThriftStage {
 }
 
 impl Thrift {
-    /// Starts with no bridges allowed, or with all of them if `patience` is 0.
+    /// Initially no operation may use updates of unknown outcome, unless `patience` is 0; then all
+    /// may.
     pub(super) fn new(patience: u64, operations: usize) -> Self {
         Thrift {
             patience,
@@ -53,18 +55,21 @@ impl Thrift {
         }
     }
 
+    /// Whether the search may use updates of unknown outcome to make `op` legal.
     pub(super) fn may_bridge(&self, op: u32) -> bool {
         self.may_bridge[op as usize]
     }
 
-    /// Whether only reserving an unknown update can resolve the next stall. The first attempt
-    /// reserves none, because it has spent far more of them than it needed.
+    /// Whether all nearby operations may already use unknown updates, so that only reserving one
+    /// can help a stuck search. It is false in the first attempt, which uses far more of them than
+    /// it needs.
     pub(super) fn is_last_stage(&self) -> bool {
         self.patience > 0 && matches!(self.stage, ThriftStage::AllNear)
     }
 
-    /// Whether the search may go back to a position. If it went far back while bridges are still
-    /// withheld, the next stage would use up its steps on the way forward.
+    /// Whether the search may backtrack to `position`. While the use of unknown updates is
+    /// restricted, it stays near its furthest return, or the next stage would spend its steps on
+    /// getting back there.
     pub(super) fn may_go_back_to(&self, position: u32) -> bool {
         matches!(self.stage, ThriftStage::AllNear) || position + RESTART_DISTANCE >= self.furthest
     }
@@ -89,8 +94,9 @@ impl Thrift {
         steps - self.since > allowed
     }
 
-    /// Allows bridges for the operation at the furthest return, and the next time for all near it.
-    /// Returns the position to restart from, or `None` if both were tried.
+    /// When the search is stuck, lets the operation at the furthest return use updates of unknown
+    /// outcome, and the next time all operations near it. Returns the position to restart from, or
+    /// `None` if both were tried.
     pub(super) fn allow_more_bridges(
         &mut self,
         walker: &Walker<'_, Arithmetic>,

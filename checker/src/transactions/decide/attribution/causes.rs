@@ -1,4 +1,5 @@
-//! Which versions an open read may have seen, given the sessions and the real time of a level.
+//! Lists the versions that a read which found nothing may have seen, given a level's session and
+//! real-time order.
 //!
 //! An open read found nothing, and several versions could be the cause, such as two deletes of its
 //! key.
@@ -7,7 +8,7 @@ use testimony_history::compact::absences::Absence;
 use testimony_history::compact::transactions::NONE;
 use testimony_history::{Level, Precedence, Rule, Transactions};
 
-/// The causes of the absences of a history, at one level.
+/// Finds the versions that can explain each read that found nothing, at one isolation level.
 pub(crate) struct Causes<'a> {
     history: &'a Transactions,
     level: Level,
@@ -50,7 +51,8 @@ impl<'a> Causes<'a> {
         }
     }
 
-    /// The latest writer of the key that an open read must not miss.
+    /// For an ambiguous read that found nothing, the latest writer of its key that the level orders
+    /// before it. The read cannot have seen a version from before that writer.
     pub(crate) fn overwriter(&self, absence: &Absence) -> Option<u32> {
         let rule = self.level.rule();
         let reader = absence.transaction;

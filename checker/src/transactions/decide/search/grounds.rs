@@ -1,4 +1,5 @@
-//! Why the search holds something: the guesses that it rests on, and the transactions that show it.
+//! Justifications (grounds) for the search's conclusions: the guesses that each depends on, and the
+//! transactions that show it.
 
 use crate::transactions::decide::meter::number;
 
@@ -9,11 +10,11 @@ struct Ground {
     premises: Vec<u32>,
 }
 
-/// All grounds so far, by number.
+/// The justifications of all conclusions that the search has drawn, by number.
 #[derive(Default)]
 pub(super) struct Grounds {
     all: Vec<Ground>,
-    /// Roughly the memory of the grounds, and of the choices that rest on them.
+    /// The approximate memory of all justifications, and of the choices that depend on them.
     pub(super) bytes: usize,
 }
 
@@ -47,7 +48,8 @@ impl Grounds {
         &self.all[ground as usize].guesses
     }
 
-    /// Turns the ground of a contradiction into one against its latest guess, which it returns.
+    /// Removes and returns the latest guess behind a contradiction. The remaining justification
+    /// `ground` then proves that guess wrong.
     pub(super) fn blame(&mut self, ground: u32) -> Option<u32> {
         self.all[ground as usize].guesses.pop()
     }

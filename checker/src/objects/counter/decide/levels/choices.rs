@@ -12,7 +12,7 @@ use crate::decide::monotone::Height;
 /// The largest difference between two observed values for which subset sums are computed.
 const MOST_RISE: Height = 1 << 16;
 
-/// Adds that make up a difference.
+/// A set of adds whose sum is the difference between two consecutive observed values.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Choice {
     pub(super) adds: Vec<u32>,

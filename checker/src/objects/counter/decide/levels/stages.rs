@@ -14,7 +14,7 @@ pub(super) struct BlindAdd {
     pub(super) op: u32,
     /// The amount, which is positive.
     pub(super) amount: Height,
-    /// The places of its call and its return.
+    /// The places of the add's call and return on the timeline.
     pub(super) call: u32,
     pub(super) end: u32,
 }
@@ -43,7 +43,7 @@ pub(super) struct Stages {
     pub(super) adds: Vec<BlindAdd>,
     /// The adds of unknown outcome, in the order of their calls.
     pub(super) spares: Vec<BlindAdd>,
-    /// The places in `spares` of each amount.
+    /// For each amount, the indices in `spares` of the unknown adds with that amount.
     pub(super) spares_by_amount: BTreeMap<Height, Vec<u32>>,
     /// The operations that can take effect at any time.
     pub(super) indifferent: Vec<Point>,

@@ -1,4 +1,4 @@
-//! The search state before a stage.
+//! The search state between two observed values of the counter.
 
 use super::choices::Choice;
 use super::stages::Stages;

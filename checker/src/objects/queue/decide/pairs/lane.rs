@@ -20,7 +20,7 @@ pub(super) struct LaneOp {
     pub(super) op: u32,
     /// The value's number; [`EMPTY`] if there was none.
     pub(super) value: u32,
-    /// The places of its call and its return. Values that are there from the start have places of
+    /// The places of the operation's call and return on the timeline. Initial values have places of
     /// their own, before all events.
     pub(super) call: u32,
     pub(super) end: u32,
@@ -47,7 +47,7 @@ pub(super) struct Lanes {
     pub(super) values: Vec<Balance>,
 }
 
-/// The operations on one value that must happen, by place in their lanes.
+/// The completed enqueues and dequeues of one value, as indices into the lists of [`Lanes`].
 #[derive(Debug, Default)]
 pub(super) struct Balance {
     /// Enqueues, and dequeues, in the order of their calls.
@@ -61,7 +61,7 @@ pub(super) struct Balance {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct DequeueReturn {
     pub(super) end: u32,
-    /// The dequeue's index in its lane.
+    /// The dequeue's index in [`Lanes::dequeues`].
     pub(super) at: u32,
     /// The value's enqueues called minus its dequeues returned, at this return or any later one,
     /// whichever is least. Enqueues of unknown outcome count.
@@ -173,9 +173,9 @@ impl Lanes {
 /// can be next, and then waits until it happens.
 #[derive(Clone, Debug)]
 pub(super) struct Progress {
-    /// How many operations have been admitted.
+    /// How many operations, in call order, the search has applied or may apply next.
     pub(super) called: u32,
-    /// The admitted operations that have not happened, in the order of their calls.
+    /// The operations that the search may apply next, in call order.
     pub(super) waiting: Vec<u32>,
 }
 

@@ -11,9 +11,9 @@ use crate::spec::partition::narrow;
 pub(super) struct PairState {
     pub(super) enqueues: Progress,
     pub(super) dequeues: Progress,
-    /// The point of the last enqueue.
+    /// The linearization point of the last enqueue.
     pub(super) in_from: u32,
-    /// The point of the last dequeue.
+    /// The linearization point of the last dequeue.
     pub(super) out_from: u32,
     /// How many of the completed dequeues have happened.
     pub(super) dequeued: u32,
@@ -34,7 +34,7 @@ pub(super) struct DequeueMove {
 /// The enqueue that a dequeue is paired with.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum From {
-    /// An enqueue that must happen.
+    /// A completed enqueue or an initial value, by its index in [`Lanes::enqueues`].
     Lane(u32),
     /// The next unused enqueue of the value that has an unknown outcome.
     Spare,
@@ -221,6 +221,8 @@ impl PairState {
             .all(|value| self.has_enough(value, lanes))
     }
 
+    /// Whether enough copies of `value` are enqueued in time for each remaining dequeue that
+    /// returned it.
     fn has_enough(&self, value: u32, lanes: &Lanes) -> bool {
         let balance = &lanes.values[value as usize];
         let spares = &lanes.spares[value as usize];
@@ -344,6 +346,8 @@ impl PairState {
         matching_enqueues
     }
 
+    /// Lists the moves in which a dequeue finds the queue empty, after dequeues of unknown outcome
+    /// have removed the values that must be gone.
     fn list_empty(&self, lanes: &Lanes, moves: &mut Vec<DequeueMove>) {
         let deadline = self.dequeues.deadline(&lanes.dequeues);
         let from = self.in_from.max(self.out_from);

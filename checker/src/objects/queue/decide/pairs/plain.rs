@@ -1,8 +1,8 @@
 //! Lists the moves without the pruning rules, for confirming a counterexample.
 //!
-//! Two things stay, since they cost no order: an unknown dequeue takes nothing that an unknown
-//! enqueue gave, for without the two the rest is as it was; and an operation that can have found
-//! the queue empty when another did has found it so, which changes nothing either.
+//! Two prunings remain, because they lose no order. An unknown dequeue never takes the value of an
+//! unknown enqueue, since both can be dropped. Dequeues that can find the queue empty at the same
+//! point all do so there.
 
 use super::lane::{EMPTY, Lanes, NONE};
 use super::moves::{DequeueMove, From, PairState};
@@ -43,6 +43,7 @@ impl PairState {
         moves
     }
 
+    /// Whether `value` has an unused enqueue of unknown outcome.
     fn has_spare(&self, value: u32, lanes: &Lanes) -> bool {
         let first = lanes.first_spare[value as usize];
         let count = lanes.spares[value as usize].len();

@@ -52,7 +52,7 @@ struct OpenAfterEvent {
 struct OpenOnElement {
     slot: u32,
     effect: SetEffect,
-    /// The place of its return.
+    /// The place of the operation's return on the timeline.
     end: u32,
 }
 
@@ -168,7 +168,8 @@ impl Outlooks {
         Some(after).filter(|&after| after != NONE)
     }
 
-    /// The outlook after an operation saw whether the element is there.
+    /// Narrows an element's possible states to those in which it is present (`there`) or absent;
+    /// `None` if none is left.
     pub(super) fn seen(&mut self, outlook: u32, there: bool) -> Option<u32> {
         if let Some(&seen) = self.seen.get(&(outlook, there)) {
             return Some(seen).filter(|&seen| seen != NONE);
@@ -208,7 +209,7 @@ impl Outlooks {
         used.min().unwrap_or(0)
     }
 
-    /// How many outlooks were met.
+    /// How many distinct sets of possible states have been computed.
     pub(super) fn met(&self) -> usize {
         self.known.len()
     }

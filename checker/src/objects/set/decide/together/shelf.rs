@@ -3,7 +3,7 @@
 
 use crate::search::table::Interner;
 
-/// A row, or a branch of it.
+/// The id of a tree that stores an array, or of a subtree. A leaf is the stored number itself.
 pub(super) type Node = u32;
 
 /// Arrays of one length, stored as binary trees that share equal subtrees.
