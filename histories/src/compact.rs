@@ -172,7 +172,7 @@ impl CompactHistory {
         self.rows.is_empty()
     }
 
-    /// The object that the clients used.
+    /// The model of the object that the clients called, such as a register or a queue.
     pub fn model(&self) -> Model {
         self.model
     }
@@ -188,8 +188,8 @@ impl CompactHistory {
         &self.rows
     }
 
-    /// Pairs of an operation and the earlier one that it comes after although positions do not say
-    /// so, in the order of the first; see [`Operation::after`].
+    /// Ordering constraints that the positions do not imply, as pairs of a later and an earlier
+    /// operation, sorted by the later one. See [`Operation::after`].
     pub fn links(&self) -> &[(u32, u32)] {
         &self.after
     }
@@ -277,8 +277,9 @@ impl CompactHistory {
         }
     }
 
-    /// Some operations as a history of their own, in the order of their calls. `numbers` rise. A
-    /// link to an operation that is left out is taken over from it. O(k) for k operations.
+    /// Copies the operations with the ascending `numbers` into a history of their own. An `after`
+    /// link to an operation that is left out is replaced by that operation's own link. O(k) for k
+    /// operations.
     pub fn select(&self, numbers: &[u32]) -> RecordedHistory {
         let operations = numbers.iter().map(|&number| {
             let mut operation = self.operation(number as usize);
@@ -294,6 +295,8 @@ impl CompactHistory {
         RecordedHistory::from_operations(operations.collect()).of_clients(self.clients.clone())
     }
 
+    /// The earlier operation that this one must follow although their positions do not say so, if
+    /// any.
     fn link(&self, number: usize) -> Option<u32> {
         let at = self
             .after
@@ -412,7 +415,7 @@ impl CompactHistory {
         }
     }
 
-    /// Numbers the events of operations in the order of the file, as far as it shows.
+    /// Sorts all calls and completions by line and index, and records their origins in that order.
     fn number_events(&mut self, history: &RecordedHistory) {
         let operations = history.operations();
         let calls = (0..)
@@ -448,7 +451,7 @@ fn fate(outcome: &Outcome<Answer>) -> (Fate, Option<&Value>) {
     }
 }
 
-/// The fate that an answer shows, and the value that it tells.
+/// The outcome of a completed operation with this answer, and the value that it returned.
 pub(crate) fn completed(answer: &Answer) -> (Fate, Option<&Value>) {
     match answer.swapped {
         Some(true) => (Fate::Swapped, None),
@@ -498,7 +501,7 @@ impl Action {
         }
     }
 
-    /// The action that a function is, if it is a resolved one.
+    /// The action for a function; `None` for an increment, a decrement or an unknown name.
     pub fn of(function: &Function) -> Option<Self> {
         Some(match function {
             Function::Read => Action::Read,

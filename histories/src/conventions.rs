@@ -113,8 +113,8 @@ impl Conventions {
         self
     }
 
-    /// The clocks of different processes may be apart by so many nanoseconds: each operation is
-    /// taken to last that much longer at both ends. It becomes the header's `clock-error`.
+    /// Sets how far the clocks of different processes may be apart. Each operation is taken to last
+    /// that much longer at both ends. The value becomes the header's `clock-error`.
     #[must_use]
     pub fn clock_error(self, nanoseconds: u64) -> Self {
         Conventions {

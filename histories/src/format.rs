@@ -192,7 +192,8 @@ fn read_foreign(
             .map(|settled| ParsedFile::Settled(settled.into()));
     }
     let mut raw = Raw::new(format, options, conventions)?;
-    // The conventions form keys and transactions, for every format.
+    // Fields for the key or the transaction may be named in any format, since `conventions` reads
+    // them.
     let names_fields = |entry: &Entry| match entry {
         Entry::Fields(part, ..) => !matches!(part, Part::Key | Part::Transaction),
         _ => false,
@@ -266,7 +267,8 @@ pub fn write(recording: &Recording, format: Format, out: &mut impl io::Write) ->
     write_to_any(recording, format, out)
 }
 
-/// Not generic, so that writing is compiled here, for speed, and not with each caller.
+/// Does the work of [`write()`]. It is not generic, so that it is compiled in this crate, for
+/// speed, and not with each caller.
 fn write_to_any(
     recording: &Recording,
     format: Format,

@@ -91,7 +91,7 @@ pub struct Intake {
     pub recording: CompactRecording,
     /// Whether the format can state an initial value, so that objects start empty if none is given.
     pub tells_initial: bool,
-    /// Whether the order of its events is that of clocks, which may have been apart.
+    /// Whether the file's events are ordered by timestamps, whose clocks may have been apart.
     pub is_by_clocks: bool,
     /// How the file was interpreted; `None` for an unambiguous format without user instructions.
     pub account: Option<Account>,
@@ -119,11 +119,11 @@ impl Intake {
 /// Where the model of a history comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ModelFrom {
-    /// The options of the reader.
+    /// The caller gave the model in the reader's options.
     Options,
-    /// The file's header.
+    /// The file's header names the model.
     Header,
-    /// The functions that were called.
+    /// The model was inferred from the functions that clients called.
     Functions,
 }
 
@@ -139,7 +139,7 @@ pub enum CompactError {
     /// The file's events contradict each other or the model.
     #[error(transparent)]
     History(#[from] HistoryError),
-    /// Neither the options nor the header say what it is a history of, nor do its functions.
+    /// Neither the options nor the header name a model, and the functions called suggest none.
     #[error("the file names no model")]
     NoModel,
     /// The file names no model, and calls a function that no model has.
@@ -221,7 +221,8 @@ enum Attempt {
     Suggests(Model),
 }
 
-/// Not generic, so that reading is compiled here, for speed, and not with each caller.
+/// Makes one attempt to read the file, which may end by suggesting another model. It is not
+/// generic, so that it is compiled in this crate, for speed, and not with each caller.
 fn read_once<'a>(
     open: &mut dyn FnMut() -> io::Result<Box<dyn Read + Send + 'a>>,
     options: &CompactOptions,
@@ -250,7 +251,8 @@ fn read_once<'a>(
             lines.header.set_clock_error(conventions.clock_error);
         }
         match lines.read(options, suggested) {
-            // A block does not know the first time of its file, by which all are shifted.
+            // Negative times are shifted by the file's first time, which a block does not know. So
+            // start again and read the file as a whole.
             Err(CompactError::Read(error)) if below_zero(&error.problem).is_some() => {
                 source = open()?;
                 start = beginning(&mut source)?;

@@ -46,7 +46,8 @@ struct Pairing<'a> {
     operations: Vec<Operation<Call, Answer>>,
     /// The invocation of each operation.
     invocations: Vec<usize>,
-    /// The process that called each operation, by the code of its life.
+    /// The code of the process that called each operation. A process gets a new code after an
+    /// unknown outcome.
     callers: Vec<u32>,
     processes: Processes,
     drains: Drains,

@@ -40,7 +40,8 @@ pub struct Stamp {
 pub struct Reply {
     /// The call's outcome.
     pub ending: Ending,
-    /// How many requests it sent; more than one only under the same session and sequence number.
+    /// How many requests the client sent for the call. Retries must have the same session and
+    /// sequence number.
     pub attempts: u32,
     /// The node that answered.
     pub node: Option<Arc<str>>,

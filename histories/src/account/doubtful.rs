@@ -14,7 +14,8 @@ use crate::value::Value;
 /// A field is taken for a counter once the updates of clients have raised it this many times.
 const RISES_MIN: u64 = 3;
 
-/// The concept that a doubtful name refers to.
+/// What an ambiguous field name suggests: a place, as `target` does, or a position, as `index`
+/// does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Doubtful {
     Place,
@@ -39,12 +40,13 @@ impl Doubtful {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Look {
     Object,
-    /// `north` and `user:1001` may be either.
+    /// A name such as `north` or `user:1001`, which may be an object's or a node's.
     Either,
     Node,
 }
 
 impl Look {
+    /// Guesses from its spelling whether a value names a node, as `us-east-1` does, or an object.
     pub(crate) fn of(value: &Value) -> Self {
         let Value::Str(text) = value else {
             return Look::Object;
@@ -77,8 +79,8 @@ impl Look {
     }
 }
 
-/// How the numbers in a field move. A count or a version rises with each update of a client, and
-/// reads seldom lag behind it. A key comes back.
+/// Tracks whether a field's numbers rise or repeat. A counter or a version rises with each update
+/// of a client, and reads seldom lag behind it. The values of a key repeat.
 #[derive(Default)]
 pub(super) struct Movement {
     /// For each client, the greatest number so far and that of its latest update.

@@ -1,4 +1,4 @@
-//! Keeps the account while a file is read, and knows what each word for an outcome means.
+//! Counts a file's incomplete records while it is read, and looks up the meaning of outcome words.
 
 use std::cell::RefCell;
 use std::sync::{Arc, Mutex};
@@ -17,10 +17,10 @@ use crate::reading::outcomes::{
 /// The limit on distinct outcome words that are tracked. Errors that contain an id all differ.
 const WORDS_MAX: usize = 256;
 
-/// The limit on unfamiliar words that get a doubt of their own.
+/// How many unfamiliar outcome words are each reported as a separate ambiguity.
 const LISTED_MAX: usize = 8;
 
-/// Why a record counts as it does.
+/// Why a record is counted as failed, unknown or left out.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Why {
     /// The file's format states the outcome, as `:fail` does.
@@ -80,7 +80,7 @@ struct RecordGroup {
 
 /// Collects the [`Account`] of a file while the file is read.
 pub(crate) struct Ledger {
-    /// The reading that the user gave.
+    /// The user's instructions on how to read the file's fields and words.
     pub(crate) told: Reading,
     pub(crate) account: Account,
     meanings: FxHashMap<Arc<str>, Option<Meaning>>,
@@ -89,7 +89,8 @@ pub(crate) struct Ledger {
     /// The words that the user explained, and that a record has had.
     met: RefCell<Vec<Box<str>>>,
     pub(crate) operations: MetNames,
-    /// The types of events, which the parser of EDN resolves by itself.
+    /// The user-defined event types that occurred in the file. The EDN parser resolves them by
+    /// itself.
     pub(crate) types: MetNames,
     /// The fields that a reader of records has met.
     pub(crate) fields: Vec<Arc<str>>,
@@ -137,7 +138,7 @@ impl Ledger {
         self.account.reading.infer(entry);
     }
 
-    /// Notes a doubt, unless the user has settled it.
+    /// Records an ambiguity in how to read the file, unless the user's reading already resolves it.
     pub(crate) fn doubt(&mut self, doubt: Doubt) {
         let entry = doubt.as_read.as_ref().unwrap_or(&doubt.otherwise);
         if matches!(entry, Entry::Ignore(_)) || !self.told.settles(entry) {
@@ -176,7 +177,8 @@ impl Ledger {
         meaning
     }
 
-    /// How to read a word that is not familiar where it stands.
+    /// The meaning of an unrecognised outcome word: the one that the user gave, or else "unknown
+    /// outcome".
     pub(crate) fn unfamiliar(&self, word: Arc<str>) -> (Meaning, Why) {
         let told = self.told_meaning(&word);
         match told.or_else(|| self.told_meaning(UNFAMILIAR)) {
@@ -199,6 +201,8 @@ impl Ledger {
         group.records += 1;
     }
 
+    /// The usage statistics of an unfamiliar outcome word. Words beyond [`WORDS_MAX`] share one
+    /// entry.
     fn uses(&mut self, word: &Arc<str>, line: u32) -> &mut Uses {
         let is_told_apart = self.unfamiliar.len() < WORDS_MAX || self.unfamiliar.contains_key(word);
         let word = if is_told_apart {
@@ -234,7 +238,9 @@ impl Ledger {
         self.uses(word, line).is_beside_success = true;
     }
 
-    /// Closes the account. `has_completed` says whether any call of a function did.
+    /// Finishes the [`Account`]: adds a doubt for the plausible meanings of unfamiliar outcome
+    /// words, and a warning for each group of incomplete records. `has_completed` says whether any
+    /// call of a function completed.
     pub(crate) fn close(mut self, has_completed: impl Fn(&Function) -> bool) -> Account {
         let mut words: Vec<(Arc<str>, Uses)> = self.unfamiliar.into_iter().collect();
         words.sort_by_key(|(word, uses)| (uses.line, Arc::clone(word)));

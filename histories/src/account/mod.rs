@@ -28,13 +28,13 @@ pub struct Account {
     pub groups: Vec<Warning>,
     /// The fields that hold values and were not read.
     pub unread: Vec<Arc<str>>,
-    /// The fields that are read, but not on the updates that have a value in them too.
+    /// The fields that are read on some operations, but whose values on updates are not.
     pub partly_read: Vec<Arc<str>>,
     /// The other ways to read the file that are plausible.
     pub doubts: Vec<Doubt>,
     /// One operation of each function.
     pub examples: Vec<Example>,
-    /// The entries that the user gave, and that apply to no record.
+    /// The entries of the user's reading that match no record of the file.
     pub idle: Vec<Entry>,
     /// The lines on which another run may begin, as where the times of its clients begin anew.
     pub restarts: Vec<u32>,
@@ -85,11 +85,11 @@ pub struct Example {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DraftReading {
-    /// The fields that have a part.
+    /// The fields whose role, such as key or value, was recognised.
     pub reading: Reading,
     /// The parts that every history needs, and that no field has.
     pub lacking: Vec<Part>,
-    /// The other fields.
+    /// The fields whose role was not recognised.
     pub unread: Vec<Arc<str>>,
     /// Whether the file is EDN without calls, so that the draft fits only its records as JSON.
     pub needs_json: bool,
@@ -109,9 +109,10 @@ pub struct Doubt {
     pub otherwise: Entry,
     /// The entry of a reading that confirms the meaning that was used.
     pub as_read: Option<Entry>,
-    /// Doubts that this one stands for, to be tried only if this one changes the verdict.
+    /// The more specific doubts that this doubt combines. They are tried only if it changes the
+    /// verdict.
     pub narrower: Vec<Doubt>,
-    /// Further entries that would settle the doubt, but are too unlikely to be tried.
+    /// Further reading entries that would resolve the ambiguity, but are too unlikely to be tried.
     pub further: Vec<Entry>,
 }
 
@@ -119,15 +120,17 @@ pub struct Doubt {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Concern {
-    /// A pass.
+    /// The other reading may turn a pass into a violation.
     Pass,
-    /// Every pass, whatever the other reading shows: answers or orders were lost.
+    /// No pass can be trusted, whatever the other reading shows, because answers or orders were
+    /// lost.
     Untested,
-    /// A violation.
+    /// The other reading may make a violation disappear.
     Violation,
-    /// Any verdict about a promise that names a duration.
+    /// The other reading may change any verdict on a promise with a duration, such as bounded
+    /// staleness.
     Durations,
-    /// Any verdict about a promise or level that follows each client.
+    /// The other reading may change any verdict that depends on each client's order of calls.
     Sessions,
 }
 
@@ -144,6 +147,7 @@ impl Doubt {
         }
     }
 
+    /// Sets the entry with which the user can confirm the meaning that was used.
     pub(crate) fn confirmed_by(self, entry: Entry) -> Self {
         let as_read = Some(entry);
         Doubt { as_read, ..self }

@@ -57,9 +57,9 @@ impl Disagreements {
     }
 }
 
-/// Finds the lines on which the times or the indices of events begin anew, as those of another run
-/// do. Threads log a little out of order, and the joined files of several clients each begin early,
-/// so it takes a process that goes back itself.
+/// Finds the lines on which the times or indices of events start again, which suggests that another
+/// run begins. A restart counts only if a single process goes back, because threads log a little
+/// out of order, and the joined files of several clients each begin early.
 #[derive(Default)]
 pub(crate) struct Restarts {
     pub(crate) lines: Vec<u32>,

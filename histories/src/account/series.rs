@@ -21,7 +21,7 @@ struct ValueBlock {
 /// The evidence on whether an unread field numbers test runs or holds times.
 #[derive(Default)]
 pub(super) struct Series {
-    /// The block of the latest call.
+    /// The current run of consecutive calls with the same value in the field.
     block: Option<ValueBlock>,
     /// The values of the blocks that have ended.
     ended: FxHashSet<Value>,
@@ -32,7 +32,7 @@ pub(super) struct Series {
     clients: FxHashMap<Process, i128>,
     greatest: Option<i128>,
     is_no_time: bool,
-    /// Whether a number is below one of an earlier line.
+    /// Whether the field, read as a time, ever falls from one line to a later one.
     disagrees: bool,
     /// Whether a client has a number twice or begins with 0 or 1, as counts of its calls do.
     may_count: bool,
@@ -52,6 +52,8 @@ impl Series {
         }
     }
 
+    /// Extends the current block of calls with equal values, or starts a new block. Notes whether
+    /// time restarts there, and whether an earlier value comes back.
     fn note_block(&mut self, value: &Value, time: Option<u64>) {
         self.calls += 1;
         match &mut self.block {
@@ -106,8 +108,8 @@ impl Series {
         self.restarts
     }
 
-    /// Whether events without a time have numbers that may be times, in another order than their
-    /// lines.
+    /// Whether the field may hold timestamps that order the events differently from their lines.
+    /// `names_time` says that the field's name suggests a time.
     pub(super) fn orders_otherwise(&self, names_time: bool) -> bool {
         !self.is_no_time
             && self.has_completions

@@ -1,4 +1,5 @@
-//! The fields that a reading gives no part, and which of them may plausibly have one.
+//! Gathers statistics on a file's unread fields, and raises a doubt for each that may hold a key, a
+//! time, an outcome or a value.
 
 use std::sync::Arc;
 
@@ -20,21 +21,22 @@ use crate::reading::outcomes::{Meaning, lists, looks_like_failure, word_of};
 use crate::reading::outcomes::{is_plain_ack, is_zero};
 use crate::value::Value;
 
-/// A field with more values than these does not mark outcomes.
+/// A field with more distinct values than this is not taken for a mark of outcomes.
 const VALUES_MAX: usize = 8;
 
 /// How many calls are sampled for the statistics of a field.
 const SAMPLED_CALLS: u64 = 10_000;
 
-/// With fewer calls, a field of nodes may explain a stale read by chance. With more, it does so
-/// only if no value ever got from one node to another.
+/// How many calls a file needs before a field that may name nodes is tried as a key. With fewer,
+/// the field may explain a stale read by chance. With more, it does so only if no value ever got
+/// from one node to another.
 const CALLS_TO_TELL: u64 = 20;
 
 /// The kind of operation whose record carries a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecordClass {
     Update,
-    /// A read with an answer that no program would write in place of none.
+    /// A read with a real answer, and not a default such as null or 0.
     Answered,
     /// A read with no answer, or with null, 0 or the empty text.
     Unanswered,
@@ -122,7 +124,8 @@ impl Profile {
                 })
     }
 
-    /// Doubts a field that may tell several runs apart, or that may hold the times of events.
+    /// Reports an ambiguity if an unread field may tell several runs apart, or may hold the times
+    /// of events.
     fn doubt_series(&self, name: &Arc<str>, file: &FileFacts, ledger: &mut Ledger) {
         let words = words(name);
         let has = |list| words.iter().any(|word| lists(list, word));
@@ -209,6 +212,8 @@ impl Profile {
         self.calls > 0 || !self.values.is_empty()
     }
 
+    /// Whether the name and values of this unread field fit a key, and not a client, a node or a
+    /// counter.
     fn may_be_key(&self, name: &str, file: &FileFacts) -> bool {
         let words = words(name);
         let has = |list| words.iter().any(|word| lists(list, word));
@@ -439,7 +444,8 @@ pub(crate) fn names_no_object(value: &Value) -> bool {
     }
 }
 
-/// Notes each plausible part of the unread fields as a doubt.
+/// Reports an ambiguity for each role, such as key or answer, that an unread field may plausibly
+/// have.
 pub(crate) fn doubt_all(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledger: &mut Ledger) {
     let keys = fields
         .iter()
@@ -490,7 +496,8 @@ pub(crate) fn doubt_all(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledg
             may_name_answer(name),
             profile.by_class[RecordClass::Update as usize] == 0,
         ];
-        // That a field's values explain every read is a sign too.
+        // One sign suffices to doubt a violation: if the field's values explain every read, that is
+        // a second sign that it holds the answers.
         let concerns = match signs {
             [true, true] => &[Concern::Pass, Concern::Violation][..],
             [false, false] => &[],
@@ -507,7 +514,8 @@ pub(crate) fn doubt_all(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledg
     }
 }
 
-/// Whether a field may hold what is written: reads do not have it, and it tells no node or time.
+/// Whether a field may hold the arguments of writes: only updates have it, and its name suggests no
+/// node or time.
 fn may_name_argument(name: &str, profile: &Profile) -> bool {
     let is_body = words(name).iter().any(|word| lists(OF_BODIES, word));
     profile.updates == profile.calls && (is_body || may_name_answer(name))

@@ -1,7 +1,6 @@
 //! The lists of words by which a reader guesses what an unread field holds.
 //!
-//! Spaces separate the words of a list. The names of parts and of outcomes are no guesses, and
-//! stand in `reading`.
+//! Spaces separate the words of a list. The known names of fields and outcomes are in `reading`.
 
 /// Words for where a call went: to a node, or to an object.
 pub(crate) const PLACES: &str = "target addr address endpoint region zone site instance";
@@ -22,7 +21,7 @@ pub(crate) const NO_KEY: &str = "node server host hostname replica leader follow
     term ballot view version ver revision rev etag lsn offset zxid size bytes len length crc hash \
     checksum note notes comment remark phase stage consistency mode level cached status code rack \
     batch cpu hops replicas";
-/// Words in the names of fields that tell where a key lives.
+/// Words in the names of fields that may hold a key or its namespace.
 pub(crate) const OF_KEYS: &str = "key table bucket namespace ns collection db database schema \
     keyspace tenant column family cf field prefix";
 /// Names of fields that nearly always hold a namespace of keys.

@@ -21,9 +21,9 @@ pub(crate) use queries::{Queries, Query};
 pub struct Absence {
     /// The transaction that read.
     pub transaction: u32,
-    /// How many steps of the transaction come before it.
+    /// How many steps of the transaction come before the read.
     pub place: u32,
-    /// The read. Its version is [`NONE`] if it is open.
+    /// The read. Its version is [`NONE`] if several versions could explain it.
     pub step: Step,
     class: u32,
 }
@@ -40,13 +40,15 @@ pub(crate) struct PendingAbsence {
 #[derive(Clone, Debug)]
 struct AbsenceClass {
     predicate: u32,
-    /// The versions that explain these reads and that other transactions may see, sorted by writer.
+    /// The versions in which the reads find nothing and that other transactions may see, sorted by
+    /// writer.
     causes: Vec<u32>,
-    /// The versions that explain these reads, but are intermediate or come from a failed writer.
+    /// The versions in which the reads find nothing, but that are intermediate or have a failed
+    /// writer.
     dirty: Vec<u32>,
 }
 
-/// The absences of a history, by transaction.
+/// A history's reads that found nothing, sorted by transaction.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Absences {
     all: Vec<Absence>,
@@ -58,12 +60,13 @@ pub(crate) struct Absences {
 }
 
 impl Transactions {
-    /// All absences, by transaction.
+    /// The reads that found nothing and that the initial state alone does not explain, by
+    /// transaction.
     pub fn absences(&self) -> &[Absence] {
         &self.absences.all
     }
 
-    /// The absences of a transaction, each with its number.
+    /// A transaction's reads that found nothing, each with its index in [`Transactions::absences`].
     pub fn absences_of(&self, reader: u32) -> impl DoubleEndedIterator<Item = (usize, &Absence)> {
         let all = self.absences();
         let before = |end: u32| all.partition_point(|absence| absence.transaction < end);
@@ -115,7 +118,8 @@ impl Transactions {
         }
     }
 
-    /// The steps of a transaction, with each open read for which `seen` has a version.
+    /// The steps of a transaction, including each ambiguous read for which `seen` chooses a
+    /// version.
     fn steps_seeing(&self, transaction: u32, seen: &[u32]) -> Vec<Step> {
         let mut steps = self.steps(transaction).to_vec();
         for (at, open) in self.open_reads(transaction).rev() {
@@ -128,8 +132,8 @@ impl Transactions {
         steps
     }
 
-    /// The history in which each open read saw the version that `seen` has under its number. A read
-    /// with [`NONE`] is left out. O(n).
+    /// A copy of the history in which each ambiguous read saw the version that `seen` has at the
+    /// read's index. A read with [`NONE`] there is left out. O(n).
     #[must_use]
     pub fn seeing(&self, seen: &[u32]) -> Self {
         let mut history = self.clone();

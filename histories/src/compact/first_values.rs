@@ -7,7 +7,8 @@ use crate::models::micro::Verb;
 use crate::value::Value;
 
 impl Transactions {
-    /// The first values that the answers suggest. See [`Transactions::assume_first_values`].
+    /// Each key with the initial value that its reads suggest. See
+    /// [`Transactions::assume_first_values`].
     pub(crate) fn suggested_first_values(&self) -> Vec<(Value, Value)> {
         let seeds = self.seeds();
         let seeded = (0..seeds.len()).filter(|&key| seeds[key] != NONE);
@@ -45,7 +46,8 @@ impl Transactions {
         }
     }
 
-    /// By key: the version that it started as, or [`NONE`].
+    /// Infers each key's initial version: a value or list prefix that reads saw and no transaction
+    /// wrote. A key without one gets [`NONE`].
     fn seeds(&self) -> Vec<u32> {
         let mut seeds: Vec<Option<u32>> = vec![None; self.keys.len()];
         // For each list element, caches the end of the list's prefix that no transaction wrote.

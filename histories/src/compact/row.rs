@@ -11,7 +11,7 @@ pub struct Row {
     pub called: Position,
     /// When the operation returned; [`NEVER`] for an unknown outcome.
     pub returned: Position,
-    /// The object that it was called on; [`ValueId::ABSENT`] is the history's only one.
+    /// The operation's key; [`ValueId::ABSENT`] if the history has only one object.
     pub key: ValueId,
     /// The operation's argument; of a compare-and-set the old value.
     pub argument: ValueId,

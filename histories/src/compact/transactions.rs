@@ -64,8 +64,8 @@ pub struct Span {
 pub struct Step {
     /// The key, above a bit that changes from one query to the next and three bits for the verb.
     packed: u32,
-    /// The version that it made or read. An answer that contradicts the links between elements
-    /// has a number beyond all versions; [`Transactions::elements`] knows it.
+    /// The version that the step wrote or read. A list read that contradicts the order of elements
+    /// in other reads gets a number beyond all versions, which [`Transactions::elements`] resolves.
     pub version: u32,
 }
 
@@ -101,7 +101,7 @@ impl Step {
             && (self.packed ^ next.packed) & 8 == 0
     }
 
-    /// The number of its key.
+    /// The number of the step's key.
     #[inline]
     pub fn key(self) -> usize {
         (self.packed >> 4) as usize
@@ -132,7 +132,7 @@ impl Step {
 pub struct Version {
     /// The element or value; null for a delete, and for an initial state without a first value.
     pub value: ValueId,
-    /// The transaction that wrote it, or [`NONE`].
+    /// The transaction that wrote this version, or [`NONE`].
     pub writer: u32,
     /// The version that an answer showed before this element, or [`NONE`].
     pub previous: u32,
@@ -158,9 +158,11 @@ pub struct Transactions {
     pub(crate) versions: Vec<Version>,
     pub(crate) keys: Vec<Key>,
     pub(crate) values: Values,
-    /// Answers that contradict the links between elements, numbered down from `NONE - 1`.
+    /// The list reads that contradict the order of elements in other reads, numbered down from
+    /// `NONE - 1`.
     pub(crate) odd: Vec<Vec<u32>>,
-    /// Transactions with a predicate, which their steps cannot restore.
+    /// The micro-operations of each transaction with a predicate read, which its steps cannot
+    /// restore.
     pub(crate) selecting: FxHashMap<u32, Vec<Micro>>,
     pub(crate) has_predicates: bool,
     pub(crate) absences: Absences,
@@ -267,7 +269,7 @@ impl Transactions {
         self.origins.index(transaction as usize)
     }
 
-    /// Whether an answer contradicts the links between elements.
+    /// Whether any list read contradicts the order of elements in another read.
     pub fn has_odd_answers(&self) -> bool {
         !self.odd.is_empty()
     }
@@ -277,12 +279,12 @@ impl Transactions {
         self.has_predicates
     }
 
-    /// The first values that were stated.
+    /// The initial values that were stated for keys.
     pub fn first_values(&self) -> &FirstValues {
         &self.first_values
     }
 
-    /// Whether a version stands for a whole answer that lacks the first elements of its list.
+    /// Whether a version stands for a list read that lacks the key's stated initial elements.
     pub fn lacks_first_elements(&self, key: usize, version: u32) -> bool {
         let key = self.keys[key];
         let known = self.versions.get(version as usize);

@@ -31,16 +31,16 @@ impl ValueId {
 /// that are small for their number are found through an array instead of a hash table.
 #[derive(Clone, Debug)]
 pub struct Values {
-    /// By number: an integer, or the place of another value among `others`.
+    /// For each id, the integer itself, or else the value's index in `others`.
     plain: Vec<i64>,
-    /// By number: whether the value is among the others, a bit each.
+    /// A bit for each id, set if the value is not an integer and so is stored in `others`.
     is_other: Vec<u64>,
     /// Values that are no integers.
     others: Vec<Value>,
-    /// The numbers of small integers from 0 on.
+    /// The id of each small non-negative integer, indexed by the integer.
     small: Vec<ValueId>,
-    /// The numbers of all other values, with their hashes: to hash a million lists again whenever
-    /// the table grows would take as long as to read them.
+    /// The ids of all values except small integers, with their hashes. To hash a million lists
+    /// again whenever the table grows would take as long as to read them.
     table: HashTable<(ValueId, u32)>,
     /// How many integers are in the table.
     large: usize,
@@ -239,7 +239,8 @@ fn hash(value: &impl Hash) -> u32 {
     ((wide ^ wide << 32) >> 32) as u32
 }
 
-/// The table looks at the lowest and at the highest bits of a hash.
+/// Repeats a 32-bit hash in both halves, because the hash table uses the lowest and the highest
+/// bits.
 fn widened(hash: u32) -> u64 {
     u64::from(hash) << 32 | u64::from(hash)
 }

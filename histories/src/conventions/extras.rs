@@ -1,5 +1,5 @@
-//! The fields of a record that its reader gave no part: marks of outcomes, parts of the key, the
-//! name of a transaction, and those that stay unread.
+//! Tracks the extra fields of records, which may mark an outcome, belong to the key, name a
+//! transaction, or stay unread.
 
 use std::sync::Arc;
 
@@ -41,13 +41,16 @@ pub(super) struct Extras {
     pub(super) transaction: Option<Arc<str>>,
     /// The name of the field that holds answers. A write's answer is treated as an extra field.
     pub(super) answer: Option<Arc<str>>,
-    /// Whether any field stays on updates until their rules are known.
+    /// Whether any extra field must stay on updates until the end of the file, when its role is
+    /// inferred.
     carries: bool,
-    /// Whether any field tells versions, which stay on reads too.
+    /// Whether any extra field seems to hold versions, so that it must stay on reads too.
     has_versions: bool,
 }
 
 impl Extras {
+    /// The entry for an extra field, which is classified when it first appears. Returns `None` for
+    /// a field beyond [`FIELDS_MAX`], unless the reading names it.
     fn field(
         &mut self,
         name: &Arc<str>,
@@ -98,7 +101,7 @@ impl Extras {
         self.fields.last_mut()
     }
 
-    /// The field of answers.
+    /// The name of the field that holds answers; `result` by default.
     pub(super) fn answer(&self) -> Arc<str> {
         self.answer.clone().unwrap_or_else(|| "result".into())
     }

@@ -37,10 +37,10 @@ pub(super) struct Glance {
     /// Where the first transaction stands.
     pub(super) transaction: Option<Place>,
     pub(super) audits: Audits,
-    /// Whether any pair is neither a nemesis's nor a transaction as our format has it.
+    /// Whether any operation is neither a nemesis's nor a transaction in our own format.
     pub(super) has_unusual_transactions: bool,
     pub(super) functions: FxHashMap<Function, Calls>,
-    /// The clients with names, and the number of the first pair of each.
+    /// Each named client, with the number of its first operation.
     pub(super) named: FxHashMap<Arc<str>, u32>,
     pub(super) keys: Signs,
     /// The shapes of whole values at index 0, and of the `v` in `[k v]` at index 1.
@@ -80,6 +80,8 @@ fn whole_and_unkeyed(value: &Value) -> [&Value; 2] {
 }
 
 impl Glance {
+    /// Adds one operation to the facts from which the file's model, keys and value shapes are
+    /// inferred.
     pub(super) fn see(&mut self, number: u32, pair: &Pair, is_of_client: bool) {
         self.has_unusual_transactions =
             self.has_unusual_transactions || !transactions::is_usual(pair);
@@ -150,7 +152,8 @@ impl Glance {
         }
     }
 
-    /// Looks at a read with an argument, which the reads of registers do not have.
+    /// Notes the first read that asks for several keys or for a list, as no read of a register
+    /// does.
     fn see_read_argument(&mut self, asked: &Value, end: &Placed) {
         let place = || end.place(|columns| columns.value);
         match (whole_and_unkeyed(asked)[1], &end.event.value) {
@@ -170,6 +173,7 @@ impl Glance {
         }
     }
 
+    /// Samples an update's argument, both whole and as the `v` of `[k v]`.
     fn see_update(&mut self, call: &Event, end: Option<&Event>) {
         let told = call
             .value

@@ -23,7 +23,8 @@ pub(super) struct Messages {
 }
 
 impl Messages {
-    /// Gives an event the fields that our format has for it. Returns whether it is kept.
+    /// Converts a Kafka or echo event to the fields of our format. Returns false if the event is to
+    /// be dropped.
     pub(super) fn unwrap(
         &mut self,
         placed: &mut Placed,
@@ -114,7 +115,7 @@ fn take_seek(event: &mut Event, flag: &str) -> bool {
     true
 }
 
-/// Maelstrom records the whole body of the reply.
+/// Takes the echoed value out of the reply, whose whole body Maelstrom records.
 fn unwrap_echo(event: &mut Event) {
     if event.result.is_some() {
         return;

@@ -41,7 +41,8 @@ pub(super) struct Outcomes {
     pub(super) may_be_steps: bool,
     /// Whether the operation that is being concluded is a write with a condition.
     pub(super) is_conditional: bool,
-    /// The first read that was left out for an outcome that may as well be its answer.
+    /// The first read that was left out for an unfamiliar outcome word, which may really be its
+    /// answer.
     pub(super) misread: Option<WordAt>,
     lock_words: FirstWords,
     /// The words that were read as "no such key", and may be about something else.
@@ -88,7 +89,7 @@ pub(super) fn answer(end: &Event) -> Option<&Value> {
     }
 }
 
-/// Whether a completion has an answer that no program would write in place of none.
+/// Whether a completion has a real answer, and not a default such as null or 0.
 pub(super) fn is_answered(end: &Event) -> bool {
     answer(end).is_some_and(|answer| !is_zero(answer))
 }
@@ -164,7 +165,8 @@ impl Outcomes {
         }
     }
 
-    /// Completes an operation if its outcome is an answer, or else says how it counts and why.
+    /// Marks a completion `ok` if its outcome amounts to an answer, as "no such key" does for a
+    /// read. Otherwise returns whether it counts as failed or unknown, and why.
     #[inline]
     fn complete(
         &mut self,
@@ -221,6 +223,8 @@ impl Outcomes {
         None
     }
 
+    /// Marks a completion `fail` or `info`, counts it, and notes an unfamiliar outcome word for
+    /// later doubts.
     fn leave_incomplete(
         &mut self,
         end: &mut Event,
@@ -329,7 +333,9 @@ impl Outcomes {
         None
     }
 
-    /// A client that catches a time-out may forget to change the type of its event.
+    /// The outcome that the user gave for an `ok` event with a timeout error. Without one, notes
+    /// the event for a doubt, since a client that catches a timeout may forget to change the
+    /// event's type.
     fn of_error_beside_ok(&mut self, end: &Event, line: u32, ledger: &Ledger) -> SuggestedOutcome {
         if self.are_ours {
             return None;
@@ -401,7 +407,8 @@ impl Outcomes {
                 doubt(word, Concern::Violation, [Meaning::Failed, Meaning::Absent]);
             }
         }
-        // Go says "empty" with `ok` false. A file that has null for that needs no other way.
+        // Go reports an empty queue with `ok` false. If the file has null answers, those mean
+        // "empty" instead.
         if !shapes.reads_null() {
             for word in &self.dequeue_errors.words {
                 doubt(word, Concern::Pass, [Meaning::Absent, Meaning::Unknown]);
@@ -415,7 +422,8 @@ impl Outcomes {
         }
     }
 
-    /// Doubts the successes that come with a time-out, or with an unfamiliar word of a lock.
+    /// Reports an ambiguity for each `ok` event with a timeout error, and each unfamiliar answer to
+    /// an acquire. They may not be real successes.
     pub(super) fn doubt_successes(&self, ledger: &mut Ledger) {
         for WordAt { word: mark, line } in &self.timeouts_of_oks.words {
             let question = "the event is of the type ok, and yet has an error".to_owned();

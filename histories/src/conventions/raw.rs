@@ -129,7 +129,7 @@ impl<'a> Raw<'a> {
         })
     }
 
-    /// Takes a whole recording of a format that says what each part is.
+    /// Takes a whole recording in an unambiguous format, for which nothing has to be inferred.
     pub(crate) fn take_settled(&mut self, recording: Recording) -> Result<(), ReadError> {
         self.shape = RecordShape::Settled;
         self.order = recording.order;
@@ -147,7 +147,8 @@ impl<'a> Raw<'a> {
         Ok(())
     }
 
-    /// The reader has put the key into the events, so that no field is left to form it.
+    /// Notes that the reader has put the key into the events, so that no extra fields have to form
+    /// it.
     pub(crate) fn has_read_the_key(&mut self) {
         self.extras.key.clear();
     }
@@ -291,6 +292,8 @@ impl<'a> Raw<'a> {
         self.conventions.model.or(self.header.model)
     }
 
+    /// Pairs an event with the open call of its process and stores both, or keeps it as the new
+    /// open call.
     fn pair(&mut self, slot: &mut Option<Placed>, said: SuggestedOutcome) -> Result<(), ReadError> {
         let Some(placed) = slot else { return Ok(()) };
         let index = if placed.is_indexed {
@@ -322,7 +325,8 @@ impl<'a> Raw<'a> {
             self.spare.push(pair);
             return stored;
         }
-        // Two open calls of one process are an error where events are paired into operations.
+        // Store a call that is still open without a completion. Building the history reports the
+        // error later.
         if let Some((number, mut pair)) = open {
             self.store(number, &mut pair, None)?;
         }
@@ -358,6 +362,7 @@ impl<'a> Raw<'a> {
         Ok(())
     }
 
+    /// Decides an operation's outcome, adds it to the file's statistics, and packs it.
     fn store(
         &mut self,
         number: u32,
@@ -398,7 +403,7 @@ impl<'a> Raw<'a> {
                 .value
                 .take_if(|value| matches!(value, Value::Int(_)));
         }
-        // These models have answers to writes.
+        // A user's own model and the watch model judge the answers of writes.
         if is_whole || !matches!(model, Some(Model::Own | Model::Watch)) {
             let is_judged =
                 model == Some(Model::Own) && pair.events().any(|placed| removes(&placed.event.f));
@@ -417,7 +422,8 @@ impl<'a> Raw<'a> {
         Some(expected)
     }
 
-    /// Gives the completion its kind, and looks at the fields that have no part.
+    /// Decides whether an operation ended `ok`, `fail` or `info`, and adds its extra fields to
+    /// their statistics.
     fn conclude(&mut self, number: u32, pair: &mut Pair, mut said: SuggestedOutcome) {
         let is_foreign = self.shape != RecordShape::Settled;
         let f = if is_foreign {
@@ -501,7 +507,7 @@ impl<'a> Raw<'a> {
     }
 }
 
-/// Our format has an index of its own, beside which no further field can have that name.
+/// Drops an extra field called `index`, which would clash with our format's own `index`.
 fn drop_index(event: &mut Event) {
     let extra = event.extra.take().into_iter().flatten();
     let kept: Extra = extra.filter(|(name, _)| &**name != "index").collect();

@@ -55,9 +55,9 @@ pub(super) struct Rules {
     answers: Option<AnswerFacts>,
     pub(super) failed_cas: Option<FailedCas>,
     pub(super) clauses: Option<Clauses>,
-    /// The pairs whose answers may come from an expiry.
+    /// The numbers of the operations that may have found their key expired.
     expired: FxHashSet<u32>,
-    /// The fields that stayed on events only for these rules.
+    /// The extra fields that events kept only for inference, and lose once the rules are applied.
     pub(super) carried: Vec<Arc<str>>,
 }
 
@@ -72,7 +72,7 @@ impl Rules {
         Ok(self.split.is_keyed)
     }
 
-    /// Infers whether values stand behind versions, and how answers are wrapped.
+    /// Infers whether values have the form `[version value]`, and how answers are wrapped.
     pub(super) fn infer_values(
         &mut self,
         shapes: &[Shapes; 2],
@@ -131,7 +131,8 @@ impl Rules {
         }
     }
 
-    /// The value in the answer of an update, if that is a text of the shape that reads have.
+    /// Unwraps an update's textual answer, such as `Some(5)`, with the pattern that is used for
+    /// reads.
     pub(super) fn unwrapped(&self, answer: &Value) -> Option<Value> {
         match answer {
             Value::Str(_) => wrappers::inside(answer, self.member.as_ref()?),
@@ -183,8 +184,8 @@ impl Rules {
         Ok(unlearnt)
     }
 
-    /// Additions whose field of answers only repeats their amounts may echo them. But they may
-    /// also each have found 0, as they do if every update is lost.
+    /// Doubts a pass if the answer of every addition equals its amount. The answers may be echoes,
+    /// but they may also be new totals, if every update was lost and each addition found 0.
     pub(super) fn doubt_echoes(&mut self, field: Arc<str>, ledger: &mut Ledger) {
         let Some(answers) = &mut self.answers else {
             return;

@@ -1,5 +1,5 @@
-//! A file that has been read to its end: its events get their order, its rules are inferred, and
-//! its account is closed.
+//! Finishes reading a foreign file: orders its events, infers how to convert them, and sums up how
+//! it was read.
 
 mod examples;
 
@@ -99,7 +99,8 @@ impl Raw<'_> {
         } else {
             self.infer(&mut events)?
         };
-        // The usual transactions need only numbers for their clients, and so they stay packed.
+        // Transactions that already have our format need only numbers for their clients, so they
+        // stay packed.
         let are_usual = !self.glance.has_unusual_transactions && self.extras.key.is_empty();
         let are_usual = are_usual && transaction.is_none() && !self.conventions.is_excerpt;
         if is_txn && is_foreign && are_usual {
@@ -216,6 +217,7 @@ impl Raw<'_> {
         }
     }
 
+    /// Raises a doubt if the timestamps order the operations differently from the lines.
     fn doubt_lines(&mut self) {
         let mut orders = Disagreements::default();
         let mut open = vec![None; self.packed.processes.len()];
@@ -250,7 +252,8 @@ impl Raw<'_> {
         if self.format == Format::PorcupineKv || self.starts_as_empty_text {
             header.model.get_or_insert(Model::Kv);
             let shapes = &self.glance.shapes[0];
-            // Where an absent key reads as nil, it is some other system's history.
+            // Porcupine's map returns only strings, so any other answer means that keys need not
+            // start as "".
             if header.initial.is_some() || (self.glance.gets_no_text && !self.starts_as_empty_text)
             {
                 return;
@@ -301,8 +304,8 @@ impl Raw<'_> {
         }
     }
 
-    /// Finds the entries of the user that apply to no record. One that only repeats what a word
-    /// means anyway is none of them, so that a printed reading fits the next file too.
+    /// Finds the entries of the user's reading that match no record. An entry that only repeats a
+    /// word's default meaning is not reported, so that a printed reading fits the next file too.
     fn find_idle_entries(&mut self) {
         let ledger = &self.ledger;
         let has_field = |name: &Arc<str>| self.extras.has(name) || ledger.fields.contains(name);
@@ -346,7 +349,7 @@ impl Raw<'_> {
         self.ledger.account.idle.extend(idle);
     }
 
-    /// Evidence names events by their index, so no two may share one.
+    /// Renumbers all events if two share an index, because evidence names events by their index.
     fn renumber_repeated(&mut self, events: &mut Events) {
         if self.indices_rise {
             return;
@@ -405,7 +408,8 @@ impl Raw<'_> {
             rules.doubt_echoes(self.extras.answer(), &mut self.ledger);
         }
         if self.shape != RecordShape::Settled {
-            // A file in which reads return null has its way to say "no such key".
+            // If reads return null for a missing key, their unclear errors do not mean "no such
+            // key".
             let shapes = &self.glance.shapes[usize::from(is_keyed)];
             let unclear = if shapes.reads_null() {
                 Vec::new()
@@ -468,8 +472,8 @@ impl Raw<'_> {
         self.warnings.extend(warning);
     }
 
-    /// The names of clients. Whole operations have been given processes since, in the order of
-    /// their calls: `a`, and `a/2` where the operations of `a` overlap.
+    /// The names of all client processes. In a file of whole operations they include added
+    /// processes, such as `a/2` where the operations of `a` overlap.
     fn with_further_processes<'n>(
         &self,
         names: impl Iterator<Item = &'n Arc<str>>,

@@ -36,7 +36,7 @@ pub(super) fn is_transaction_event(event: &Event) -> bool {
     calls && (names_one || event.value.as_ref().is_some_and(has_steps)) && !is_nemesis(event)
 }
 
-/// Whether [`settle`] would change nothing in a pair but the number of its client.
+/// Whether an operation already has our format, so that [`settle`] would only number its client.
 pub(super) fn is_usual(pair: &Pair) -> bool {
     let is_usual = |event: &Event| {
         let has_steps = match (&event.value, event.kind) {
@@ -163,8 +163,8 @@ fn unused_processes(events: &[Event]) -> impl Iterator<Item = Process> + use<> {
         .filter(move |process| !used.contains(process))
 }
 
-/// A transaction without a process is a session of its own, and its completion is the event that
-/// repeats its micro-operations.
+/// Gives each transaction without a process a new process of its own. A completion is matched to
+/// the call with the same micro-operations.
 fn number_unnamed(recording: &mut Recording) {
     let unnamed = unnamed_process();
     let mut unused = unused_processes(&recording.events);
@@ -246,8 +246,8 @@ fn split_key(event: &mut Event) {
     }
 }
 
-/// An excerpt of Jepsen's long fork has the reads alone. Its workload writes each key once, in a
-/// transaction of its own, at a time that the file does not tell.
+/// Adds the writes that an excerpt of Jepsen's long fork test lacks, since it has only the reads.
+/// That workload writes each key once, in a transaction of its own, at an unknown time.
 fn add_writers(recording: &mut Recording) {
     let answers = recording
         .events

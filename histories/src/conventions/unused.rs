@@ -77,8 +77,8 @@ impl Raw<'_> {
         Ok(())
     }
 
-    /// The fields that events have only for the rules of updates. Others stay as they were
-    /// recorded, where a file's further fields are kept.
+    /// The extra fields to remove from events once the conditions and answers of updates have been
+    /// read. Other extra fields stay as recorded, if the file's extra fields are kept.
     pub(super) fn carried(&self) -> Vec<Arc<str>> {
         let drops_all = self.shape == RecordShape::Operations || self.conventions.drops_extras;
         let is_read = |name: &str| self.ledger.account.reading.clause_of(name).is_some();
@@ -89,7 +89,7 @@ impl Raw<'_> {
                     || matches!(usage.role, Role::Answers | Role::Told(_)))
         });
         let mut carried: Vec<_> = carried.map(|(name, _)| Arc::clone(name)).collect();
-        // The field of answers has no usage if it is ignored.
+        // An ignored field of answers is missing from `usages`, so add it separately.
         carried.extend(
             Some(self.extras.answer())
                 .filter(|name| self.extras.has(name) && self.shape != RecordShape::Settled),
@@ -97,7 +97,8 @@ impl Raw<'_> {
         carried
     }
 
-    /// Doubts the values of locks and of increments, and reads that may all be misread.
+    /// Raises a doubt if a lock call's value may be the lock's name, if an increment's value may be
+    /// the new total, or if no read completed and an outcome word may be a read's answer.
     fn doubt_functions(&mut self, is_keyed: bool) {
         if let Some(line) = self.glance.locks.may_be_keys()
             && !is_keyed
@@ -181,7 +182,8 @@ impl Raw<'_> {
         }
     }
 
-    /// Doubts what was left unread, and refuses fields that the user named and the file lacks.
+    /// Reports the ambiguities that unread fields leave, and fails if the user named a field that
+    /// the file lacks.
     pub(super) fn doubt_fields(&mut self, is_keyed: bool, is_txn: bool) -> Result<(), ReadError> {
         let is_of_records = matches!(self.shape, RecordShape::Events | RecordShape::Operations);
         let mut named = self.extras.key.iter().chain(&self.extras.transaction);
@@ -207,7 +209,8 @@ impl Raw<'_> {
         fields.retain(|&(field, _)| {
             reading.clause_of(field).is_none() && !matches!(&**field, PUT_IF_ABSENT | GET_AND_SET)
         });
-        // Fields that may be clauses of updates already have their doubts, and get no others.
+        // Fields that may hold an update's condition or answer were already checked for ambiguity,
+        // so skip them.
         let is_of_cas = |named: Named| matches!(named.part, Part::Old | Part::New);
         let (partly, fields): (Vec<_>, Vec<_>) = fields.into_iter().partition(|&(field, _)| {
             *field == answers || reading.part_of(field).is_some_and(is_of_cas)

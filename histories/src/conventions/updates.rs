@@ -25,7 +25,7 @@ use crate::reading::fields::words;
 use crate::reading::outcomes::{denies, is_plain_ack, is_zero, lists, truth};
 use crate::value::Value;
 
-/// The limit on distinct [`Denial`]s that get a doubt.
+/// How many distinct answers that may mean "this write had no effect" are reported as ambiguous.
 const DENIALS_MAX: usize = 8;
 
 /// The answers to the completed updates of a file.
@@ -40,7 +40,7 @@ pub(super) struct Updates {
     has_plain_acks: bool,
     /// Whether a write or a removal says whether it swapped.
     pub(super) has_flags: bool,
-    /// Whether a write without a condition was answered with 1, and with more.
+    /// Whether any unconditional write was answered with 1, and whether any with a greater number.
     has_one: bool,
     has_more: bool,
     /// Whether a write has a name like that of Java's `putIfAbsent`, which answers with the value
@@ -71,7 +71,8 @@ struct Replies {
     has_values: bool,
     /// Whether any answer is the value that its update expected.
     has_expected: bool,
-    /// The first line without an answer, and the first of a write for an absent key only.
+    /// The first line of a conditional update without an answer, and of a put-if-absent without
+    /// one.
     silent: Option<u32>,
     silent_if_absent: Option<u32>,
 }
@@ -215,7 +216,8 @@ impl Updates {
         }
     }
 
-    /// Looks at an update that has been concluded. `expected` is its condition, if it has one.
+    /// Adds an update's answer to the file's statistics. `expected` is the update's condition, if
+    /// it has one.
     pub(super) fn see(&mut self, pair: &Pair, expected: Option<&Value>, answers: &str) {
         let Some(first) = pair.events().next() else {
             return;
@@ -245,6 +247,7 @@ impl Updates {
         }
     }
 
+    /// Notes the answer of an unconditional write, and counts those that may mean "had no effect".
     fn see_plain(&mut self, answer: &Value, line: u32) {
         self.has_one |= *answer == Value::Int(1);
         self.has_more |= matches!(answer, Value::Int(2..));

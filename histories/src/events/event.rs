@@ -36,7 +36,7 @@ pub enum Kind {
 pub struct Call {
     /// The function called.
     pub f: Function,
-    /// The object it was called on; absent means the history's only object.
+    /// The key that the function was called on; `None` if the history has only one object.
     pub key: Option<Value>,
     /// The operation's argument, if the function has one.
     pub value: Option<Value>,
@@ -84,7 +84,7 @@ pub struct Event {
     pub result: Option<Value>,
     /// The node that was asked.
     pub node: Option<Arc<str>>,
-    /// Why it failed, or why its outcome is unknown.
+    /// Why the operation failed, or why its outcome is unknown.
     pub error: Option<Value>,
     /// Keys that the format does not know; they survive a round trip.
     pub extra: Option<Extra>,

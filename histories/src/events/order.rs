@@ -49,8 +49,8 @@ pub(crate) struct Raise {
     latest: Option<u64>,
     /// The processes that returned at the latest time.
     returned: Returned,
-    /// Whether an event without a time follows the latest time: an equal time behind it would draw
-    /// it into the tie.
+    /// Whether an event without a time came after the latest time. The next time must then be
+    /// higher, or that event would count as concurrent with both neighbours.
     untimed: bool,
 }
 

@@ -141,13 +141,13 @@ impl Header {
         self.set("real-time", Value::Bool(false));
     }
 
-    /// The value of a key that has no field.
+    /// The value of a header key for which the struct has no field of its own.
     pub fn get(&self, key: &str) -> Option<&Value> {
         let entry = self.extra.iter().find(|(name, _)| **name == *key);
         entry.map(|(_, value)| value)
     }
 
-    /// Sets a key that has no field, such as a bank's `total`.
+    /// Sets a header key for which the struct has no field of its own, such as a bank's `total`.
     pub fn set(&mut self, key: &str, value: Value) {
         self.extra.retain(|(name, _)| **name != *key);
         self.extra.push((Arc::from(key), value));

@@ -10,11 +10,11 @@ use crate::value::Value;
 /// says which node was behind; no verdict depends on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reach {
-    /// The system's name for the number.
+    /// The system's name for the number, such as `revision`.
     pub name: Arc<str>,
     /// The number as the system writes it, if not in decimal.
     written: Option<Arc<str>>,
-    /// The number.
+    /// The revision or offset that the node reported.
     pub number: u64,
     /// The name and identity of the number's scope, where a system can have several at once.
     /// Numbers of different scopes do not compare.
@@ -22,7 +22,7 @@ pub struct Reach {
 }
 
 impl Reach {
-    /// The field of a completion that holds its reach.
+    /// The name of the field in which a completion records its node's revision or offset.
     pub const KEY: &str = "reach";
     const RELAYED: &str = "relayed";
 
@@ -76,7 +76,7 @@ impl Reach {
         (Self::KEY.into(), Value::Map(entries.collect()))
     }
 
-    /// The reach of an event, if it has a readable one.
+    /// The revision or offset that a node reported with this event, if there is a readable one.
     pub fn of(event: &Event) -> Option<Self> {
         let extra = event.extra.as_deref()?;
         let (_, told) = extra.iter().find(|(key, _)| **key == *Self::KEY)?;

@@ -11,7 +11,7 @@ use crate::value::Value;
 /// The first line of a history file: what was recorded, and how. Every field may be absent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Header {
-    /// The object that the clients used.
+    /// The model of the object that the clients called, such as a register or a queue.
     pub model: Option<Model>,
     /// The value that each object starts with; absent means empty.
     pub initial: Option<Value>,
@@ -106,18 +106,18 @@ pub enum Warning {
     FreshProcess {
         /// The process in the file.
         process: u64,
-        /// The line of the first such invocation.
+        /// The first line on which a process called again after an unknown outcome.
         line: u32,
-        /// How many such invocations the history has, of any process.
+        /// How often any process called again after an unknown outcome.
         times: u64,
     },
     /// A named process called operations, as clients do, but only numbered processes are judged.
     NamedCaller {
         /// The name of the process.
         name: Arc<str>,
-        /// The line of the first such invocation.
+        /// The line of the first call by a named process.
         line: u32,
-        /// How many such invocations the history has, of any name.
+        /// How many calls all named processes made together.
         times: u64,
     },
     /// Clients with names were given numbers.
@@ -128,30 +128,30 @@ pub enum Warning {
     /// Calls whose argument was never recorded may have taken effect with any value. Each was given
     /// a value that was seen later. A pass is sound, but another value might explain a violation.
     UnlearntArguments {
-        /// The line of the first such call.
+        /// The line of the first call whose argument was never recorded.
         line: u32,
-        /// The `index` of each invocation.
+        /// The `index` of each call whose argument was never recorded.
         calls: Vec<u64>,
     },
     /// Compare-and-sets failed with an error that may, or may not, say that the value was another.
     SilentCas {
-        /// The line of the first such call.
+        /// The line of the first failed compare-and-set that may be a mismatch.
         line: u32,
-        /// How many such cases the file has.
+        /// How many failed compare-and-sets may be mismatches.
         times: u64,
     },
     /// Completions name a value other than their invocation's; the invocation's counts.
     ValueDiffers {
-        /// The line of the first such completion.
+        /// The line of the first completion whose value differs from its call's.
         line: u32,
-        /// How many such cases the file has.
+        /// How many completions have another value than their call.
         times: u64,
     },
     /// Lines of a log that are no events.
     LinesSkipped {
         /// The first skipped line.
         line: u32,
-        /// How many such cases the file has.
+        /// How many lines were skipped.
         times: u64,
     },
     /// The values of EDN were read as pairs of key and value.
@@ -160,23 +160,23 @@ pub enum Warning {
     StartsAsEmptyString,
     /// The file is no UTF-8 and was read as Windows-1252.
     CodePage {
-        /// The line of the first byte that shows it.
+        /// The line of the first byte that is not UTF-8.
         line: u32,
     },
     /// Operations without an explicit success: updates count as unknown, reads are left out.
     NoSuccess {
-        /// The line of the first such case.
+        /// The line of the first operation without an explicit success.
         line: u32,
-        /// How many such cases the file has.
+        /// How many operations have no explicit success.
         times: u64,
     },
     /// No record says that its operation succeeded; those that ended without an error count as
     /// completed.
     SuccessUntold {
-        /// The line of the first such case.
+        /// The line of the first record that states no outcome.
         line: u32,
     },
-    /// Records have names that are no parts of an operation.
+    /// Records have fields that were not read.
     NamesUnread {
         /// The first few unread field names.
         names: Vec<Arc<str>>,
@@ -190,23 +190,23 @@ pub enum Warning {
     },
     /// The transactions are a part of a longer history.
     Excerpt {
-        /// How many values are read that only a transaction outside it can have written.
+        /// How many values were read that only a transaction outside the excerpt can have written.
         earlier: u64,
     },
     /// The file does not state the unit of its times.
     TimesWithoutUnit {
-        /// The line of the first such case.
+        /// The line of the file's first event or operation.
         line: u32,
         /// The unit that was assumed.
         unit: &'static str,
     },
     /// A client does several things at a time; each counts as done by a process of its own.
     CallsOverlap {
-        /// The first such client.
+        /// The first client whose operations overlap.
         client: Arc<str>,
-        /// The line of the first such operation.
+        /// The line of the first operation that overlaps another of its client.
         line: u32,
-        /// How many there are, of any client.
+        /// How many operations overlap another of their own client, over all clients.
         times: u64,
     },
     /// The clock is so coarse that most operations seem to be concurrent: whatever is found legal
@@ -214,14 +214,14 @@ pub enum Warning {
     MostlyConcurrent {
         /// How many completed operations have no order for want of a finer clock.
         concurrent: u64,
-        /// How many completed.
+        /// How many operations completed.
         operations: u64,
     },
     /// A key of the header that means nothing, and is close to one that does.
     MisspeltKey {
-        /// The key in the file.
+        /// The misspelt key, as the header has it.
         found: Arc<str>,
-        /// The key that it is close to.
+        /// The known header key that the misspelt one resembles.
         known: &'static str,
     },
     /// Some records of a foreign file did not complete, for one reason.
@@ -230,9 +230,9 @@ pub enum Warning {
         counted: Counted,
         /// Why the records did not complete.
         reason: Arc<str>,
-        /// The line of the first such case.
+        /// The line of the first record that did not complete for this reason.
         line: u32,
-        /// How many such cases the file has.
+        /// How many records did not complete for this reason.
         times: u64,
     },
     /// Operations completed, and none of them is an update.
@@ -241,7 +241,7 @@ pub enum Warning {
     NotJudged(Arc<str>),
     /// An entry of a reading, or an option, applies to no record.
     IdleEntry(Arc<str>),
-    /// One operation of a foreign file.
+    /// Shows how one operation of a foreign file was interpreted.
     Example {
         /// The operation's records as they are written, each with its line.
         written: Vec<(u32, Arc<str>)>,
@@ -250,9 +250,9 @@ pub enum Warning {
     },
     /// Completions have an answer that the model does not give their function.
     AnswersUnjudged {
-        /// The first such line.
+        /// The line of the first completion whose answer is not judged.
         line: u32,
-        /// How many such cases the file has.
+        /// How many completions have an answer that is not judged.
         times: u64,
     },
 }

@@ -101,13 +101,14 @@ struct RecordCollector<'a, 'r> {
     /// Whether functions are numbers, as in Porcupine's map, in which each key starts as the empty
     /// string.
     are_numbered: bool,
-    /// Whether the first records have an operation. If not, markers may be misread operations.
+    /// Whether the first records have an operation. If not, records that seem to mark test phases
+    /// may be misread operations.
     has_operations: bool,
     /// Whether calls have the type `invoke`, as in Jepsen.
     are_invoked: bool,
     /// Whether any operation has a field for its end.
     has_ends: bool,
-    /// An unread field that may hold ends.
+    /// An unread field that may hold the end times of operations.
     possible_end: Option<Arc<str>>,
     /// Whether any record is of a compare-and-set.
     has_compared: bool,
@@ -166,7 +167,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 .iter_mut()
                 .for_each(|record| collector.layout.arrange(record));
             if let Some(mut returns) = collector.returns.clone() {
-                // An error is found again when the record is read.
+                // Ignore errors here; they are reported when the record is really read.
                 records
                     .iter_mut()
                     .for_each(|record| drop(returns.link(record)));
@@ -179,10 +180,12 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             .find(|record| record.called().is_some() && !self.is_marker(record));
         self.has_operations = are_events.is_some();
         let are_events = are_events.is_some_and(event::is_event);
-        // A later record may show how an earlier one is taken apart.
+        // Arrange the records again, since a later one may have shown how to split an earlier one's
+        // maps.
         records = arranged(self);
         if are_events {
-            // A completion that has only an id looks like a marker, but calls have that field too.
+            // A completion with only an id looks like a phase marker. Keep it if calls have the
+            // same field.
             let calls = records
                 .iter()
                 .filter(|record| event::invokes(record).is_some() && !self.is_marker(record));
@@ -262,7 +265,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         }
     }
 
-    /// Shows a record of the sample to the clock and to the outcomes.
+    /// Uses a sampled record to learn how the file spells times and outcomes.
     fn preview(&mut self, record: &Record, are_events: bool) {
         let Some(f) = &record.f else { return };
         self.raw.answers_updates |= !record.reads()
@@ -309,7 +312,8 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 self.leave_out(record)?;
                 let listed = self.raw.members.len();
                 self.take_settings(record);
-                // The whole record has been counted as left out.
+                // Do not list the record's fields as unread, since the whole record is counted as
+                // left out.
                 self.raw.members.truncate(listed);
                 return Ok(());
             };
@@ -329,7 +333,8 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         let told = &self.raw.ledger.told;
         let f = record.f.as_ref().map(Function::name);
         let is_skipped = f.is_some_and(|f| told.function(f) == Some(None));
-        // A header has the settings of its run, and a fault its nodes.
+        // Lists and maps are harmless in a header, which holds settings, and in a fault, which
+        // lists nodes.
         let may_have_data = self.first.is_none()
             || f.is_some_and(names_fault)
             || record.value(Part::Process).is_some();
@@ -338,7 +343,8 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             let is_data = match &cell.value {
                 Value::List(items) => !items.is_empty(),
                 Value::Map(members) => !members.is_empty(),
-                // An operation under other names has more parts than a phase that is called `read`.
+                // A word such as `read` suggests an operation only in a record with many fields. In
+                // a short one it may name a test phase.
                 Value::Str(text) => {
                     text.contains('{') || (record.cells.len() > 3 && names_operation(text))
                 }
@@ -420,7 +426,9 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         }
     }
 
-    /// The text has ended, or has an error. An error in an earlier record counts first.
+    /// Finishes the file: reads the records still held as the sample, checks the fields and times,
+    /// and raises the remaining doubts. An error in a held record takes precedence over one in
+    /// `read`.
     fn finish(mut self, read: Result<(), ReadError>) -> Result<(), ReadError> {
         self.take_sample()?;
         read?;
@@ -461,7 +469,8 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         raw.warnings.extend(unit.into_iter().chain(successes));
         for entry in self.layout.entries().entries() {
             let is_of_cas = matches!(entry, Entry::Fields(Part::Old | Part::Actual, ..));
-            // A printed reading must not answer the question whether the answers are only fillers.
+            // Leave a doubted answer field out of the printed reading, or reusing that reading
+            // would settle the doubt.
             let mut doubts = raw.ledger.account.doubts.iter();
             let is_doubted = matches!(entry, Entry::Fields(Part::Output, ..))
                 && doubts.any(|doubt| doubt.as_read.as_ref() == Some(entry));

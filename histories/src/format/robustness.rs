@@ -109,7 +109,7 @@ struct Translated {
     call: Event,
     ending: Kind,
     answer: Option<Value>,
-    /// The lease that it revokes.
+    /// The lease that the operation revokes.
     revokes: Option<Value>,
 }
 
@@ -300,7 +300,8 @@ impl Robustness {
         Ok(changes)
     }
 
-    /// A report does not say when a watch was opened, so it begins with its first response.
+    /// Adds a watch with the events that it received. A report does not say when a watch was
+    /// opened, so the operation begins with its first response.
     fn watch(&mut self, record: GoJson<'_>) -> Result<(), String> {
         let request = record.at("Request");
         let responses = record.at("Responses").items();

@@ -149,7 +149,8 @@ pub(super) fn pair(
     };
     let (transactions, recording) = match scanned {
         Some((transactions, recording)) => (Some(transactions), recording),
-        // The rows of a batch know only the words of the bundled objects.
+        // Batch rows hold only the functions of the bundled object models, so pair whole events
+        // instead.
         None if settled.is_unpacked() || matches!(model, Model::Own | Model::Txn) => {
             settled.unpack_all()?;
             (
@@ -206,6 +207,8 @@ fn in_batches(
     })
 }
 
+/// Unpacks all events in batches on several threads, and pairs them in order. Returns the count of
+/// failed compare-and-sets that may be mismatches.
 fn take_all(
     events: &Events,
     pairing: &mut ColumnPairing,

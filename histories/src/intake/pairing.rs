@@ -40,9 +40,9 @@ pub(crate) struct ColumnPairing {
     order: Order,
     history: CompactHistory,
     processes: Processes,
-    /// The last function that each life of a process called, by its code.
+    /// The function that each process called last, indexed by the process's code.
     words: Vec<Word>,
-    /// Values that came with open calls of functions that take none, by the same code.
+    /// The value of each open call whose function takes no argument, by process code.
     unused: FxHashMap<u32, Value>,
     drains: Drains,
     /// The initial value of every object.
@@ -425,7 +425,7 @@ impl ColumnPairing {
         Ok((fate, self.history.values.intern_some(told)))
     }
 
-    /// Evidence names events by their index, so no two may share one.
+    /// Renumbers all events if two share an index, because evidence names events by their index.
     fn renumber_repeated(&mut self) {
         let runs = self.history.origins.index_runs(self.events);
         let Some(repeated) = super::repeats::first_repeated(runs) else {

@@ -19,7 +19,7 @@ pub(crate) struct Batch {
     pub(crate) pairs: Vec<[Datum; 2]>,
     /// The events of processes with names, in order.
     pub(crate) named: Vec<Event>,
-    /// How many lines it has, blank ones included.
+    /// How many lines the block has, blank ones included.
     pub(crate) lines: u32,
     pub(crate) end: BatchEnd,
 }
@@ -27,22 +27,22 @@ pub(crate) struct Batch {
 /// How a block ends.
 #[derive(Debug, Default)]
 pub(crate) enum BatchEnd {
-    /// With a newline, or with nothing but white space behind it.
+    /// The block ends with a newline, perhaps followed by white space.
     #[default]
     Whole,
-    /// With a complete line that has no newline.
+    /// The block ends with a complete line that has no newline.
     NoNewline {
         /// The line, counted from 0 within the block.
         line: u32,
     },
-    /// With a line that breaks off.
+    /// The block ends with a line that breaks off.
     Torn {
-        /// The line.
+        /// The torn line, counted from 0 within the block.
         line: u32,
     },
-    /// With a line that cannot be read; nothing behind it was looked at.
+    /// Scanning stopped at a line that cannot be read.
     Bad {
-        /// The line.
+        /// The unreadable line, counted from 0 within the block.
         line: u32,
         error: LineError,
     },
@@ -107,7 +107,7 @@ impl Datum {
 }
 
 impl Batch {
-    /// The words that its clients call.
+    /// The set of functions that clients call in this batch.
     pub(crate) fn words(&self) -> Words {
         let mut words = Words::default();
         for row in self

@@ -68,7 +68,7 @@ impl Function {
     /// The number of variants.
     pub(super) const VARIANTS: usize = 27;
 
-    /// The number of its variant, as an index.
+    /// The index of the function's enum variant, for lookup tables.
     pub(super) const fn variant(&self) -> usize {
         match self {
             Function::Read => 0,

@@ -36,7 +36,7 @@ pub enum Precedence {
     Session,
     /// Real time between transactions that have a key in common.
     PerKey,
-    /// Real time.
+    /// A transaction comes after every one that returned before it was called.
     RealTime,
 }
 

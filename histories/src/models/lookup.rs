@@ -56,7 +56,7 @@ impl Model {
         self == Model::Txn
     }
 
-    /// Whether only a program of the user's own can judge it.
+    /// Whether histories of this model can be judged only by a user's model program.
     pub fn needs_program(self) -> bool {
         self == Model::Own
     }
@@ -70,7 +70,7 @@ impl Model {
         &ROWS[self as usize]
     }
 
-    /// The names of its functions, without synonyms.
+    /// The names of the model's functions, without synonyms.
     pub(crate) fn words(self) -> impl Iterator<Item = &'static str> {
         let names = self.row().functions.iter().map(|(f, ..)| f.name());
         names.chain(self.row().drains.then_some("drain"))

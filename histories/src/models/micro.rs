@@ -193,7 +193,7 @@ pub(crate) fn encode_rows(rows: impl IntoIterator<Item = (Value, Value)>) -> Val
 /// A condition on the value of a row. May gain variants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Predicate {
-    /// `true`.
+    /// `true`: matches every row.
     Any,
     /// `["=", value]`.
     Equals(Value),

@@ -135,7 +135,7 @@ impl Promise {
         matches!(self, Promise::AtLeastOnce | Promise::AtLeastOnceAcked)
     }
 
-    /// The time without updates and faults that it names for its final reads.
+    /// How long there must be no updates and faults before the final reads, if the promise says so.
     pub fn quiet_time(self) -> Option<Duration> {
         match self {
             Promise::Eventual(quiet) | Promise::Stream(quiet) | Promise::Watch(quiet) => quiet,

@@ -44,22 +44,22 @@ impl Contents {
 /// When a file that names no model is read as this one. The first row that fits wins.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Guess {
-    /// Never: a header or `--model` must name it.
+    /// The model is never inferred; a header or `--model` must name it.
     Never,
-    /// If clients call only its functions, by their own names.
+    /// The model is inferred if clients call only its functions, without synonyms.
     OnlyItsFunctions,
-    /// If clients call at least one word of each list.
+    /// The model is inferred if clients call at least one function of each list.
     OneOfEach(&'static [&'static [&'static str]]),
 }
 
 /// The argument that a function takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Takes {
-    /// Nothing; a value that stands there all the same is passed over.
+    /// The function takes no argument. A value that is given anyway is ignored.
     Nothing,
-    /// A value of this shape.
+    /// The function requires an argument of this shape.
     Needed(Shape),
-    /// A value of this shape, or null or nothing.
+    /// The function takes an argument of this shape, which may be null or absent.
     Optional(Shape),
     /// No argument, null or 1. The call adds this number.
     Step(i64),

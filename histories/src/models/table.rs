@@ -25,7 +25,7 @@ macro_rules! models {
     };
 }
 
-/// The columns that a row leaves out.
+/// The default for each field that a model's row leaves out.
 const DEFAULTS: ModelRow = ModelRow {
     contents: Contents::Value,
     functions: &[],

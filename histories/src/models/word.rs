@@ -38,7 +38,7 @@ pub(crate) enum Word {
     Broadcast,
     Batch,
     Watch,
-    /// Any other.
+    /// A function name that no model knows.
     Other,
 }
 
@@ -157,7 +157,7 @@ impl Word {
         }
     }
 
-    /// The function that it names; [`Word::Other`] names none that a model has.
+    /// The function that this word names. [`Word::Other`] names none that a model has.
     pub(crate) fn function(self) -> Function {
         Function::from_name(self.text())
     }

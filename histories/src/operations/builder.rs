@@ -22,7 +22,8 @@ use crate::operations::processes::Processes;
 #[derive(Clone, Debug)]
 pub struct Builder<I, O> {
     operations: Vec<Operation<I, O>>,
-    /// The process that called each operation, by the code of its life.
+    /// The code of the process that called each operation. A process gets a new code after an
+    /// unknown outcome.
     callers: Vec<u32>,
     processes: Processes,
     /// The position of the next call or return.

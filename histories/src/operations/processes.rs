@@ -20,13 +20,14 @@ use crate::operations::history::Clients;
 pub(crate) struct Processes {
     /// Whether a process that goes on after an unknown outcome is still the same.
     lasting: bool,
-    /// The present life of each process that has called.
+    /// The current code of each process that has called. A process gets a new code after each
+    /// unknown outcome.
     present: FxHashMap<u64, u32>,
-    /// Every life, by its code: in the order of first calls.
+    /// The incarnations of all processes, indexed by code, in the order of their first calls.
     lives: Vec<Life>,
 }
 
-/// A process between two unknown outcomes.
+/// One incarnation of a process, which ends when a call has an unknown outcome.
 #[derive(Clone, Copy, Debug)]
 struct Life {
     /// The process in the file.
@@ -38,10 +39,10 @@ struct Life {
     state: State,
 }
 
-/// One process, in its present life.
+/// The state of a process since its last unknown outcome.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct State {
-    /// The code of its life, once it has called.
+    /// The index of the process's current incarnation, once it has called.
     pub(crate) code: u32,
     /// The process's open operation.
     pub(crate) open: Option<u32>,
@@ -52,9 +53,10 @@ pub(crate) struct State {
 /// The process that called.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Caller {
-    /// The code of the process's life: dense from 0.
+    /// The index of the process's incarnation, dense from 0. Each unknown outcome ends an
+    /// incarnation.
     pub(crate) code: u32,
-    /// Whether it is a new process, since an unknown outcome lies behind it.
+    /// Whether the caller counts as a new process, because an earlier call had an unknown outcome.
     pub(crate) later: bool,
 }
 

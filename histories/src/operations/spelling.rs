@@ -44,7 +44,8 @@ pub fn spelled_alike(history: &RecordedHistory) -> Option<RecordedHistory> {
             .chain(told)
             .for_each(|value| spellings.note(value));
     }
-    // The offsets of a log are numbers, and no values.
+    // A read with an argument reads a log at an offset, which must stay a number. Leave such a
+    // history alone.
     let by_offset =
         |op: &Operation<Call, Answer>| op.input.f == Function::Read && op.input.value.is_some();
     let has_offsets = history.operations().iter().any(by_offset);
@@ -52,7 +53,7 @@ pub fn spelled_alike(history: &RecordedHistory) -> Option<RecordedHistory> {
         return None;
     }
     let adds = |op: &Operation<Call, Answer>| op.input.f == Function::Add;
-    // The `add` of a set has an element, and its reads have lists.
+    // `add` is arithmetic unless reads return lists, which shows that the object is a set.
     let counts = history.operations().iter().any(adds) && !spellings.has_read_lists;
     let respelt = if counts { number_of } else { text_of };
     let call = |call: Call| Call {

@@ -24,7 +24,7 @@ pub(crate) struct Placed {
     pub(crate) event: Event,
     pub(crate) line: u32,
     pub(crate) columns: Columns,
-    /// Whether the file gives it an index.
+    /// Whether the file gives the event an index.
     pub(crate) is_indexed: bool,
 }
 
@@ -83,7 +83,8 @@ impl PairEnd {
     }
 }
 
-/// The fields of a pair that ordering needs. The rest is on the tape.
+/// The fields of an operation that are needed to order its events. The others are serialized in the
+/// [`Tape`].
 #[derive(Clone, Copy, Debug, Default)]
 struct Slot {
     times: [u64; 2],
@@ -110,7 +111,7 @@ pub(crate) struct TimedEvent {
     pub(crate) call_line: u32,
 }
 
-/// Pairs by number, and the order of their events.
+/// A file's operations in serialized form, and the order of their calls and completions.
 #[derive(Default)]
 pub(crate) struct Packed {
     slots: Vec<Slot>,

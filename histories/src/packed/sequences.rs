@@ -55,7 +55,7 @@ struct Client {
 struct BusyProcess {
     until: u64,
     process: u32,
-    /// Whether that operation began and ended at the same time.
+    /// Whether the process's latest operation began and ended at the same time.
     was_instant: bool,
 }
 

@@ -29,10 +29,10 @@ const EXTRA: u64 = 1 << 6;
 const INDEX: u64 = 1 << 7;
 const COMPARED: u64 = 1 << 8;
 const SWAPPED: u64 = 1 << 9;
-/// A completion stands in the record of its call, and has its function, key and columns. Only the
+/// The flag for a completion that shares its call's record, function, key and columns. Only the
 /// column of its value is its own.
 const IN_CALL: u64 = 1 << 10;
-/// A completion has the key of its call.
+/// The flag for a completion that has the key of its call.
 const SAME_KEY: u64 = 1 << 11;
 
 #[derive(Default)]
@@ -176,6 +176,8 @@ impl Tape {
         self.bytes.push(number.to_le_bytes()[0]);
     }
 
+    /// Appends a string: as its interned number if it is short and the table has room, or else in
+    /// full. The lowest bit says which.
     fn text(&mut self, text: &Arc<str>) {
         if text.len() <= SHORT {
             if let Some(number) = self.numbers_of_texts.get(text) {
@@ -191,6 +193,7 @@ impl Tape {
         self.spell(text);
     }
 
+    /// Appends a string in full, after its length. The length's tag bit marks it as not interned.
     fn spell(&mut self, text: &str) {
         self.number((text.len() as u64) << 1 | 1);
         self.bytes.extend_from_slice(text.as_bytes());

@@ -21,9 +21,9 @@ pub enum HistoryProblem {
     /// A function that the model lacks.
     #[error("the model {model} has no function {f:?}; it has {known}")]
     UnknownFunction {
-        /// The word in the file.
+        /// The unknown function's name, as the file spells it.
         f: Box<str>,
-        /// The model.
+        /// The model that lacks the function.
         model: Model,
         /// The functions that the model has.
         known: Box<str>,
@@ -31,13 +31,13 @@ pub enum HistoryProblem {
     /// A call on a map that names no key.
     #[error("{f} on a kv needs a \"key\"")]
     MissingKey {
-        /// The function.
+        /// The function that was called without a key.
         f: Function,
     },
     /// A call without its argument.
     #[error("{f} needs a \"value\": {expected}")]
     MissingArgument {
-        /// The function.
+        /// The function that was called without its argument.
         f: Function,
         /// The kind of argument required.
         expected: &'static str,
@@ -45,7 +45,7 @@ pub enum HistoryProblem {
     /// A call with an argument that the function does not take.
     #[error("the \"value\" of {f} must be {expected}, found {found}")]
     WrongArgument {
-        /// The function.
+        /// The function that was called with a wrong argument.
         f: Function,
         /// The kind of argument required.
         expected: &'static str,
@@ -55,7 +55,7 @@ pub enum HistoryProblem {
     /// A completed operation without its answer.
     #[error("a completed {f} needs {field:?}")]
     MissingAnswer {
-        /// The function.
+        /// The function whose completion lacks its answer.
         f: Function,
         /// The key under which the answer should stand.
         field: &'static str,
@@ -63,7 +63,7 @@ pub enum HistoryProblem {
     /// An answer that the function does not give.
     #[error("the {field:?} of a completed {f} must be {expected}, found {found}")]
     WrongAnswer {
-        /// The function.
+        /// The function whose answer has the wrong type.
         f: Function,
         /// The key under which the answer stands.
         field: &'static str,
@@ -75,7 +75,7 @@ pub enum HistoryProblem {
     /// An answer under a key where the format has something else.
     #[error("a completed {f} has its answer under {field:?} ({expected}): {right}")]
     MisplacedAnswer {
-        /// The function.
+        /// The function whose answer is in the wrong field.
         f: Function,
         /// The key under which the answer belongs.
         field: &'static str,
@@ -87,9 +87,9 @@ pub enum HistoryProblem {
     /// A compare-and-set that swapped, but reports an actual value other than the expected one.
     #[error("{f} says that it swapped, but the \"actual\" value that it found was {found}")]
     SwappedFromAnother {
-        /// The function.
+        /// The compare-and-set function that claims to have swapped.
         f: Function,
-        /// The value that it found.
+        /// The value that the compare-and-set reports to have found.
         found: Box<str>,
     },
     /// An update that is `ok`, with an answer that says otherwise.
@@ -98,21 +98,21 @@ pub enum HistoryProblem {
          happen, as info if it may have, or else without that answer"
     )]
     DeniedSuccess {
-        /// The function.
+        /// The function of the update whose answer denies its success.
         f: Function,
-        /// The answer.
+        /// The answer that denies the update's success.
         found: Box<str>,
     },
     /// A completion whose process has no open call.
     #[error("process {process} returns without a call")]
     ReturnWithoutCall {
-        /// The process.
+        /// The process that returned without a call.
         process: u64,
     },
     /// A second call before the first has returned.
     #[error("process {process} calls while its call on line {line} is open")]
     TwoOpenCalls {
-        /// The process.
+        /// The process that has two open calls.
         process: u64,
         /// The line of the first call.
         line: u32,
@@ -120,13 +120,13 @@ pub enum HistoryProblem {
     /// An event at a time whose events have been paired already; only while a history is followed.
     #[error("another event at time {time} came after those at that time had been judged")]
     LateTie {
-        /// The time.
+        /// The timestamp whose events had already been paired.
         time: u64,
     },
     /// A completion with another function or key than its call.
     #[error("process {process} returns from {returned}, but its call on line {line} was {called}")]
     OtherCall {
-        /// The process.
+        /// The process whose completion does not match its call.
         process: u64,
         /// The operation that the completion names.
         returned: Box<str>,

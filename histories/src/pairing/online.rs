@@ -46,7 +46,8 @@ pub enum Paired {
         process: u64,
         /// The call that is made.
         call: Call,
-        /// Operations that the process completes at the time of this call, and calls before it.
+        /// The process's earlier operations that completed at this call's timestamp, and so still
+        /// precede it.
         after: Vec<u64>,
         /// The event's place in the file.
         origin: Origin,
@@ -64,13 +65,14 @@ pub enum Paired {
     },
 }
 
-/// A process, in its present life.
+/// The pairing state of one client process.
 #[derive(Debug)]
 struct LiveProcess {
-    /// None between an unknown outcome and the next call, which is another process's.
+    /// The process's number in the output. It is `None` after an unknown outcome, until the next
+    /// call.
     number: Option<u64>,
     open: Option<Open>,
-    /// The operations that it completed among the events that are being passed on.
+    /// The operations that the process completed at the timestamp that is being paired.
     completed: Vec<u64>,
 }
 

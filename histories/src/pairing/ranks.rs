@@ -33,10 +33,10 @@ pub(crate) struct Ranks {
     next: Position,
     /// The time of the current run of simultaneous events.
     now: Option<u64>,
-    /// How much later than its time a return ranks.
+    /// Twice the clock error: a return is ordered as if it came this many nanoseconds later.
     slack: u64,
     returns: VecDeque<UnrankedReturn>,
-    /// Events without a time behind the last one of the present run.
+    /// The events without a time that came after the latest event with one.
     waiting: Vec<RankStep>,
 }
 
@@ -53,14 +53,14 @@ struct UnrankedReturn {
 pub(crate) enum RankStep {
     /// An operation is called.
     Call {
-        /// The operation.
+        /// The number of the operation that is called.
         operation: u32,
         /// The last operation that the same process completed.
         completed: Option<u32>,
     },
     /// An operation returns.
     Return {
-        /// The operation.
+        /// The number of the operation that returns.
         operation: u32,
     },
 }

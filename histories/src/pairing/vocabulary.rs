@@ -33,7 +33,7 @@ impl Complaint {
 pub(crate) struct Invocation<'a> {
     /// The function as the invocation spells it, before synonyms are resolved.
     pub(crate) f: &'a Function,
-    /// The call that it made.
+    /// The invocation's function, key and argument, with synonyms resolved.
     pub(crate) call: &'a Call,
     /// A value that the invocation has though the function takes none.
     pub(crate) unused: Option<&'a Value>,

@@ -86,7 +86,7 @@ impl Clause {
     }
 }
 
-/// The word that stands for all unfamiliar ones.
+/// The wildcard with which a reading gives one meaning to all unfamiliar outcome words.
 pub(crate) const UNFAMILIAR: &str = "*";
 
 /// The meaning that marks an operation as left out.

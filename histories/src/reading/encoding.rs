@@ -19,7 +19,7 @@ pub(crate) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// The encoding and the line endings of a file, as its first bytes show them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Saved {
-    /// Lines end with `\n`, and it may be UTF-8.
+    /// The file is not UTF-16, and its lines end with `\n`.
     Plainly,
     /// UTF-16, in either byte order.
     Wide(&'static Encoding),
@@ -93,7 +93,7 @@ pub(crate) fn utf8(bytes: &[u8]) -> Result<&str, ReadError> {
 pub(crate) struct Zeros<'a> {
     /// The bytes before the zeros, up to the end of a line.
     pub(crate) before: &'a [u8],
-    /// The line on which they begin.
+    /// The line on which the trailing zero bytes begin.
     pub(crate) line: u32,
 }
 

@@ -70,7 +70,7 @@ pub enum ReadProblem {
     KeyMissing {
         /// The function called.
         f: Function,
-        /// The value.
+        /// The call's value, which is not a `[key value]` pair.
         found: Box<str>,
         /// The line of a call that has a key.
         line: u32,
@@ -93,7 +93,7 @@ pub enum ReadProblem {
     /// A value of the wrong type.
     #[error("{key:?} must be {expected}, found {found}")]
     WrongType {
-        /// The key.
+        /// The name of the field whose value has the wrong type.
         key: &'static str,
         /// The kind of value required.
         expected: &'static str,
@@ -103,7 +103,7 @@ pub enum ReadProblem {
     /// A time before the one of an earlier line.
     #[error("time {time} is before {earlier} on line {line}: times must not go backwards")]
     TimeBackwards {
-        /// The time here.
+        /// The time that goes backwards.
         time: u64,
         /// The latest time so far.
         earlier: u64,
@@ -139,7 +139,7 @@ pub enum ReadProblem {
     /// A row with more cells than there are columns.
     #[error("a row of {cells} cells under {columns} columns; one with a separator needs quotes")]
     RowTooLong {
-        /// How many cells it has.
+        /// How many cells the row has.
         cells: usize,
         /// How many columns there are.
         columns: usize,

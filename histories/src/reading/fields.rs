@@ -28,7 +28,7 @@ pub enum Part {
     Start,
     /// When the operation returned.
     End,
-    /// How long it took.
+    /// How long the operation took.
     Duration,
     /// When an event happened, or an operation began.
     Time,
@@ -339,8 +339,8 @@ const NAMES: [(Part, &[&str]); PARTS] = [
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Named {
     pub(crate) part: Part,
-    /// Of two names for one part, the lower rank counts. What the user said ranks below
-    /// [`Named::USUAL`].
+    /// The priority among fields with the same role: the lowest rank wins. Fields that the user
+    /// named rank below [`Named::USUAL`].
     pub(crate) rank: usize,
     /// The unit that the name tells, as `start_ms` does.
     pub(crate) unit: Option<Unit>,

@@ -135,7 +135,7 @@ impl Gather {
         Ok(self.recording)
     }
 
-    /// Evidence names events by their index, so no two may share one.
+    /// Renumbers all events if two share an index, because evidence names events by their index.
     fn renumber_repeated(&mut self) {
         let mut seen = FxHashSet::default();
         let events = &mut self.recording.events;

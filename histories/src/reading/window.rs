@@ -246,7 +246,8 @@ impl LineCounter {
         }
         let passed = &text[self.counted..at];
         if let Some(last) = memchr::memrchr(b'\n', passed) {
-            // Counting is slow on a single line, and most records are one.
+            // Most records span one line, so look for a second newline before the slower count of
+            // all.
             let earlier = memchr::memchr(b'\n', &passed[..last]);
             let count = |first| memchr::memchr_iter(b'\n', &passed[first..last]).count();
             self.ended += 1 + earlier.map_or(0, count);

@@ -12,7 +12,7 @@ use crate::compact::transactions::Transactions;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Query {
     pub(crate) transaction: u32,
-    /// How many writes of the transaction come before it.
+    /// How many writes of the transaction come before the predicate read.
     pub(crate) writes: u32,
     pub(crate) predicate: u32,
     /// How many rows the read found, among the keys that have a matching version.

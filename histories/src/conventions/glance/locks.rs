@@ -30,7 +30,7 @@ pub(in crate::conventions) struct LockNames {
 }
 
 impl LockNames {
-    /// Looks at an `acquire` or a `release`.
+    /// Notes whether the value of an `acquire` or a `release` may name a lock, or only its holder.
     pub(super) fn see(&mut self, pair: &Pair) {
         if self.has_unnamed {
             return;
@@ -38,7 +38,8 @@ impl LockNames {
         let Some(call) = &pair.call else {
             return;
         };
-        // A record with one field for values has that of an `acquire` as its answer.
+        // If one record holds both call and completion, an `acquire`'s value was put on the
+        // completion.
         let of_record = pair.end.as_ref().filter(|end| end.line == call.line);
         let name = call
             .event

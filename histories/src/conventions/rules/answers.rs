@@ -48,6 +48,8 @@ impl AnswerFacts {
         *f == Function::Acquire || asks_set || (adds && model.is_none_or(tells_number))
     }
 
+    /// Notes what a successful operation shows about the file's answers: whether removals return
+    /// counts, additions return totals, and acquires return flags or tokens.
     pub(super) fn see(&mut self, pair: &Pair, model: Option<Model>) {
         let (Some((call, Some(end))), Some(placed)) = (pair.of_client(), &pair.end) else {
             return;
@@ -168,7 +170,7 @@ pub(super) fn normalize(event: &mut Event, call: &Event, model: Option<Model>, t
     }
 }
 
-/// A total may be written as `7.0`, or as text.
+/// Reads a value as an integer, also if it is written as `7.0` or as a string.
 fn whole_number(value: &Value) -> Option<i64> {
     match value.canonical() {
         Value::Int(number) => Some(number),

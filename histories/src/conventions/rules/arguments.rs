@@ -11,7 +11,7 @@ use crate::models::table::Model;
 use crate::packed::Pair;
 use crate::value::Value;
 
-/// Stands for a value that was never learnt and never seen.
+/// The placeholder for an argument that the file does not record and no answer shows.
 const NOT_TOLD: &str = "(not told)";
 
 /// The functions whose calls leave their argument to the client.
@@ -82,7 +82,7 @@ impl Chosen {
         counts.is_some_and(|counts| counts.is_supplied || counts.calls == counts.lacking)
     }
 
-    /// The pairs whose argument was never learnt.
+    /// The numbers of the operations that may have taken effect with an unknown argument.
     pub(super) fn unlearnt(&self) -> Vec<u32> {
         let open = self.open.iter().filter(|call| self.is_chosen(&call.f));
         open.map(|call| call.number).collect()
@@ -146,6 +146,8 @@ struct Sighting {
 }
 
 impl Seen {
+    /// Notes the line on which each value first appears in an answer, and rules out values that a
+    /// call has as its argument.
     pub(super) fn see(&mut self, pair: &Pair) {
         let Some((call, _)) = pair.of_client() else {
             return;

@@ -18,7 +18,7 @@ pub(in crate::conventions) struct Clauses {
     pub(in crate::conventions) fields: Vec<(Clause, Arc<str>)>,
     /// The fields with a condition that no model has. An update that it refused has failed.
     pub(in crate::conventions) other_conditions: Vec<Arc<str>>,
-    /// The field of answers.
+    /// The name of the field that holds the answers of updates.
     pub(in crate::conventions) answers: Arc<str>,
     pub(in crate::conventions) model: Option<Model>,
     /// Whether the model has a compare-and-set.
@@ -44,6 +44,8 @@ pub(in crate::conventions) struct Clauses {
 }
 
 impl Clauses {
+    /// Rewrites a write or removal as a compare-and-set if it has a condition or reports the value
+    /// that it replaced. Moves other answers of updates into `result`.
     pub(super) fn apply(&self, call: &mut Event, mut end: Option<&mut Event>) {
         if writes(&call.f) || removes(&call.f) {
             let expected = self.expected(call, end.as_deref());
@@ -277,7 +279,7 @@ pub(in crate::conventions) fn yes_or_no(answer: &Value) -> Option<bool> {
     }
 }
 
-/// The value that an event has in a field without a part.
+/// The value of the event's extra field `name`.
 pub(in crate::conventions) fn field<'a>(event: &'a Event, name: &str) -> Option<&'a Value> {
     let mut extra = event.extra.iter().flatten();
     extra

@@ -63,8 +63,8 @@ impl ClientNumbers {
     }
 }
 
-/// Whether a call is a client's. An operation that the model lacks makes no difference: it is then
-/// refused, whatever its client is called.
+/// Whether a call comes from a client, and not from a nemesis or another excluded process. An
+/// unknown function alone does not exclude a process; the call is refused later.
 pub(crate) fn is_client(call: &Event, model: Option<Model>, not_clients: &[Arc<str>]) -> bool {
     let Process::Named(name) = &call.process else {
         return true;

@@ -1,5 +1,5 @@
-//! Keys and locks with a time to live. No model has one, so what may have found a key expired is
-//! not judged.
+//! Finds the operations that may have seen an expired key or lock. No model has a time to live, so
+//! their answers are not judged.
 
 use std::sync::Arc;
 
@@ -115,7 +115,7 @@ impl<'a> Lifetimes<'a> {
         let mut excused = FxHashSet::default();
         for mut spans in self.keys.into_values() {
             spans.sort_by_key(|span| span.end);
-            // For each place: the latest start of a replacement before it, and the first deadline
+            // For each index: the latest start of an overwrite before it, and the earliest expiry
             // from it on.
             let mut replaced = vec![0];
             let mut deadlines = vec![None; spans.len() + 1];

@@ -18,7 +18,7 @@ use crate::value::Value;
 /// Evidence on key-value pairs that a file's syntax gives and its parsed values lose.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Pairs {
-    /// The syntax gives no evidence.
+    /// The syntax does not show whether values are key-value pairs.
     #[default]
     Possible,
     /// A call has a set, which is never a pair.
@@ -47,15 +47,15 @@ pub(crate) struct Signs {
     /// Whether any completion repeats the key of its call. A completion with another key is then a
     /// mistake, and not a pair that was read.
     repeats: bool,
-    /// Like `repeats`, if a read of `k` is taken as `[k nil]`.
+    /// Whether any completion repeats the key of its call, if a read of `k` is taken as `[k nil]`.
     repeats_if_spelled: bool,
 }
 
 /// How keys are taken out of the values of a file.
 #[derive(Default)]
 pub(super) struct Split {
-    /// Whether reads that have nothing but their key, `:x` where writes have `[:x 1]`, ask for
-    /// `[:x nil]`.
+    /// Whether a read of a bare key such as `:x` is rewritten to `[:x nil]`, to match writes of
+    /// `[:x 1]`.
     spells_out: bool,
     pub(super) is_keyed: bool,
     /// The line of a call that shows that values contain keys; `None` if the user said so.
@@ -64,6 +64,7 @@ pub(super) struct Split {
 }
 
 impl Signs {
+    /// Adds one operation to the evidence on whether the file's values have the form `[key value]`.
     pub(crate) fn see(&mut self, number: u32, call: &Event, end: Option<&Event>) {
         let note = |first: &mut Option<u32>, applies: bool| {
             if applies {

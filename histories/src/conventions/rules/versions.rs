@@ -5,8 +5,8 @@ use crate::events::event::Event;
 use crate::models::function::Function;
 use crate::value::Value;
 
-/// Whether a call shows that values stand behind versions: a read asks for `[nil nil]`, or an
-/// update has `[nil v]`. To compare with nil is to create, and shows nothing.
+/// Whether a call shows that values have the form `[version value]`: a read has `[nil nil]`, or an
+/// update `[nil v]`. A compare-and-set of `[nil v]` creates its key, and so shows nothing.
 pub(super) fn shows_versions(call: &Event) -> bool {
     match call.f {
         Function::Read => is_pair_of_nulls(call),

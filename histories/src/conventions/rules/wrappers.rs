@@ -127,7 +127,7 @@ impl Shapes {
         self.reads_null
     }
 
-    /// Whether reads never answer null, and do answer what programs write in its place.
+    /// Whether reads never return null, but do return a placeholder for it, such as 0 or "nil".
     pub(crate) fn may_have_stand_in(&self) -> bool {
         !self.reads_null && !self.read.is_empty()
     }
@@ -173,14 +173,16 @@ impl Shapes {
         })
     }
 
-    /// Infers the member that holds the value, or doubts. `holds_one` says that an object holds
-    /// one value, so that a list is no answer unless one was written.
+    /// Infers which member of a wrapped answer holds the value. Raises a doubt for each candidate
+    /// if that is unclear, and for answers that may stand for null. `holds_one` says that an object
+    /// holds one value, so that a list is a wrapper unless lists are written.
     pub(super) fn conclude(&self, holds_one: bool, ledger: &mut Ledger) {
-        // A text is wrapped in every answer or in none.
+        // Either all string answers wrap their value, as `Some(5)` does, or none does.
         let is_written = |seen: &AnswerAt| self.arguments.contains(&seen.value);
         let has_plain = self.answers.iter().any(is_written);
         let may_be_wrapped = |seen: &&AnswerAt| !(has_plain && matches!(seen.value, Value::Str(_)));
-        // The answer for a missing key may lack the place of the value.
+        // An answer for a missing key may lack the value's member, so use the answer with the most
+        // members.
         let answers = self.answers.iter().filter(may_be_wrapped).rev();
         let answers = answers.map(|seen| (seen, self.places(&seen.value, holds_one)));
         let (record, members) = answers.max_by_key(|(_, places)| places.len()).unzip();

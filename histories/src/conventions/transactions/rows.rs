@@ -19,7 +19,7 @@ struct TransactionSteps {
     first: usize,
     last: Option<usize>,
     micros: Vec<Micro>,
-    /// The outcome given by its commit or abort.
+    /// The outcome given by the transaction's commit, abort or failed write.
     closed: Option<Kind>,
     /// How many steps have a call but no completion.
     open: u64,

@@ -75,7 +75,8 @@ impl ClauseInference<'_> {
         samples.iter().all(inserts)
     }
 
-    /// A conditional write may answer with the value that it found, as Java's `putIfAbsent` does.
+    /// Raises doubts if the answers of conditional writes may be the values that they found, as
+    /// with Java's `putIfAbsent`. Adopts that meaning if the user gave it.
     pub(super) fn found_values(&mut self, updates: &[Sampled], written: &Written) {
         let name = Arc::clone(&self.clauses.answers);
         let replies = self.updates.conditional;

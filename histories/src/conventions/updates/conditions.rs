@@ -105,7 +105,8 @@ impl ClauseInference<'_> {
         self.forbid_pass(name, update.line, question);
     }
 
-    /// Where plain writes lack a condition, null in it may mean "only if absent".
+    /// Forbids a pass if a write with null in the condition field succeeded on a written key. If
+    /// plain writes lack that field, null may mean "only if absent".
     pub(super) fn doubt_nulls(&mut self, name: &Arc<str>, usage: &Usage) -> Result<(), ReadError> {
         if usage.nulls.len() as u64 + usage.writes >= self.updates.writes {
             return Ok(());
@@ -130,6 +131,7 @@ impl ClauseInference<'_> {
         Ok(())
     }
 
+    /// Raises a doubt that rules out a pass until the user's reading ignores the field `name`.
     pub(super) fn forbid_pass(&mut self, name: &Arc<str>, line: u32, question: String) {
         let ignore = Entry::Ignore(vec![Arc::clone(name)]);
         self.ledger

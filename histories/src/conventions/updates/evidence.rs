@@ -27,7 +27,7 @@ pub(super) struct Written {
     pub(super) values: FxHashMap<(Option<Value>, Value), bool>,
     pub(super) has_texts: bool,
     pub(super) has_others: bool,
-    /// Whether a read returns 1, which is then more than a word for yes.
+    /// Whether any read returns 1, so that an answer of 1 may be a stored value and not "yes".
     pub(super) reads_one: bool,
     /// How many writes may have replaced nothing: one for each key, and one for each `remove`.
     pub(super) firsts: u64,
@@ -63,6 +63,8 @@ pub(super) struct Evidence {
 }
 
 impl Evidence {
+    /// Compares a field's sampled values with the file's writes, to see if it holds expected or
+    /// replaced values.
     pub(super) fn of(
         samples: &[Sampled],
         usage: &Usage,

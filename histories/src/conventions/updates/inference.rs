@@ -31,7 +31,8 @@ use crate::reading::fields::{Part, words};
 use crate::reading::outcomes::{Meaning, is_zero, truth, word_of};
 use crate::value::Value;
 
-/// A file whose clauses are inferred.
+/// The state for inferring which fields hold the conditions, replaced values and answers of
+/// updates.
 pub(in crate::conventions) struct ClauseInference<'a> {
     pub(in crate::conventions) updates: &'a Updates,
     pub(in crate::conventions) rules: &'a Rules,
@@ -125,6 +126,7 @@ impl ClauseInference<'_> {
         Ok(self.clauses)
     }
 
+    /// Joins each sampled value of the field `name` with the call and completion of its update.
     pub(super) fn sampled(
         &self,
         name: &Arc<str>,
@@ -159,6 +161,7 @@ impl ClauseInference<'_> {
         Ok(samples)
     }
 
+    /// Scans all operations to find which sampled values are ever written to their keys.
     fn written<'s>(
         &self,
         samples: impl Iterator<Item = &'s Sampled>,
@@ -197,6 +200,8 @@ impl ClauseInference<'_> {
         Ok(written)
     }
 
+    /// Decides whether a field is a clause of updates, such as the expected or the replaced value.
+    /// Adopts the clause if the evidence suffices, and otherwise raises doubts.
     fn infer_field(
         &mut self,
         name: &Arc<str>,
@@ -275,6 +280,8 @@ impl ClauseInference<'_> {
         }
     }
 
+    /// Raises a doubt that the field `name` may be this clause of updates, such as the expected
+    /// value.
     pub(super) fn doubt(
         &mut self,
         concern: Concern,
@@ -293,7 +300,8 @@ impl ClauseInference<'_> {
             .doubt(doubt.confirmed_by(Entry::Updates(clause, Vec::new())));
     }
 
-    /// Doubts a pass that a field which is not read may change.
+    /// Raises doubts about an unread field that may hold an update's condition, replaced value or
+    /// answer.
     fn doubt_field(
         &mut self,
         name: &Arc<str>,
@@ -381,7 +389,8 @@ impl ClauseInference<'_> {
         }
     }
 
-    /// Says how the answers of conditional updates are meant, and doubts those that deny a write.
+    /// Infers what the answers of conditional updates mean, and raises a doubt for each answer of a
+    /// plain write that may mean failure.
     fn answers(&mut self, has_field: bool) {
         let Updates {
             comparisons,
@@ -482,7 +491,7 @@ fn names_answer(name: &str) -> bool {
         .any(|list| ends_in(name, list))
 }
 
-/// Whether locks that were granted have numbers.
+/// Whether the field holds an integer on every completed acquire, as a fencing token would.
 fn are_tokens(samples: &[Sampled]) -> bool {
     let mut locks = samples
         .iter()
@@ -501,13 +510,14 @@ fn may_be_answers(name: &str, samples: &[Sampled], is_on_reads: bool) -> bool {
     let is_total = |sample: &Sampled| {
         adds(&sample.call.f) && matches!(sample.value, Value::Int(_)) && lacks_answer(sample)
     };
-    // Where one struct serves all operations, `false` may be no more than its default.
+    // If one struct records all operations, `false` may be only the field's default.
     let is_set = |sample: &Sampled| {
         removes(&sample.call.f)
             && lacks_answer(sample)
             && truth(&sample.value).is_some_and(|is_true| is_true || !is_on_reads)
     };
-    // The epoch of a cluster also stands on the calls that got no lock.
+    // A number that also appears on refused acquires is the cluster's epoch, and not a fencing
+    // token.
     let is_of_cluster = !ends_in(name, "token")
         && samples.iter().any(|sample| {
             sample.call.f == Function::Acquire

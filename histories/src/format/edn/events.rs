@@ -80,11 +80,11 @@ const KEYS: [(&str, Part); 12] = [
     ("error", Part::Error),
 ];
 
-/// A key that the user's reading assigns to a part.
+/// An EDN key that the user's reading puts in the place of a standard one, such as `:process`.
 #[derive(Clone)]
 struct RenamedKey {
     name: Arc<str>,
-    /// The key that this part usually has.
+    /// The standard key that the renamed key stands for.
     usual: &'static str,
     /// Whether any event has had the key.
     is_met: bool,
@@ -109,7 +109,8 @@ impl Keys {
             let Entry::Fields(part, names, _) = entry else {
                 continue;
             };
-            // The conventions form keys and transactions, for every format.
+            // Fields for the key or the transaction are read later by `conventions`, as in every
+            // format.
             if !matches!(part, Part::Key | Part::Transaction) {
                 let part = if *part == Part::Status {
                     Part::Type

@@ -157,7 +157,7 @@ impl Maps<'_, '_> {
         }
     }
 
-    /// Reads the event at `at`, and as many behind it as can be read in parts.
+    /// Reads the event at `at`. In a long file, also reads the following ones, in parallel chunks.
     fn event(&mut self, raw: &mut Raw<'_>) -> Result<(), ReadError> {
         let start = self.at;
         let size = raw.block_bytes();

@@ -100,7 +100,7 @@ fn transaction_field(out: &mut Vec<u8>, micros: &[Micro]) {
     out.push(b']');
 }
 
-/// An `:ok` cas has swapped unless it says otherwise.
+/// Writes `:swapped` unless the reader would assume it: an `:ok` cas counts as swapped by default.
 fn swapped(out: &mut Vec<u8>, event: &Event) {
     let completed = event.f == Function::Cas && event.kind == Kind::Ok && event.is_of_client();
     match event.swapped {

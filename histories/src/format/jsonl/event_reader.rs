@@ -13,8 +13,8 @@ use crate::reading::strings::Strings;
 /// strings that recur; what it makes of a line, and what it refuses, is the same as for
 /// [`read`](crate::read).
 ///
-/// One thing it cannot do is to number the events anew where two have one `index`: that is known at
-/// the end only. Lines always tell events apart. Nor does it convert a file: its bytes have to be
+/// The reader cannot renumber events that share an `index`, because that shows only at the end.
+/// Their lines still tell them apart. It converts no encodings either: the bytes have to be
 /// [`plain`](crate::format::plain).
 #[derive(Debug, Default)]
 pub struct EventReader {

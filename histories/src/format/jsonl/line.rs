@@ -20,7 +20,7 @@ pub(crate) struct EventLine {
     pub(crate) columns: Columns,
     /// Whether the event has an index of its own.
     pub(crate) indexed: bool,
-    /// The column of its time.
+    /// The column of the event's time.
     pub(crate) time: u32,
 }
 

@@ -22,7 +22,7 @@ const FINE: Fine = 1_000_000_000;
 pub(super) enum Moment {
     /// In nanoseconds: a date, or a number whose name tells the unit.
     Known(i128),
-    /// In the unit of the file.
+    /// A bare number, in the unit that is inferred for the whole file.
     Counted(Fine),
 }
 
@@ -31,7 +31,7 @@ impl Moment {
     #[inline(always)]
     pub(super) fn of(value: &Value, unit: Option<Unit>) -> Result<Option<Self>, ReadProblem> {
         Ok(match (value, unit) {
-            // Some programs write this as the end of a call that never returned.
+            // Some programs write `i64::MAX` as the end of a call that never returned.
             (Value::Int(i64::MAX), _) => None,
             (Value::Int(number), Some(unit)) => {
                 Some(Moment::Known(i128::from(*number) * unit.nanoseconds()))
@@ -144,7 +144,8 @@ pub(super) struct WrittenTime<'a> {
 struct ExactTime {
     whole: i128,
     rest: f64,
-    /// The error that floating-point arithmetic may have left in it, as in 0.30000000000000004.
+    /// The rounding error that floating-point arithmetic may have left in the time, as in
+    /// 0.30000000000000004.
     noise: f64,
     place: Place,
 }
@@ -398,7 +399,8 @@ impl Clock {
             let question = format!("the times have no unit, and were read as {}", unit.name());
             let doubt = Doubt::new(Concern::Durations, line, question, Entry::Unit(other));
             let doubt = doubt.confirmed_by(Entry::Unit(unit));
-            // In too small a unit, an error of the clocks makes all calls concurrent.
+            // If the assumed unit is too small, the clock error makes all calls concurrent, and
+            // anything passes.
             if clock_error > 0 {
                 ledger.doubt(Doubt {
                     concern: Concern::Pass,

@@ -22,7 +22,8 @@ struct SampledSpan<'a> {
     took: i128,
 }
 
-/// Takes a field such as `timestamp` for the end if only that fits, and doubts what stays open.
+/// Decides whether the one timestamp of a record with a duration is its start or its end. It is the
+/// end if only that keeps each client's calls from overlapping. Raises a doubt if it stays unclear.
 pub(super) fn settle(records: &[Record], layout: &mut Layout, ledger: &mut Ledger) {
     let lasts = |record: &&Record| {
         record.value(Part::End).is_none() && record.value(Part::Duration).is_some()
@@ -91,8 +92,9 @@ fn overlaps(
     counts
 }
 
-/// A recorder writes a record when its operation ends, so times that rise with the lines may be
-/// ends. They are likely to be, if the ends that were computed from them do not rise.
+/// Raises a doubt that the field `name` holds end times, if its times rise with the lines: a
+/// recorder writes a record when its operation ends. A pass is doubted too if the computed ends do
+/// not rise.
 fn doubt_stamp(name: &Arc<str>, spans: &[SampledSpan<'_>], line: u32, ledger: &mut Ledger) {
     if !spans.is_sorted_by_key(|span| span.time) {
         return;
@@ -109,7 +111,8 @@ fn doubt_stamp(name: &Arc<str>, spans: &[SampledSpan<'_>], line: u32, ledger: &m
     }
 }
 
-/// Durations that are too long make all operations concurrent, and then any history passes.
+/// Raises a doubt that the durations have a smaller unit than the times. Durations that are too
+/// long make all operations concurrent, and then any history passes.
 fn doubt_unit(first: &Record, layout: &Layout, ledger: &mut Ledger) {
     let has_no_unit =
         |cell: &&super::record::Cell| cell.named.is_some_and(|named| named.unit.is_none());

@@ -220,7 +220,7 @@ impl RecordCollector<'_, '_> {
             EventWord::Call => (Kind::Invoke, None),
             EventWord::Told(kind) if kind != Kind::Fail || self.are_invoked => (kind, None),
             EventWord::Told(_) | EventWord::Otherwise => {
-                // The type stands for the status, and an error may say more.
+                // Treat the event's type as its status, which an error field may refine.
                 let mut record = record.clone();
                 record.state(value.clone());
                 let said = self.outcomes.of(&record, f, &self.layout, ledger);
@@ -267,7 +267,8 @@ impl RecordCollector<'_, '_> {
             }
             _ => ledger.unfamiliar(word),
         };
-        // A number may be the value that was found.
+        // Only a string or 1 may mean success. Another number may be the value that the
+        // compare-and-set found.
         if let (Why::Unfamiliar(word), Value::Str(_) | Value::Int(1)) = (&why, answer) {
             ledger.note_answer(word, record.line);
         }

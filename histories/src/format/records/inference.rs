@@ -138,7 +138,8 @@ impl<'a> Sample<'a> {
             && !self.has(Part::Swapped)
     }
 
-    /// Corrects the parts of fields that the user did not name.
+    /// Corrects the role that a field's name suggested, if its sampled values show another one.
+    /// Fields that the user named are left alone.
     pub(super) fn correct(&self, layout: &mut Layout, are_events: bool) {
         let has_outcomes = self.has(Part::Status) || self.has(Part::Error);
         let has_two_ends = |field: usize| {
@@ -155,7 +156,8 @@ impl<'a> Sample<'a> {
             let all = || self.values(number, |_| true);
             let part = match field.part() {
                 _ if field.is_told => continue,
-                // `"end":20,"return":7` returned 7.
+                // If another field holds the end time, as in `"end":20,"return":7`, then `return`
+                // is the answer.
                 Some(Part::End) if field.is_called(&["return"]) && has_two_ends(number) => {
                     Some(Part::Output)
                 }

@@ -86,7 +86,7 @@ struct Fields {
     strings: Strings,
     /// The fields of the record before, in order. Most records have the same.
     expected: Vec<u32>,
-    /// The keys of the first fields.
+    /// The quoted JSON keys of the layout's first 64 fields, prepared for fast comparison.
     keys: Vec<QuotedKey>,
     has_records: bool,
     /// Whether commas stand between the objects.
@@ -149,7 +149,8 @@ impl Objects<'_, '_, '_, '_> {
         }
     }
 
-    /// Reads as many objects as can be read in parts. Another object follows them.
+    /// Reads as many objects as possible in parallel chunks. At least one object is left for the
+    /// caller.
     fn read_in_parts(&mut self, is_in_list: bool) -> Result<(), ReadError> {
         if !self.fields.has_records {
             return Ok(());

@@ -25,7 +25,7 @@ pub(super) struct Field {
     pub(super) is_told: bool,
     /// Whether a map in the field is always split into its members.
     is_opened: bool,
-    /// Whether JSON writes its name without an escape.
+    /// Whether JSON writes the field's name without an escape.
     pub(super) is_plain: bool,
     /// Whether any record has the field.
     pub(super) is_met: bool,
@@ -41,14 +41,16 @@ pub(super) struct Layout {
     pub(super) fields: Vec<Field>,
     numbers: FxHashMap<Arc<str>, u32>,
     members: FxHashMap<(u32, Arc<str>), u32>,
-    /// Whether clients write maps; then one that was read may be a value as it is.
+    /// Whether clients write maps as values, so that a map in an answer may be the value itself.
     writes_maps: bool,
-    /// Whether a written map has only members that are named like those of an answer.
+    /// Whether a written map has only members with names such as `value` or `error`, and so looks
+    /// like an answer.
     writes_answers: bool,
     /// Whether answers have been taken apart, and whether they are wrapped in `Ok`.
     opens_answers: bool,
     has_tags: bool,
-    /// Whether operations keep the names that stores give them.
+    /// Whether a store's command names, such as `del`, stay untranslated, as a user's own model
+    /// needs them.
     keeps_names: bool,
     /// The function that each name of an operation means.
     functions: FxHashMap<Arc<str>, Function>,
@@ -60,7 +62,7 @@ pub(super) struct Layout {
     pub(super) unit: Option<Unit>,
 }
 
-/// The meaning of a name in `{"op":"put","key":"x","value":1}`.
+/// The role that a member has inside a call's map, such as `{"op":"put","key":"x","value":1}`.
 fn in_call(named: Named) -> Option<Named> {
     let part = match named.part {
         Part::Type | Part::F => Part::F,
@@ -70,7 +72,8 @@ fn in_call(named: Named) -> Option<Named> {
     Some(Named { part, ..named })
 }
 
-/// The meaning of a name in `{"type":"ok","value":1,"error":null}`.
+/// The role that a member has inside an answer's map, such as
+/// `{"type":"ok","value":1,"error":null}`.
 fn in_answer(named: Named) -> Option<Named> {
     let part = match named.part {
         Part::Type | Part::Status => Part::Status,
@@ -100,7 +103,7 @@ pub(super) fn lacking(parts: &[Part]) -> Vec<Part> {
 }
 
 impl Field {
-    /// Whether the last part of its name is one of these, in any case.
+    /// Whether the last segment of the field's dotted name is one of `names`, ignoring case.
     pub(super) fn is_called(&self, names: &[&str]) -> bool {
         let last = self.name.rsplit('.').next().unwrap_or(&self.name);
         names.iter().any(|name| name.eq_ignore_ascii_case(last))
@@ -167,8 +170,8 @@ impl Layout {
         self.fields.len() + learnt.iter().filter(|is_learnt| **is_learnt).count()
     }
 
-    /// The part of a field: what the user said, or else what `usual` says unless the user ruled
-    /// that out.
+    /// The role of a field, such as key or value: the one that the user gave, or else the default
+    /// `usual`, unless the user's reading rules that out.
     pub(super) fn part_of(&self, name: &str, usual: Option<Named>) -> Option<Named> {
         let is_allowed = |named: &Named| match self.told.fields(named.part) {
             Some(names) => !names.is_empty() && named.part != Part::Key,
@@ -223,8 +226,8 @@ impl Layout {
         std::mem::replace(&mut field.latest, place) == place
     }
 
-    /// Whether the user said that this member names the operation. In an answer it then names the
-    /// outcome, as `type` does.
+    /// Whether the user named this map member as the one that holds the function. In an answer, the
+    /// same member then holds the outcome, as `type` does.
     fn is_tag(&self, member: &str) -> bool {
         let mut paths = self.told.fields(Part::F).into_iter().flatten();
         paths.any(|path| {
@@ -233,6 +236,8 @@ impl Layout {
         }) && Named::of(member).is_none()
     }
 
+    /// The field number of the member `name` of a map in the field `parent`, added on first use.
+    /// `inside` translates a name's usual role to its role within that map.
     fn member(&mut self, parent: u32, name: &Arc<str>, inside: fn(Named) -> Option<Named>) -> u32 {
         let key = (parent, Arc::clone(name));
         if let Some(number) = self.members.get(&key) {
@@ -292,7 +297,7 @@ impl Layout {
         if !has_maps {
             return;
         }
-        // Members are appended, and may be opened in their turn.
+        // The members of a split map are appended as cells, and may be split in their turn.
         let mut at = 0;
         while at < record.cells.len() {
             self.untag(record, at);
@@ -322,6 +327,8 @@ impl Layout {
         }
     }
 
+    /// Replaces the map in a cell by one cell for each member, if it describes a call or an answer.
+    /// A map that is itself a stored value stays whole.
     fn open(&mut self, record: &mut Record, at: usize) {
         let cell = &record.cells[at];
         let Value::Map(entries) = &cell.value else {
@@ -355,7 +362,7 @@ impl Layout {
         let is_nested = field.name.contains('.');
         let opens = match field.part() {
             _ if field.is_opened => true,
-            // The members are then offered for the name of the operation.
+            // Split a map in the function field, so that one of its members can name the operation.
             Some(Part::F) => known(in_call) > 0 || has_word(),
             Some(Part::Type) => record.cell(Part::F).is_none() && has_word(),
             Some(Part::Output)

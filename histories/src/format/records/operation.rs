@@ -128,7 +128,8 @@ impl RecordCollector<'_, '_> {
         let start = self.clock.nanoseconds(start, start_place);
         let end = end.map(|(end, place)| self.clock.nanoseconds(end, place));
         if end.is_some_and(|end| end < start) {
-            // Times of two units are the likelier cause.
+            // Report mixed time units first, since they are the likelier reason for an end before
+            // its start.
             self.clock.zero()?;
             let problem = ReadProblem::EndsBeforeItStarts;
             return Err(ReadError { place, problem });
@@ -208,13 +209,14 @@ pub(super) fn argument_and_answer(
         _ => false,
     };
     match (asks, answer) {
-        // One list of steps tells what was asked and what was read.
+        // Without a separate answer, a transaction's list of steps is both its argument and its
+        // answer.
         (_, None | Some(Value::Null)) if *f == Function::Txn => (argument.clone(), argument),
         (true, None) => (None, argument),
         (true, Some(Value::Null)) if reads_into_values && argument.is_some() => (None, argument),
-        // Programs write such a filler where a call has no argument.
+        // Drop a placeholder that a program wrote because the call has no argument.
         (true, answer) => (argument.filter(|argument| !is_plain_ack(argument)), answer),
-        // Beside a condition, `OK` says that it held.
+        // Keep a write's `OK`: if the write has a condition, it says that the condition held.
         (false, answer) if writes(f) || *f == Function::Cas => (argument, answer),
         (false, answer) => (argument, answer.filter(|answer| !is_plain_ack(answer))),
     }

@@ -44,7 +44,7 @@ pub(super) struct RecordOutcomes {
 }
 
 impl RecordOutcomes {
-    /// Takes note of a record of the sample, before any is read.
+    /// Notes whether a sampled record states a success, before any record is read.
     pub(super) fn preview(&mut self, record: &Record, f: &Function, ledger: &mut Ledger) {
         let said = self.words(record, f, ledger);
         self.has_successes |= matches!(said, Some((Meaning::Completed, Why::Word(_))));
@@ -99,7 +99,8 @@ impl RecordOutcomes {
         }
     }
 
-    /// Whether a further record without an outcome completes, and raises no new doubt.
+    /// Whether further records without a stated outcome can count as completed without any more
+    /// checks.
     pub(super) fn trusts_silence(&self, ledger: &Ledger) -> bool {
         self.ended_update.is_some() && !self.has_successes && ledger.told_meaning("").is_none()
     }
@@ -170,7 +171,7 @@ impl RecordOutcomes {
         let status = status.filter(|word| !word.is_empty());
         if trouble.is_none() && status.is_none() {
             return match error {
-                // As Go writes it: an error that is nil.
+                // An error field that is present but nil means success, as in Go.
                 Some(_) => Some((Meaning::Completed, Why::Word(Arc::default()))),
                 None => self.of_answer(record, f, ledger),
             };
@@ -187,9 +188,10 @@ impl RecordOutcomes {
             (Some((Some(Meaning::Completed), _)), Some(status)) => status,
             (trouble, status) => trouble.or(status)?,
         };
-        // A second status says more than `false`, and a time-out in it outweighs a success.
+        // Check further status fields: one may explain a bare `false`, and a timeout in one
+        // outweighs a success.
         let mut others = record.outranked(Part::Status).map(word_of).map(&mut meant);
-        // `"succeeded":false` beside the status 200 is all the answer that an update has.
+        // If an update has no other answer, `"succeeded":false` counts even beside the status 200.
         let is_bare = || {
             !is_read(f)
                 && record

@@ -12,7 +12,8 @@ use crate::reading::errors::ReadError;
 use crate::reading::relay;
 use crate::reading::window::{PartScanner, Starts, Window};
 
-/// A layout with more fields takes their names from the user's data, and never stops changing.
+/// A file with more fields than this is not read in parallel. Its field names come from the user's
+/// data, so its layout never stops changing.
 const FIELDS_MAX: usize = 1024;
 
 /// Parses the records of one format.
@@ -48,7 +49,7 @@ pub(super) struct RecordScanner<P> {
     layout: Layout,
     shape: RecordShape,
     reader: UsualReader,
-    /// For each record of the part, whether it is usual.
+    /// For each record of the chunk, whether the fast path read it.
     are_usual: Vec<bool>,
     /// Reused buffers. Only the first `record_count` and `usual_count` belong to the current part.
     records: Vec<Record>,
@@ -129,8 +130,8 @@ impl RecordCollector<'_, '_> {
         })
     }
 
-    /// Reads as many records from `at` on as can be read in parts, and returns where the next
-    /// starts.
+    /// Reads as many records from `at` on as possible in parallel chunks, and returns where the
+    /// next starts.
     pub(super) fn read_in_parts<P: Parser>(
         &mut self,
         text: &mut Window<'_>,

@@ -48,7 +48,7 @@ impl Cell {
 pub(super) struct Record {
     pub(super) cells: Vec<Cell>,
     places: [Option<u32>; PARTS],
-    /// The function that it calls, once that is known.
+    /// The function that the record calls, once that is known.
     pub(super) f: Option<Function>,
     /// The record's start and its end, if a scanner has read them already.
     pub(super) span: Option<(Moment, Option<Moment>)>,
@@ -181,7 +181,8 @@ impl Record {
                 _ if cell.is_taken => false,
                 None => true,
                 Some(named) if named.part == Part::Transaction => true,
-                // Only a `cas` reads these. A write may expect 0; elsewhere that is a default.
+                // Only a `cas` reads the old and new values, so other calls keep them as extra
+                // fields. A zero is dropped as a default, unless a write may expect it.
                 Some(Named {
                     part: part @ (Part::Old | Part::New),
                     ..
@@ -201,7 +202,8 @@ impl Record {
         let mut rest = Vec::new();
         for (_, cell) in cells {
             let name = &layout.fields[cell.field as usize].name;
-            // An index that is not read may be a key. It is dropped once it has been looked at.
+            // An unread `index` field may be a key, so keep it for inference. It is dropped
+            // afterwards.
             if !(are_events && is_field(name)) || (cell.named.is_none() && &**name == "index") {
                 rest.push((Arc::clone(name), std::mem::take(&mut cell.value)));
             }

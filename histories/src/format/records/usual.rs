@@ -45,7 +45,7 @@ enum FieldUse {
     Unusual,
 }
 
-/// The parts of a usual event or operation.
+/// The fields of an event or operation that the fast path has read.
 #[derive(Default)]
 pub(super) struct UsualRecord {
     line: u32,
@@ -64,7 +64,7 @@ pub(super) struct UsualRecord {
     extra: Vec<(Arc<str>, Value)>,
 }
 
-/// Fills in usual records on one thread.
+/// One thread's state for reading records on the fast path.
 #[derive(Default)]
 pub(super) struct UsualReader {
     /// How each field of the layout is read.
@@ -106,7 +106,7 @@ fn remembered<T: Clone>(
     meaning.clone()
 }
 
-/// Words are so short that a call of `memcmp` takes longer than this.
+/// Compares two words byte by byte. They are so short that a call of `memcmp` would take longer.
 #[inline(always)]
 fn is_same(one: &str, other: &str) -> bool {
     one.len() == other.len() && one.bytes().zip(other.bytes()).all(|(a, b)| a == b)
@@ -152,7 +152,8 @@ impl UsualReader {
         self.parts >> part as u32 & 1 == 1
     }
 
-    /// Takes a cell. `None` if that makes the record unusual.
+    /// Stores a cell in the record on the fast path. Returns `None` if the general reader is
+    /// needed.
     #[inline(always)]
     pub(super) fn cell(
         &mut self,
@@ -245,7 +246,8 @@ impl UsualReader {
         }
     }
 
-    /// Ends a record. `None` unless it has all that a usual one has.
+    /// Finishes a record on the fast path. Returns `None` if it lacks a field or has an unclear
+    /// outcome, and so needs the general reader.
     #[inline]
     pub(super) fn end(&self, record: &mut UsualRecord) -> Option<()> {
         let has_two_starts = self.has(Part::Start) && self.has(Part::Time);
@@ -348,7 +350,7 @@ impl Found<'_> {
 }
 
 impl UsualRecord {
-    /// An event of its client and function, with nothing else yet.
+    /// An event with only the record's client, function and position in the file.
     #[inline(always)]
     fn placed(&self, kind: Kind) -> Option<Placed> {
         Some(Placed {
@@ -376,7 +378,7 @@ impl UsualRecord {
 }
 
 impl RecordCollector<'_, '_> {
-    /// Takes a usual record, and leaves it empty.
+    /// Adds a record from the fast path to the recording, and leaves it empty for reuse.
     pub(super) fn take_usual(&mut self, record: &mut UsualRecord) -> Result<(), ReadError> {
         let times = [record.time(0), record.time(1)];
         match (record.kind, times) {

@@ -18,7 +18,7 @@ pub(super) struct SessionTransaction {
     /// The line on which the transaction begins; in a file without lines, its number.
     line: u32,
     pub(super) is_committed: bool,
-    /// Whether the file ends before its outcome.
+    /// Whether the file ends before the transaction commits or aborts.
     pub(super) is_cut_off: bool,
     pub(super) micros: Vec<Micro>,
 }
@@ -41,8 +41,9 @@ impl SessionCollector {
         })
     }
 
-    /// Keys start as 0, which a first transaction may spell out. Where a later one writes 0, it is
-    /// a value like any other.
+    /// Treats 0 as the initial value: drops a first transaction that writes only zeros, and turns
+    /// reads of 0 into null. For a key to which a later committed transaction writes 0, it stays an
+    /// ordinary value.
     pub(super) fn starting_at_zero(mut self) -> Self {
         let writes_zero = |micro: &Micro| micro.verb == Verb::Write && micro.value == Value::Int(0);
         if self

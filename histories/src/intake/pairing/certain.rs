@@ -173,7 +173,8 @@ impl ColumnPairing {
                 }
                 result => result,
             },
-            // If it also has an actual value, the code that reads whole events compares that.
+            // A successful compare-and-set that also reports an actual value is left to the general
+            // rules.
             Tells::Comparison if row.swapped? => {
                 let alone = row.actual.told().is_none() && !may_deny();
                 return alone.then_some((Fate::Swapped, ValueId::ABSENT));

@@ -30,7 +30,8 @@ impl Transactions {
             self.start_as_suggested();
             return suggested;
         }
-        // Here a first value differs from an absent key, so the causes of absences change.
+        // With deletes, predicates or stated initial values, an initial value differs from an
+        // absent key. So rebuild the columns, to explain the reads that found nothing anew.
         let mut first_values = self.first_values.clone();
         first_values.extend(suggested.iter().cloned());
         let all: Vec<Transaction> = self
@@ -83,7 +84,8 @@ pub(super) fn first_values(
     Ok(first_values)
 }
 
-/// The keys of a map have lost their type. Spells them as the other micro-operations do.
+/// Respells the keys of initial values and of predicate reads as the other micro-operations spell
+/// them. As keys of a map, they have lost their type.
 fn respell(stated: FirstValues, transactions: &mut [Transaction]) -> FirstValues {
     if stated.is_empty() && micros(transactions).all(|micro| micro.verb != Verb::Select) {
         return stated;
@@ -181,8 +183,8 @@ fn start_all_as(initial: &Value, transactions: &mut [Transaction], first_values:
 /// Completes an excerpt. Each value that is read and never written gets a transaction of its own,
 /// which was called before all others and has an unknown outcome. Its line is 0.
 ///
-/// The real writer may have written more. To split it so only takes dependencies away, so no level
-/// that held is broken.
+/// The real writer may have written several of these values. Splitting it only removes
+/// dependencies, so it cannot break an isolation level that held.
 pub(super) fn add_earlier_writers(transactions: &mut Vec<Transaction>, first_values: &FirstValues) {
     let writes = earlier_writes(transactions, first_values);
     forget_absences(transactions, &writes, first_values);
@@ -239,6 +241,8 @@ pub(super) fn unused_names(
     processes.zip((0..).filter(move |index| !used.contains(index)))
 }
 
+/// A write for each value that a completed transaction read, but that is neither written in the
+/// history nor an initial value.
 fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> Vec<Micro> {
     let registers = micros(transactions).filter(|micro| overwrites(micro));
     let registers: FxHashSet<&Value> = registers.map(|micro| &micro.key).collect();

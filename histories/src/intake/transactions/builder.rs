@@ -12,8 +12,8 @@ use crate::models::micro::{FirstValues, Micro, Predicate, Verb};
 use crate::operations::history::Origin;
 use crate::value::Value;
 
-/// A key with at most so many versions is searched without a hash table, whose every lookup would
-/// miss the cache in a long history.
+/// A key with at most this many versions is searched linearly. In a long history, every lookup in a
+/// hash table would miss the cache.
 const FEW: u32 = 32;
 
 /// An event, and what is wrong with it.
@@ -54,7 +54,7 @@ pub(super) struct ColumnBuilder {
 struct OpenKey {
     latest: u32,
     versions: u32,
-    /// The first transaction that showed whether it is a list.
+    /// The first transaction that showed whether the key is a list or a register.
     typed_by: u32,
 }
 
@@ -178,7 +178,8 @@ impl ColumnBuilder {
         self.history.absences.queries.all.push(query);
     }
 
-    /// The steps from `start` on are one predicate read; those before `found` were left out.
+    /// Marks the steps from `start` on as one predicate read, and those before `found` as rows that
+    /// it left out.
     pub(super) fn end_query(&mut self, start: usize, found: usize) {
         self.is_odd_query ^= start < self.history.steps.len();
         for (at, step) in (start..).zip(&mut self.history.steps[start..]) {
@@ -420,7 +421,8 @@ impl ColumnBuilder {
         Mistake::at(self.history.origins.of_call(later as usize), text)
     }
 
-    /// A client that writes 7 and reads "7" from a text column would make any database look broken.
+    /// Finds a read whose value was written with another type, such as "7" for 7 from a text
+    /// column. Such a client would make any database look broken.
     fn misspelled(&self) -> Option<Mistake> {
         let history = &self.history;
         let unwritten = history

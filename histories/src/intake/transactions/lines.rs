@@ -42,7 +42,8 @@ pub(super) struct ClientLine {
 /// A micro-operation.
 pub(super) struct MicroOperation {
     pub(super) verb: Verb,
-    /// Whether the values behind the key are the elements of an answer; else there is one.
+    /// Whether the key is followed by the elements of a list that was read, and not by a single
+    /// value.
     pub(super) is_list: bool,
     /// The range in [`Scanned::values`] that holds the key, followed by the values.
     pub(super) values: Range<usize>,
@@ -101,7 +102,8 @@ impl Scanned {
                 .ok()
                 .map(|parsed| (parsed.event, parsed.indexed))?
         };
-        // Only the general reader can doubt a field that may mark another outcome.
+        // Leave a success with a field such as `:timeout true` to the general reader, which reports
+        // the ambiguity.
         let is_mark = |(_, value): &(_, Value)| match value {
             Value::Str(word) => looks_like_failure(word) || is_error_text(word),
             other => matches!(other, Value::Bool(_)),

@@ -190,7 +190,8 @@ fn asked(call: &Call) -> Result<Vec<Micro>, String> {
     }
 }
 
-/// A transaction with a key runs in a database of its own, as in Jepsen's independent tests.
+/// Parses a transaction's micro-operations. A call with a key runs in a database of its own, as in
+/// Jepsen's independent tests, so each key becomes `[database, key]`.
 fn decoded(value: &Value, call: &Call) -> Result<Vec<Micro>, String> {
     let parts = match value {
         Value::List(parts) => parts,
@@ -221,8 +222,9 @@ fn decoded(value: &Value, call: &Call) -> Result<Vec<Micro>, String> {
     parts.iter().map(micro).collect()
 }
 
-/// A completion repeats its call. It may leave out an insert that depended on a read, fill in a
-/// value that did, and go on where the call ends: interactive clients know no more beforehand.
+/// The micro-operations of a transaction with their answers. Fails unless the completion repeats
+/// those of the call. It may omit an insert, fill in a value or add further steps, since an
+/// interactive client does not know those before its reads return.
 fn answered(
     mut asked: Vec<Micro>,
     call: &Call,

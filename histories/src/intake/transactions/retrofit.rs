@@ -34,7 +34,7 @@ pub(super) fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Tran
     }
     let mut first_values = stated(&builder, header)?;
     first_values.retain(|_, value| *value != Value::Null);
-    // By key: the version that the scanner made of its first value.
+    // For each key, the version that the scanner created for the key's stated initial value.
     let mut firsts = vec![NONE; history.keys.len()];
     for (name, value) in &first_values {
         if matches!(value, Value::List(_)) {
@@ -106,7 +106,8 @@ fn restate_reads(
                 }
                 step.version = key.initial;
             } else if step.version == key.initial && forgets {
-                // The columns do not tell an empty list, which stays, from null.
+                // A read of an empty list must be kept, but here it looks like a read of null. So
+                // give up.
                 if key.is_list {
                     return None;
                 }

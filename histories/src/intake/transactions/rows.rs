@@ -25,7 +25,7 @@ pub(super) struct RowVersions<'a> {
     registers: FxHashMap<&'a Value, bool>,
     /// By predicate as it is spelt: the keys that have a version which matches.
     matching: FxHashMap<&'a Value, Vec<&'a Value>>,
-    /// Whether the rows that are left out get no steps.
+    /// Whether the rows that predicate reads left out get no steps, to keep the history short.
     defers: bool,
 }
 

@@ -29,7 +29,8 @@ use crate::value::Value;
 /// Reads JSON lines or EDN with one event of a transaction on each line, many times faster than
 /// [`Transactions::of_recording`] and with the same result. The recording has no operations.
 ///
-/// `None` for any other file, and for one with an error: the general readers know what to say.
+/// Returns `None` for any other file, and for one with an error, which the general readers then
+/// report.
 pub fn scan_transactions(
     source: &mut (dyn Read + Send),
     options: &CompactOptions,
@@ -49,7 +50,7 @@ pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> 
         .read
         .format
         .unwrap_or_else(|| Format::detect(&start));
-    // First values can make a header long.
+    // Read on to the end of the header line, which the initial values of many keys can make long.
     while format == Format::JsonLines && !start.contains(&b'\n') && start.len() < HEADER_MAX {
         let more = source.take(start.len() as u64).read_to_end(&mut start);
         more.ok().filter(|&bytes| bytes > 0)?;
@@ -163,7 +164,8 @@ struct TransactionPairing {
 }
 
 impl TransactionPairing {
-    /// `None` if all keys have one first value, which an option may still overrule.
+    /// Starts pairing. Returns `None` if the header gives all keys one initial value, which an
+    /// option may still overrule.
     fn new(header: &Header, order: Order) -> Option<Self> {
         matches!(header.initial, None | Some(Value::Null)).then(|| TransactionPairing {
             is_timed: order == Order::Time,

@@ -41,7 +41,7 @@ fn ratio(numerator: &str, denominator: &str) -> Option<FormKind<'static>> {
     }
     let (Ok(numerator), Ok(denominator)) = (numerator.parse::<i64>(), denominator.parse::<i64>())
     else {
-        // This is too large to have been written by hand.
+        // A ratio beyond 64 bits was not written by hand, so it is kept as it was printed.
         return Some(FormKind::Str(format!("{numerator}/{denominator}").into()));
     };
     let numerator = i128::from(numerator);

@@ -163,7 +163,8 @@ impl Returns {
             (Some(client), 0) => client.clone(),
             (Some(client), _) => Value::str(&format!("{}/{}", word_of(client), number + 1)),
         };
-        // Two open calls of a client that are told apart by nothing else are an error later.
+        // Without ids a client gets only one process, so its overlapping calls cause an error
+        // later.
         let mut processes = (0..if self.has_ids { i64::MAX } else { 1 }).map(process);
         processes
             .find(|process| self.busy.insert(process.clone()))
