@@ -73,7 +73,7 @@ impl<S: Rng> Chance<S> {
         u32::try_from(self.log_uniform(min.into(), max.into())).unwrap_or(max)
     }
 
-    /// One of the items.
+    /// Picks one of the items uniformly at random.
     ///
     /// # Panics
     /// If there is none.
@@ -86,15 +86,15 @@ impl<S: Rng> Chance<S> {
         self.below(100) < u64::from(percent)
     }
 
-    /// A span of the range, in whole milliseconds if the range allows.
+    /// A random duration within `range`, in whole milliseconds if the range allows.
     pub fn span(&mut self, range: SpanRange) -> Duration {
         let width = range.max.saturating_sub(range.min);
         let steps = u64::try_from(width.as_millis()).unwrap_or(u64::MAX);
         range.min + Duration::from_millis(self.between(0, steps))
     }
 
-    /// One of the items with a weight above 0, or `None` if there is none. The
-    /// weights together are below 2^64.
+    /// Picks an item with a probability proportional to its weight. Returns `None` if all weights
+    /// are 0. Their sum must be below 2^64.
     pub fn weighted<T: Copy>(&mut self, items: &[(T, u64)]) -> Option<T> {
         let total = items.iter().map(|(_, weight)| *weight).sum();
         let mut left = self.below(total);

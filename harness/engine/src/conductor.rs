@@ -63,14 +63,15 @@ pub struct Conductor {
     /// The time of the latest signal.
     now: Nanos,
     started_at: Nanos,
-    /// When the present phase, or the present half of it, is over at the latest.
+    /// The deadline of the current phase, or of its current step if the phase has two.
     deadline: Nanos,
-    /// The warm-up as it was planned, while it waits for the first completed operation.
+    /// The planned length of the warm-up. It is set only while the run waits for its first
+    /// completed operation.
     least_warm_up: Option<Duration>,
     workload: Workload,
     processes: Processes,
     pace: Pace,
-    /// The operations that the plan lists, if it does.
+    /// The calls that the plan lists. `None` if the workload draws them at random.
     calls: Option<Calls>,
     /// Whether a program of the user's makes all calls, so that the conductor makes none.
     has_program: bool,
@@ -85,19 +86,21 @@ pub struct Conductor {
     served: BTreeSet<NodeName>,
     /// When each node got its first update after the last heal, or its first call that failed.
     asked: BTreeMap<NodeName, Nanos>,
-    /// `None` for a stored plan whose run must not get further final reads.
+    /// The outcomes of the workload's reads, which can add final reads. `None` for a stored plan
+    /// whose run must not get further final reads.
     past_reads: Option<PastReads>,
     /// The final reads, once the workload's last calls have ended.
     final_reads: Option<FinalReads>,
-    /// The time of the last `WakeAt`, until it has come.
+    /// The time of the pending [`Command::WakeAt`], if there is one.
     armed: Option<Nanos>,
     interruptions: u32,
     /// Whether the faults are to end at the next step, whatever the schedule says.
     ends_faults: bool,
-    /// The plan's time from which clients only read, and whether it has come.
+    /// The planned time from which clients only read. `is_quiet` says whether it has come.
     updates_until: Option<Duration>,
     is_quiet: bool,
-    /// How the faults follow the cluster, if the run is in real time.
+    /// The rules for prolonging faults until the cluster has reacted. Only a run in real time uses
+    /// them.
     tempo: Option<Tempo>,
     real_time: Option<RealTime>,
     monitor: Monitor,
@@ -229,8 +232,8 @@ impl Conductor {
         self.summary.completed()
     }
 
-    /// Counts so many dequeues as completed, whose answers came after they were reported as
-    /// unknown.
+    /// Recounts `answered` dequeues as completed. They were reported as unknown before their
+    /// answers came.
     pub fn count_late_dequeues(&mut self, answered: u64) {
         if answered > 0 {
             let counts = self
@@ -255,7 +258,8 @@ impl Conductor {
     fn handle_signal(&mut self, signal: Signal) -> Vec<Command> {
         match signal {
             Signal::Started => self.start(),
-            // A timer may round down; then the wake that came early is the one that was asked for.
+            // A timer may round down, so a wake-up that is slightly early counts as the requested
+            // one.
             Signal::Woke => {
                 self.armed = self.armed.filter(|armed| *armed > self.now + WAKE_MIN);
             }
@@ -325,6 +329,8 @@ impl Conductor {
         }
     }
 
+    /// Records the end of a process's call. Returns a command to retire the process if the call's
+    /// outcome is unknown.
     fn replied(&mut self, process: ProcessId, ending: &Ending) -> Option<Command> {
         let open = self.processes.end(process)?;
         tally::ended(&mut self.summary, &open.call, ending);
@@ -553,6 +559,7 @@ impl Conductor {
         Some(Command::WakeAt(next))
     }
 
+    /// The next time at which a call, a fault, a final read or the phase's deadline is due.
     fn wake(&self) -> Option<Nanos> {
         let idle = self.processes.any_idle();
         let drawn = (idle && self.draws()).then(|| self.pace.due());
@@ -582,6 +589,7 @@ impl Conductor {
         self.final_reads.as_ref()?.wake()
     }
 
+    /// The phase's deadline. Final reads that are still open after it get one more call timeout.
     fn wake_at_deadline(&self) -> Nanos {
         let late = self.phase == Phase::FinalReads && self.is_late();
         let grace = if late {

@@ -42,9 +42,9 @@ pub enum Fault {
     },
     /// Traffic from `from` to `to` is lost; the other direction works.
     OneWay {
-        /// The nodes that are not heard.
+        /// The nodes whose messages to `to` are lost.
         from: Vec<Selector>,
-        /// The nodes that do not hear them.
+        /// The nodes that receive nothing from `from`.
         to: Vec<Selector>,
     },
     /// Each node reaches only its nearest neighbours on a ring, just enough for a majority.
@@ -77,17 +77,17 @@ pub enum Fault {
     },
     /// Kills (SIGKILL); the heal restarts.
     Kill {
-        /// The nodes, all at once.
+        /// The nodes to kill at the same time.
         nodes: Vec<Selector>,
     },
     /// Stops (SIGSTOP); the heal continues.
     Pause {
-        /// The nodes, all at once.
+        /// The nodes to pause at the same time.
         nodes: Vec<Selector>,
     },
     /// Removes from the members; the heal adds it back.
     Remove {
-        /// The node.
+        /// The node to remove from the members.
         node: Selector,
     },
     /// Removes from the members, for good; the heal adds a new node with an empty disk.
@@ -102,7 +102,7 @@ pub enum Fault {
     },
     /// Asks for a snapshot.
     Snapshot {
-        /// The node.
+        /// The node that takes the snapshot.
         node: Selector,
     },
     /// Loses, doubles and delays single messages that the nodes send and receive.
@@ -115,7 +115,7 @@ pub enum Fault {
     },
     /// Lets clocks jump and run at another rate; the heal resets them.
     Skew {
-        /// The nodes.
+        /// The nodes whose clocks are skewed.
         nodes: Vec<Selector>,
         /// How far the clocks jump, in milliseconds; back, if negative.
         jump_ms: i64,
@@ -124,7 +124,7 @@ pub enum Fault {
     },
     /// Delays the syncs of the nodes' disks.
     SlowDisk {
-        /// The nodes.
+        /// The nodes whose syncs are delayed.
         nodes: Vec<Selector>,
         /// How much longer each save takes.
         #[serde(with = "span::text")]
@@ -132,60 +132,60 @@ pub enum Fault {
     },
     /// Lets syncs fail; the heal ends that, and restarts the nodes that exited.
     FailDisk {
-        /// The nodes.
+        /// The nodes whose syncs fail.
         nodes: Vec<Selector>,
     },
     /// Kills and empties the disk; the heal restarts.
     Wipe {
-        /// The nodes.
+        /// The nodes whose disks are emptied.
         nodes: Vec<Selector>,
     },
     /// Lets nodes answer what is not true.
     Lie {
-        /// The nodes.
+        /// The nodes that give false answers.
         nodes: Vec<Selector>,
     },
     /// Damages single messages that the nodes send and receive.
     Corrupt {
-        /// The nodes; each link that touches one of them damages.
+        /// The nodes whose links damage messages.
         nodes: Vec<Selector>,
         /// How many messages in a hundred are damaged.
         percent: u32,
     },
     /// Leaves no room on disks; the heal makes room, and restarts the nodes that exited.
     FillDisk {
-        /// The nodes.
+        /// The nodes whose disks are filled.
         nodes: Vec<Selector>,
     },
     /// Restarts on a read-only disk; the heal unlocks it, and restarts the nodes that exited.
     LockDisk {
-        /// The nodes.
+        /// The nodes whose disks become read-only.
         nodes: Vec<Selector>,
     },
     /// Lets nodes run for a part of the time only.
     Starve {
-        /// The nodes.
+        /// The nodes that are starved of CPU time.
         nodes: Vec<Selector>,
-        /// The percentage of the time for which they run.
+        /// The percentage of the time for which the starved nodes run.
         percent: u32,
     },
     /// Injects a fault that the user has declared; the heal runs its `heal`.
     Command {
         /// The user's name for the fault.
         name: String,
-        /// The node.
+        /// The node that gets the user's fault.
         node: Selector,
     },
     /// Kills the first of the nodes that votes or begins to lead; the heal restarts it.
     Ambush {
-        /// The nodes.
+        /// The nodes that are watched for a vote or a new leadership.
         nodes: Vec<Selector>,
-        /// The event to wait for.
+        /// The event of an election at which a node is killed.
         turn: Turn,
     },
     /// Kills, and discards what the nodes had not synced; the heal restarts.
     PowerLoss {
-        /// The nodes, all at once.
+        /// The nodes that lose power at the same time.
         nodes: Vec<Selector>,
         /// How many in a hundred unsynced pages the kernel had written back by itself.
         #[serde(default)]
@@ -193,12 +193,12 @@ pub enum Fault {
     },
     /// Asks to shut down (SIGTERM); the heal restarts.
     Stop {
-        /// The nodes, all at once.
+        /// The nodes to shut down at the same time.
         nodes: Vec<Selector>,
     },
     /// Kills, and damages the data folder; the heal restarts.
     Damage {
-        /// The node, by its name.
+        /// The node whose data is damaged, selected by its name.
         node: Selector,
         /// The damage to the folder.
         how: Damage,
@@ -207,12 +207,13 @@ pub enum Fault {
     Once {
         /// The user's name for the fault.
         name: String,
-        /// The node.
+        /// The node that gets the user's fault.
         node: Selector,
     },
-    /// Fails the held call, or else the next sync; the heal restarts the nodes that exited.
+    /// Fails the disk call that a trigger holds back, or else the next sync; the heal restarts the
+    /// nodes that exited.
     FailCall {
-        /// The nodes.
+        /// The nodes whose disk call fails.
         nodes: Vec<Selector>,
     },
 }
@@ -230,11 +231,11 @@ pub enum Turn {
 /// The rates at which a lossy link loses, doubles and delays messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Flaws {
-    /// How many in a hundred are lost.
+    /// The percentage of messages that are lost.
     pub lost: u32,
-    /// How many in a hundred arrive twice.
+    /// The percentage of messages that arrive twice.
     pub doubled: u32,
-    /// How many in a hundred arrive late, and so behind later ones.
+    /// The percentage of messages that arrive late, and so behind later ones.
     pub late: u32,
     /// The longest delay of a late message.
     #[serde(with = "span::text")]
@@ -382,7 +383,7 @@ impl Fault {
         has_targets.then_some(action).ok_or(Unresolved::Nothing)
     }
 
-    /// Whether it is over as soon as it has taken effect, so that there is nothing to heal.
+    /// Whether the fault is over as soon as it has taken effect, so that there is nothing to heal.
     pub fn is_instant(&self) -> bool {
         matches!(
             self,

@@ -72,11 +72,11 @@ pub struct LabRow {
     /// The capabilities whose faults `run` draws only when they are named. The lab gained them
     /// later, and existing seeds have to keep their schedules.
     pub named_only: &'static [Capability],
-    /// The origin of its nodes.
+    /// Where the lab's nodes come from.
     pub nodes: NodeSource,
     /// Whether the lab makes a network namespace with an IP address for each node.
     pub has_addresses: bool,
-    /// Whether the nodes get an IP address each if the plan has a place for its clients.
+    /// Whether the nodes get an IP address each if the plan sets `clients_at`.
     pub offers_addresses: bool,
     /// Whether time is virtual, so that a plan gives the same bytes again.
     pub repeatable: bool,

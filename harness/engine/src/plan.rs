@@ -132,7 +132,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// The lab that it names.
+    /// The lab in which the plan runs.
     pub fn lab_kind(&self) -> LabKind {
         LabKind::of(&self.lab)
     }
@@ -272,7 +272,7 @@ pub(crate) mod seed {
     }
 }
 
-/// For an optional [`seed`].
+/// Serializes and deserializes an optional [`seed`].
 pub(crate) mod seed_option {
     use serde::{Deserializer, Serializer};
 

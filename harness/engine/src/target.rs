@@ -248,7 +248,7 @@ pub struct Program {
     pub program: PathBuf,
     /// The program's arguments.
     pub args: Vec<String>,
-    /// Variables set for it, in addition to those of the lab.
+    /// The program's environment variables, in addition to those of the lab.
     pub env: BTreeMap<String, String>,
     /// Whether the program refuses to be root. If the harness is root, the program then runs as
     /// another user, which owns the data of its node.
@@ -276,7 +276,7 @@ pub enum AdminError {
     Unsupported {
         /// The target.
         target: String,
-        /// The request.
+        /// The admin request that the target does not support.
         what: String,
     },
     /// No node that would do it could be reached.
@@ -294,7 +294,7 @@ pub enum AdminError {
     /// The request may or may not have been carried out.
     #[error("the outcome of the request is unknown: {reason}")]
     Uncertain {
-        /// The known details.
+        /// Why the outcome of the admin request is unknown.
         reason: String,
     },
 }

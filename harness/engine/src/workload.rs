@@ -57,6 +57,8 @@ impl Workload {
         Workload(Box::new(SuppliedOperations::new(seed, params, source)))
     }
 
+    /// Whether a node that completes this call counts as serving. `None` leaves that to the call's
+    /// function.
     pub(crate) fn shows_service(&self, call: &Call) -> Option<bool> {
         self.0.shows_service(call)
     }
@@ -97,10 +99,12 @@ impl Workload {
         self.0.final_keys()
     }
 
+    /// The next call of a key's final read, which has reached the position `shown`.
     pub(crate) fn final_read(&self, key: &Value, shown: u64) -> Call {
         self.0.final_read(key, shown)
     }
 
+    /// The position at which a final read continues after `answer`, or `None` if it is complete.
     pub(crate) fn reads_on(&self, shown: u64, answer: &Answer) -> Option<u64> {
         self.0.reads_on(shown, answer)
     }

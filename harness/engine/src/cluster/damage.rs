@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Damage {
-    /// Everything in it is deleted.
+    /// Everything in the data folder is deleted.
     DeleteData,
     /// One file loses its end.
     TruncateFile,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum DiskRule {
-    /// A change of a name lasts only after a sync of its own folder.
+    /// Creating, renaming or deleting a file is durable only after a sync of the file's own folder.
     FolderSyncs,
     /// Replacing a file, by a rename or by emptying and rewriting it, saves no content.
     BareRenames,
@@ -45,7 +45,7 @@ impl DiskRules {
         self.0.contains(&rule)
     }
 
-    /// Whether the disk is the usual one.
+    /// Whether the disk has no additional rule, and so behaves like ext4.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

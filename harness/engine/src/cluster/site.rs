@@ -23,13 +23,13 @@ pub enum Site {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SiteDelays {
-    /// Between `a` and `b`.
+    /// The additional one-way delay between sites `a` and `b`.
     #[serde(rename = "a-b", with = "span::text")]
     pub a_b: Duration,
-    /// Between `a` and `c`.
+    /// The additional one-way delay between sites `a` and `c`.
     #[serde(rename = "a-c", with = "span::text")]
     pub a_c: Duration,
-    /// Between `b` and `c`.
+    /// The additional one-way delay between sites `b` and `c`.
     #[serde(rename = "b-c", with = "span::text")]
     pub b_c: Duration,
 }

@@ -37,7 +37,7 @@ pub struct NodeStatus {
     /// The node's term, view, ballot or epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub term: Option<u64>,
-    /// The node it takes for the leader.
+    /// The leader, according to this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<NodeName>,
     /// The highest log index it knows to be committed.
@@ -54,7 +54,7 @@ pub struct NodeStatus {
 /// The nodes as they described themselves at about the same time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterStatus {
-    /// Per node; a node that never answered may be absent.
+    /// Each node's reported status. A node that never answered may be absent.
     pub nodes: BTreeMap<NodeName, NodeStatus>,
 }
 

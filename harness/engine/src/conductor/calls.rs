@@ -16,7 +16,7 @@ use crate::units::nanos::Nanos;
 /// The calls that a plan lists.
 #[derive(Clone, Debug)]
 pub(super) struct Calls {
-    /// Whether the nodes are asked after the last heal until they serve.
+    /// Whether clients make additional calls after the last heal, until every node has served one.
     pub(super) probes: bool,
     pub(super) is_shrunk: bool,
     has_final_reads: bool,
@@ -75,7 +75,8 @@ impl Calls {
         self.has_served |= !is_refused && !only_takes;
     }
 
-    /// Whether only probes can show that the cluster serves, unless a call under way does.
+    /// Whether a shrunk plan still lacks evidence that the cluster serves: no listed update has
+    /// taken effect, and the nodes are not probed.
     pub(super) fn lack_service(&self) -> bool {
         self.is_shrunk && !self.probes && !self.has_served
     }
@@ -106,8 +107,8 @@ impl Conductor {
         }
     }
 
-    /// Whether the workload draws operations now: always, unless the plan lists them; then only to
-    /// see which nodes serve.
+    /// Whether the workload generates random calls now. If the plan lists its calls, it does so
+    /// only to probe the nodes after the last heal. With a workload program it never does.
     pub(super) fn draws(&self) -> bool {
         !self.has_program
             && self.calls.as_ref().is_none_or(|calls| {

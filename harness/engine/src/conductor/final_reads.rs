@@ -48,7 +48,8 @@ pub(super) struct FinalReads {
     nodes: Vec<NodeName>,
     reads: Vec<FinalRead>,
     takes_turns: bool,
-    /// The nodes that get a pinned read of each key that they have failed to read.
+    /// The nodes that must retry each key that they have failed to read, even if another node has
+    /// read it.
     readers: BTreeSet<NodeName>,
 }
 
@@ -94,8 +95,8 @@ impl FinalReads {
         }
     }
 
-    /// Makes the `readers` answer each key whose read has `failed` there, or will, even if another
-    /// node answers it.
+    /// Adds a read of each key at every node of `readers` at which it has `failed`. That node
+    /// itself must answer, and so must a reader at which a final read fails later.
     fn insisting_on(
         mut self,
         readers: BTreeSet<NodeName>,
@@ -138,6 +139,8 @@ impl FinalReads {
         self.reads[index].state = ReadState::Open;
     }
 
+    /// Records the outcome of a final read's call. A failed read is retried with backoff, at the
+    /// next node unless it is pinned. A read of several calls goes on to its next one.
     pub(super) fn end(&mut self, index: usize, ending: &Ending, now: Nanos, workload: &Workload) {
         let nodes = self.nodes.len();
         let Some(read) = self.reads.get_mut(index) else {
@@ -214,7 +217,8 @@ impl FinalReads {
         }
     }
 
-    /// The name of a key that was not read, with the node that has failed it if another has not.
+    /// Returns the key's name if no node has read it, or `KEY at NODE` if a node that had to read
+    /// it has not. Otherwise `None`.
     fn unread(&self, key: &Value) -> Option<String> {
         let is_completed = |read: &FinalRead| read.state == ReadState::Completed;
         let mut reads = self.reads.iter().filter(|read| read.key == *key);

@@ -39,9 +39,10 @@ struct Injection {
     action: Option<Action>,
     verified: bool,
     heals: u32,
-    /// How many attempts to heal it do not count as failed, since a node was still starting.
+    /// How many attempts to heal the fault do not count as failed, because a node was still
+    /// starting.
     excused_heals: u32,
-    /// Present if the injection is the strike of a trigger, which the plan does not list.
+    /// Present if a trigger started this injection, so that the plan does not list it.
     struck: Option<Struck>,
     backlog: Option<backlog::Growing>,
 }
@@ -102,13 +103,15 @@ pub(super) struct Injections {
     pub(super) restart_patience: Duration,
     /// Set once the time of faults is over: nothing begins, everything is healed.
     closing: bool,
-    /// Absent if the schedule keeps its times, as most simulations do.
+    /// The clock that postpones the schedule when a fault is late. `None` if the schedule keeps its
+    /// times, as most simulations do.
     lag: Option<Lag>,
     /// Since when a majority that has to make progress has completed no update.
     pub(super) stalled_since: Option<Nanos>,
     /// Whether the planned faults wait, because the cluster has stopped serving by itself.
     pub(super) is_held: bool,
-    /// Absent if every fault keeps its planned length.
+    /// The state for prolonging faults until the cluster has reacted. `None` if every fault keeps
+    /// its planned length.
     pacing: Option<tempo::Pacing>,
     strikes: Strikes,
     declared: DeclaredFaults,
@@ -142,13 +145,13 @@ impl Injections {
         }
     }
 
-    /// The time of faults has begun at `now`.
+    /// Begins the fault phase at `now`, and queues the plan's injections relative to that time.
     pub(super) fn open(&mut self, plan: &Plan, now: Nanos) {
         let waiting =
             |planned: &PlannedInjection| Injection::waiting(planned.clone(), now + planned.at);
         self.strikes.open(now);
         self.upcoming = Some(plan.injections.iter().map(waiting).collect());
-        // A plan that was edited by hand may list them in any order.
+        // A plan that was edited by hand may list its injections in any order.
         let is_sorted = plan.injections.is_sorted_by_key(|planned| planned.at);
         self.admit(is_sorted.then_some(now));
     }
@@ -272,7 +275,7 @@ impl Injections {
         true
     }
 
-    /// The injection was not undone.
+    /// Notes that the lab has failed to heal an injection.
     pub(super) fn heal_failed(&mut self, id: u64, reason: &str, now: Nanos) {
         if let Some(index) = self.find(id, |state| matches!(state, State::Healing(_))) {
             self.not_healed(index, reason, now);
@@ -346,6 +349,7 @@ impl Injections {
         &self.troubles
     }
 
+    /// How many injections were skipped because the user interrupted the run.
     pub(super) fn cut_off(&self) -> u64 {
         self.cut_off
     }
@@ -380,8 +384,8 @@ impl Injections {
         let leader = status.and_then(|status| status.foremost_among(|name| !down.contains(name)));
         let action = self.list[index].planned.resolve(&self.nodes, leader)?;
         if matches!(action, Action::Ambush { .. }) && self.has_real_servers() {
-            // On real servers an ambush begins only at its event; see `spring_ambush`. Until then
-            // it waits, and longer while no node leads.
+            // On real servers, a kill that awaits a vote or a new leader begins only in
+            // `spring_ambush`. Until then it waits, and longer while no node leads.
             return Err(match leader {
                 Some(_) => Obstacle::NoElection,
                 None => Unresolved::NoLeader.into(),

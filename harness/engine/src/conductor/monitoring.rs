@@ -77,7 +77,8 @@ impl Conductor {
         }
         self.injections.is_held = self.monitor.holds_faults(self.now);
         self.injections.restart_patience = self.monitor.restart_patience();
-        // A simulation goes on, since its bytes depend on its plan alone.
+        // Only a real run ends its faults early. A simulation's recording must depend on its plan
+        // alone.
         if self.real_time.is_some() && self.monitor.has_seen_enough() {
             self.end_faults();
         }

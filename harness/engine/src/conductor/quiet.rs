@@ -24,7 +24,8 @@ impl Conductor {
         self.workload.final_read(&keys[turn % keys.len()], 0)
     }
 
-    /// The deadline of the faults moves with the schedule, so the time is counted back from it.
+    /// Whether the plan's `updates_until` has come, so that clients only read. The time is counted
+    /// back from the deadline of the faults, which moves with the schedule.
     fn is_time_for_quiet(&self) -> bool {
         let is_due = |until| self.plan.time.saturating_sub(self.deadline.since(self.now)) >= until;
         self.phase == Phase::Faults

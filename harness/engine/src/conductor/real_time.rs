@@ -85,8 +85,9 @@ impl Conductor {
         }
     }
 
-    /// Whether a node may have had a part in a call that asked it first. A client that a dead node
-    /// refuses completes its call at another, so the node must also answer the lab.
+    /// Whether the node has answered a status request since the last heal; always true in a
+    /// simulation. A completed call does not show that a real node is up, because its client may
+    /// have failed over.
     pub(super) fn is_present(&self, node: &NodeName) -> bool {
         let real_time = self.real_time.as_ref();
         real_time.is_none_or(|real_time| real_time.present.contains(node))
@@ -103,6 +104,8 @@ impl Conductor {
         }
     }
 
+    /// Records the key of a completed call, so that the key must be read at the end. After a call
+    /// without a key, all keys must.
     pub(super) fn note_completed(&mut self, call: &Call) {
         let Some(real_time) = &mut self.real_time else {
             return;
@@ -114,7 +117,8 @@ impl Conductor {
         }
     }
 
-    /// Whether a key may hold something that a client was told of, and that could be lost.
+    /// Whether the key needs a final read, because it may hold acknowledged data that could be
+    /// lost.
     pub(super) fn must_be_read(&self, key: &Value) -> bool {
         let answered = self
             .real_time

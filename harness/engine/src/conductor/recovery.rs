@@ -11,21 +11,26 @@ use crate::plan::CALL_GRACE;
 use crate::recording::summary::Recovery;
 use crate::workload::{is_update, steps};
 
-/// A run that has not asked every node yet looks again after this time.
+/// How much longer the healing phase lasts, each time, while clients have not yet called every
+/// node.
 const ASKING_STEP: Duration = Duration::from_secs(1);
 
 impl Conductor {
+    /// Begins the healing phase: records how much of the planned time the run has used, and heals
+    /// all faults.
     pub(super) fn heal(&mut self) -> Vec<Command> {
         self.phase = Phase::Healing;
         self.summary.worked = self.now.since(self.started_at);
         let warm_up = self
             .least_warm_up
             .map_or(self.plan.warm_up, |least| least.max(self.summary.worked));
-        // The time that the schedule waited is mostly that in which nodes were down.
+        // Leave out the time by which the schedule was postponed, since nodes were down for most of
+        // it.
         let as_planned = self.summary.worked.saturating_sub(self.injections.behind());
         self.summary.left_out = (warm_up + self.plan.time).saturating_sub(as_planned);
         if self.injections.need_more_time() {
-            // The last fault may be planned to end at the very end.
+            // A fault was cut short. Record some time as left out, even if that fault was planned
+            // to end with the phase.
             self.summary.left_out = self.summary.left_out.max(WAKE_MIN);
         }
         self.summary.operations_planned = tally::planned(&self.plan, as_planned);
@@ -56,7 +61,8 @@ impl Conductor {
         let is_late = self.is_late();
         match &mut self.calls {
             Some(calls) if !calls.are_over() && !is_late => return,
-            // Probes would only lengthen the story of a finding.
+            // A shrunk run that already has a finding does not probe its nodes: the calls would
+            // only lengthen its report.
             Some(calls) if calls.is_shrunk && self.monitor.is_decided() => {
                 return self.end_healing(Recovery::NotAsked);
             }

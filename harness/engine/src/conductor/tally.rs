@@ -21,7 +21,8 @@ pub(super) fn blank(plan: &RunSpec) -> RunSummary {
         };
     }
     if plan.workload.name.is_transactional() {
-        // Its mix weights the steps of calls, which the summary does not count.
+        // A transactional workload's mix weights the steps of transactions, which the summary does
+        // not count.
         return RunSummary::default();
     }
     let operations = plan.workload.name.operations(&plan.workload.mix);

@@ -23,6 +23,8 @@ impl Conductor {
         self
     }
 
+    /// Ends the warm-up once its time is over, and begins the faults. Ends the run instead if it
+    /// has waited in vain for a completed operation.
     pub(super) fn warm_up(&mut self) -> Vec<Command> {
         if let Some(least) = self.least_warm_up.take_if(|_| self.summary.completed() > 0) {
             self.plan.warm_up = least.max(self.now.since(self.started_at));

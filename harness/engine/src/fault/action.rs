@@ -28,7 +28,7 @@ pub enum Action {
         /// The delay of each message.
         #[serde(with = "span::text")]
         delay: Duration,
-        /// By how much the delay varies, up and down; not above it.
+        /// By how much the delay varies, up and down; at most `delay`.
         #[serde(with = "span::text")]
         jitter: Duration,
     },
@@ -46,23 +46,23 @@ pub enum Action {
     },
     /// The nodes' processes are gone (SIGKILL). The heal restarts them.
     Kill {
-        /// The nodes.
+        /// The nodes to kill.
         nodes: BTreeSet<NodeName>,
     },
     /// The nodes' processes stand still (SIGSTOP). The heal lets them go on.
     Pause {
-        /// The nodes.
+        /// The nodes to pause.
         nodes: BTreeSet<NodeName>,
     },
     /// The node is removed from the members. The heal adds it back.
     Remove {
-        /// The node.
+        /// The node to remove from the members.
         node: NodeName,
     },
     /// The node is removed from the members, and dies for good. The heal starts a new one in its
     /// place, with an empty disk, and adds it.
     Replace {
-        /// The node.
+        /// The node to replace.
         node: NodeName,
     },
     /// The leader is asked to hand over. Instant.
@@ -72,7 +72,7 @@ pub enum Action {
     },
     /// The node is asked to take a snapshot. Instant.
     Snapshot {
-        /// The node.
+        /// The node that takes the snapshot.
         node: NodeName,
     },
     /// Single messages are lost, doubled, late.
@@ -85,7 +85,7 @@ pub enum Action {
     },
     /// Clocks jump and run at another rate. The heal resets them.
     Skew {
-        /// The nodes.
+        /// The nodes whose clocks are skewed.
         nodes: BTreeSet<NodeName>,
         /// How far the clocks jump, in milliseconds; back, if negative.
         jump_ms: i64,
@@ -94,7 +94,7 @@ pub enum Action {
     },
     /// Delays the syncs of the nodes' disks.
     SlowDisk {
-        /// The nodes.
+        /// The nodes whose syncs are delayed.
         nodes: BTreeSet<NodeName>,
         /// How much longer each save takes.
         #[serde(with = "span::text")]
@@ -102,17 +102,17 @@ pub enum Action {
     },
     /// Syncs fail. The heal ends that, and restarts the nodes that exited.
     FailDisk {
-        /// The nodes.
+        /// The nodes whose syncs fail.
         nodes: BTreeSet<NodeName>,
     },
     /// The nodes are killed and their disks emptied. The heal restarts.
     Wipe {
-        /// The nodes.
+        /// The nodes whose disks are emptied.
         nodes: BTreeSet<NodeName>,
     },
     /// The nodes answer what is not true.
     Lie {
-        /// The nodes.
+        /// The nodes that give false answers.
         nodes: BTreeSet<NodeName>,
     },
     /// Single messages are damaged; the receiver notices and drops them.
@@ -124,20 +124,20 @@ pub enum Action {
     },
     /// Disks have no room left. The heal makes room, and restarts the nodes that exited.
     FillDisk {
-        /// The nodes.
+        /// The nodes whose disks are filled.
         nodes: BTreeSet<NodeName>,
     },
     /// The nodes are killed, and cannot write to their disks when they are back. The heal lets
     /// them write, and restarts the nodes that exited.
     LockDisk {
-        /// The nodes.
+        /// The nodes whose disks become read-only.
         nodes: BTreeSet<NodeName>,
     },
     /// The nodes run for a part of the time only.
     Starve {
-        /// The nodes.
+        /// The nodes that are starved of CPU time.
         nodes: BTreeSet<NodeName>,
-        /// The percentage of the time for which they run.
+        /// The percentage of the time for which the starved nodes run.
         percent: u32,
     },
     /// A fault that the user has declared is injected. The heal runs its `heal`.
@@ -147,16 +147,17 @@ pub enum Action {
         /// The node that the fault is applied to.
         node: NodeName,
     },
-    /// The first of the nodes that has the awaited event is killed. The heal restarts it.
+    /// The first of the nodes that votes or begins to lead, as `turn` says, is killed. The heal
+    /// restarts it.
     Ambush {
-        /// The nodes.
+        /// The nodes that are watched for a vote or a new leadership.
         nodes: BTreeSet<NodeName>,
-        /// The event to wait for.
+        /// The event of an election at which a node is killed.
         turn: Turn,
     },
     /// The nodes are killed and forget what they had not synced. The heal restarts them.
     PowerLoss {
-        /// The nodes, all at once.
+        /// The nodes that lose power at the same time.
         nodes: BTreeSet<NodeName>,
         /// How many in a hundred unsynced pages the kernel had written back by itself.
         #[serde(default)]
@@ -164,17 +165,17 @@ pub enum Action {
     },
     /// The nodes are killed. The heal restarts them as their next version.
     Upgrade {
-        /// The nodes.
+        /// The nodes to upgrade.
         nodes: BTreeSet<NodeName>,
     },
     /// The nodes have shut down (SIGTERM). The heal restarts them.
     Stop {
-        /// The nodes.
+        /// The nodes to shut down.
         nodes: BTreeSet<NodeName>,
     },
     /// The node is killed and its data folder damaged. The heal restarts it, and it may refuse.
     Damage {
-        /// The node.
+        /// The node whose data is damaged.
         node: NodeName,
         /// The damage to the folder.
         how: Damage,
@@ -183,12 +184,13 @@ pub enum Action {
     Once {
         /// The user's name for the fault.
         name: String,
-        /// The node.
+        /// The node that gets the user's fault.
         node: NodeName,
     },
-    /// The held call fails, or else the next sync. The heal restarts the nodes that exited.
+    /// The disk call that a trigger holds back fails, or else the next sync. The heal restarts the
+    /// nodes that exited.
     FailCall {
-        /// The nodes.
+        /// The nodes whose disk call fails.
         nodes: BTreeSet<NodeName>,
     },
 }
@@ -199,7 +201,7 @@ pub enum Action {
 pub enum Targets<'a> {
     /// Directed links.
     Links(&'a BTreeSet<Link>),
-    /// Nodes.
+    /// The nodes that the action affects.
     Nodes(BTreeSet<&'a NodeName>),
 }
 
@@ -321,11 +323,13 @@ impl Action {
             }
             (Action::Skew { nodes: a, .. }, Action::Skew { nodes: b, .. })
             | (Action::SlowDisk { nodes: a, .. }, Action::SlowDisk { nodes: b, .. })
-            // A save is late or fails: healing one would end the other.
+            // A slow and a failing disk conflict on one node: healing one fault would end the
+            // other.
             | (Action::SlowDisk { nodes: a, .. }, Action::FailDisk { nodes: b })
             | (Action::FailDisk { nodes: a }, Action::SlowDisk { nodes: b, .. })
             | (Action::Lie { nodes: a }, Action::Lie { nodes: b }) => !a.is_disjoint(b),
-            // The effect of a command is unknown, so neither could be verified or healed by itself.
+            // Two faults of the user's always conflict. Their effects are unknown, so neither could
+            // be verified or healed by itself.
             (Action::Command { .. }, Action::Command { .. }) => true,
             _ => false,
         }

@@ -82,8 +82,8 @@ impl DeclaredFaults {
         self.0.values().map(DeclaredFault::kind).collect()
     }
 
-    /// Whether `lab` injects a kind by one of these faults, or else by itself. A target may offer
-    /// every kind, whatever its scenario declares.
+    /// Whether `lab` can inject this kind, through a fault that the scenario declares or else
+    /// natively. A target may offer every kind, whatever its scenario declares.
     pub(crate) fn can_inject(&self, kind: FaultKind, lab: &str) -> bool {
         if self.kinds().contains(&kind) {
             kind.is_possible_in(lab)

@@ -45,7 +45,7 @@ pub(crate) struct FaultDraw<'a> {
     pub(crate) nodes: u32,
     /// How long faults of this kind usually last.
     pub(crate) span: SpanRange,
-    /// Every step must be over within this time.
+    /// The time within which all drawn injections must be over.
     pub(crate) room: Duration,
     pub(crate) commands: &'a [(String, Aim)],
     pub(crate) chance: &'a mut Chance,
@@ -119,10 +119,14 @@ impl FaultDraw<'_> {
         steps
     }
 
+    /// Draws a brief kill of the leader, and then a kill of the first node that votes in the
+    /// election.
     pub(super) fn kill_voter(&mut self) -> Vec<Drawn> {
         self.ambush(Turn::Votes, Duration::ZERO).into()
     }
 
+    /// Draws up to six rounds, each of which kills the leader briefly and then kills the next node
+    /// that leads.
     pub(super) fn kill_new_leaders(&mut self) -> Vec<Drawn> {
         let mut steps = Vec::new();
         let mut after = Duration::ZERO;
@@ -167,7 +171,8 @@ impl FaultDraw<'_> {
         }
     }
 
-    /// The first node of a random order is in neither group, so it reaches both.
+    /// Draws a partition into two groups, with one random node that is in neither and so reaches
+    /// both.
     pub(super) fn bridge(&mut self) -> Fault {
         let mut left = self.shuffled_names().split_off(1);
         let right = left.split_off(left.len() / 2);
@@ -260,7 +265,8 @@ impl FaultDraw<'_> {
         self.power_loss(count)
     }
 
-    /// A loss of all nodes makes no random draw, so its schedule is that of `kill-all`.
+    /// Draws a power loss of `count` nodes. A loss of all nodes makes no random draw, so its
+    /// schedule is that of `kill-all`.
     pub(super) fn power_loss(&mut self, count: u32) -> Fault {
         let mut nodes = if count < self.nodes {
             self.shuffled_names()

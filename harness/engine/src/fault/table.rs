@@ -16,12 +16,12 @@ pub(crate) struct FaultRow {
     pub(super) kind: FaultKind,
     pub(super) name: &'static str,
     pub(super) description: &'static str,
-    /// Only a lab that lists this capability can inject it.
+    /// The capability that a lab needs to inject the fault.
     pub(super) needs: Capability,
     pub(crate) lane: Lane,
     pub(super) nodes_min: u32,
-    /// How often it is drawn, relative to the others. Faults that depose a leader have found the
-    /// most bugs in real systems, so they weigh the most.
+    /// How often the kind is drawn, relative to the others. Faults that depose a leader have found
+    /// the most bugs in real systems, so they weigh the most.
     pub(crate) weight: u32,
     pub(super) group: Group,
     pub(crate) draw: Recipe,
@@ -51,15 +51,18 @@ pub(crate) enum Lane {
 /// keeps its schedules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Group {
-    /// In `all` for every system that tolerates crashes.
+    /// Faults that `--nemesis all` has for every system that tolerates crashes.
     Crashes,
-    /// In `all` for a system that elects its leaders and changes its members.
+    /// Faults that `--nemesis all` has for a system that elects its leaders and changes its
+    /// members.
     Consensus,
-    /// In `all` if the scenario describes how to inject it.
+    /// Faults that `--nemesis all` has if the scenario describes how to inject them.
     Described,
-    /// Only when named. A system that tolerates crashes must survive it.
+    /// Faults that the user must ask for by name. A system that tolerates crashes must survive
+    /// them.
     Named,
-    /// Only when named. A system that tolerates crashes need not survive it.
+    /// Faults that the user must ask for by name. A system that tolerates crashes need not survive
+    /// them.
     Unpromised,
 }
 

@@ -24,9 +24,9 @@ const NOT_EXECUTED: [i32; 2] = [126, 127];
 /// How long a server may take to exit on a signal.
 const SHUTDOWN: Duration = Duration::from_secs(10);
 
-/// A server that handles one of these signals exits with code 0, and the kernel does not tell its
-/// parent of the signal. Only the server's log names it. Such a line can leave a proof open, but
-/// never lets the run pass.
+/// The signal names to look for in a log. A server that handles one exits with code 0, and the
+/// kernel does not tell its parent of the signal. Such a line can keep the exit from being a
+/// violation, but never lets the run pass.
 pub(super) const STOP_SIGNALS: [&str; 2] = ["SIGTERM", "SIGINT"];
 const SIGKILL: i32 = 9;
 
@@ -73,7 +73,7 @@ impl fmt::Display for Exit {
 pub(super) struct Ended {
     pub(super) time: Nanos,
     pub(super) node: NodeName,
-    /// Absent in a simulation, which has no processes.
+    /// The exit code or signal. `None` in a simulation, which has no processes.
     pub(super) exit: Option<Exit>,
     pub(super) lines: Vec<String>,
     /// The reason why the exit is not a violation, if there is one.
@@ -121,6 +121,8 @@ impl Ended {
         }
     }
 
+    /// The reason why this exit is expected, if the scenario lists it or an injected fault allows
+    /// it.
     fn declared_excuse(&self, run: &Circumstances<'_>) -> Option<Excuse> {
         let expected = &run.rules.expected_exits;
         let is_removal = |action: &Action| removes(action, &self.node);

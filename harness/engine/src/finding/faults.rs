@@ -55,6 +55,8 @@ pub(super) struct HealTimes {
 }
 
 impl Faults {
+    /// Records that the lab was asked to inject `action`, with the nodes that it damages or may
+    /// make exit.
     pub(super) fn asked(&mut self, now: Nanos, injection: u64, action: &Action) {
         self.damaged.extend(action.damaged().into_iter().cloned());
         if let Some((_, fault, node)) = self.declared.of(action)
@@ -95,7 +97,8 @@ impl Faults {
     /// Notes that the lab has verified the heal of an injection, and returns the measured times.
     pub(super) fn healed(&mut self, now: Nanos, injection: u64) -> Option<HealTimes> {
         let open = self.open.remove(&injection)?;
-        // A node may wait until its clock is past the time that it has seen.
+        // A clock jump counts as a fault of at least its size, since a node may wait until its
+        // clock is past the time that it has seen.
         let jump = match open.action {
             Action::Skew { jump_ms, .. } => Duration::from_millis(jump_ms.unsigned_abs()),
             _ => Duration::ZERO,

@@ -15,9 +15,9 @@ use crate::units::nanos::Nanos;
 /// Tracks which node has claimed to be the leader of which term.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Leaders {
-    /// The claim that each node has made in its latest answers.
+    /// For each node, the term in which its latest status answers say that it leads.
     present: BTreeMap<NodeName, Claim>,
-    /// The first claim that counted in each term.
+    /// For each term, the first accepted claim of a node to be its leader.
     counted: BTreeMap<u64, Claim>,
     found: Option<Finding>,
 }
@@ -32,7 +32,7 @@ struct Claim {
 }
 
 impl Leaders {
-    /// Takes a new answer of a real server.
+    /// Updates a real server's claim to be leader from its new status answer.
     pub(super) fn answered(&mut self, now: Nanos, node: &NodeName, status: &NodeStatus) {
         // On a busy machine many answers come too late, which says nothing about the role.
         if !status.alive {
@@ -53,7 +53,8 @@ impl Leaders {
         }
     }
 
-    /// Takes the state of a simulated node, which is read in one piece.
+    /// Accepts a simulated node's claim to be leader at once, since its role and term are read
+    /// atomically.
     pub(super) fn seen_exactly(&mut self, now: Nanos, node: &NodeName, status: &NodeStatus) {
         if let Some(claim) = Claim::of(now, node, status) {
             self.count(&claim);
@@ -67,7 +68,7 @@ impl Leaders {
         }
     }
 
-    /// The run is over, so the present claims count.
+    /// Ends all current claims to be leader when the run is over, so that they are checked too.
     pub(super) fn finish(&mut self) {
         for node in Vec::from_iter(self.present.keys().cloned()) {
             self.end_claim(&node);

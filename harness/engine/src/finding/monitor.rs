@@ -40,7 +40,7 @@ pub struct Monitor {
     /// Whether the nodes are real programs, and not simulated.
     is_real: bool,
     faults: Faults,
-    /// The latest leader, and whether any node leads at present.
+    /// The latest known leader. `is_led` says whether any node leads at present.
     leader: Option<NodeName>,
     is_led: bool,
     leaders: Leaders,
@@ -131,7 +131,8 @@ impl Monitor {
         }
     }
 
-    /// A node has written a line.
+    /// Checks a line of a node's log for the scenario's patterns, for texts that can explain an
+    /// exit, and for panics.
     pub fn logged(&mut self, now: Nanos, node: &NodeName, stream: Stream, line: &str) {
         if let Some(pattern) = self.rules.log.iter().find(|pattern| pattern.is_in(line)) {
             let text = format!("{node} logged a line that matches `{pattern}`.");
@@ -259,8 +260,8 @@ impl Monitor {
         }
     }
 
-    /// How the machine has treated the [awaited nodes](crate::Conductor::awaited_nodes) in the last
-    /// `span`.
+    /// Records whether the [awaited nodes](crate::Conductor::awaited_nodes) were starved of CPU or
+    /// disk in the last `span`, and which have no process.
     pub fn scheduled(&mut self, span: Duration, nodes: &BTreeMap<NodeName, Scheduling>) {
         if nodes
             .values()
@@ -321,7 +322,7 @@ impl Monitor {
         self
     }
 
-    /// The nodes are real programs, which first served after this time.
+    /// Notes that the nodes are real programs, and that their cluster took `first_start` to serve.
     pub(crate) fn in_real_time(&mut self, first_start: Duration) {
         self.is_real = true;
         self.patience.measure_first_start(first_start);
@@ -369,6 +370,8 @@ impl Monitor {
         self.disturb(now);
     }
 
+    /// Notes that the heal of an injection begins. Forgets the log and the leadership of each node
+    /// that it restarts, and discounts a pause from the age of logged exit messages.
     pub(crate) fn healing(&mut self, now: Nanos, injection: u64) {
         if let Some((nodes, since)) = self.faults.paused_by(injection) {
             let paused = self
@@ -401,8 +404,8 @@ impl Monitor {
             .for_each(|ended| ended.excuse_if_near(now));
     }
 
-    /// A client has called an update. Only clients that draw their calls go on for as long as an
-    /// outage lasts, and so can show that it is a stall.
+    /// Notes that a client has called an update, and starts timing an outage. Only randomly
+    /// generated calls (`is_drawn`) go on for as long as an outage lasts, and so can show a stall.
     pub(crate) fn called(&mut self, now: Nanos, is_drawn: bool) {
         if !std::mem::replace(&mut self.has_called, true) {
             self.expect_progress(now);
@@ -472,12 +475,15 @@ impl Monitor {
         self.long_outage(now).is_some() && !self.is_under_fault()
     }
 
-    /// The outage that may become a stall. Damage allows a cluster to refuse its service.
+    /// The current outage, if it is long enough to become a stall. `None` once the run cannot pass,
+    /// or after damage to data, which allows a cluster to refuse service.
     fn long_outage(&self, now: Nanos) -> Option<&Downtime> {
         let outage = self.outage.as_ref().filter(|outage| outage.is_long(now))?;
         (self.faults.damaged.is_empty() && !self.is_decided()).then_some(outage)
     }
 
+    /// Reports a stall if the cluster has completed no update for too long under no fault, or if a
+    /// connected majority has stopped answering during a fault.
     fn judge_outage(&mut self, now: Nanos, status: &ClusterStatus) {
         let Some(outage) = self.long_outage(now) else {
             return;

@@ -161,7 +161,8 @@ pub(super) fn reason(lines: &[String]) -> Option<String> {
     Some(shortened(&said, REASON_MAX))
 }
 
-/// The reason without the details that vary between runs. Stored runs depend on its length.
+/// The reason for an exit in these log lines, shortened and without numbers, which vary between
+/// runs. Stored runs depend on its length.
 pub(super) fn gist(lines: &[String]) -> Option<String> {
     Some(without_numbers(&shortened(&reason(lines)?, CAUSE_MAX)))
 }

@@ -56,6 +56,8 @@ impl Panics {
         }
     }
 
+    /// Forgets a node's panic once an update through it has completed. A node that answers no
+    /// status request keeps it, since its client may have failed over.
     pub(super) fn served(&mut self, node: &NodeName) {
         if !self.mute.contains(node) {
             self.unserved.remove(node);

@@ -6,11 +6,12 @@ use crate::units::nanos::Nanos;
 
 /// The time limit for recovery is this many times the longest start, heal or failover of the run.
 const MULTIPLE: u32 = 10;
-/// The least patience, unless the scenario sets another. A run may never have measured a restart,
-/// and servers wait for leases and back off for tens of seconds.
+/// The least time that a real cluster gets to recover, unless the scenario sets another. A run may
+/// never have measured a restart, and servers wait for leases and back off for tens of seconds.
 pub const PATIENCE: Duration = Duration::from_secs(60);
-/// A heal or an outage counts as at most so long. It may be the very bug that the run looks for,
-/// and one outage of a minute must not make the run wait ten.
+/// The cap on a measured heal or outage, from which the time limit for recovery is derived. The
+/// outage may be the very bug that the run looks for, and one of a minute must not make the run
+/// wait ten.
 const MEASURED_MAX: Duration = Duration::from_secs(12);
 /// A fault explains an exit for at least so long after its heal.
 const AFTERMATH: Duration = Duration::from_secs(5);

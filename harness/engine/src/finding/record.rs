@@ -70,7 +70,7 @@ pub enum Symptom {
     Invariant {
         /// The invariant's name.
         name: String,
-        /// The state that contradicts it.
+        /// The observed state that violates the invariant.
         seen: String,
     },
 }
@@ -151,7 +151,7 @@ pub enum Severity {
     Violation,
     /// The system may be right, but the run cannot show it.
     Broken,
-    /// The outcome stays as it is.
+    /// The finding is reported, but does not change the run's outcome.
     Warning,
 }
 

@@ -93,11 +93,13 @@ pub(super) struct Replicas {
     mismatches: BTreeMap<(NodeName, NodeName), Mismatch>,
     /// The states that were read after the run.
     final_states: Option<FinalStates>,
-    /// How long after the run they were seen to be equal, if any two could be compared.
+    /// How long after the run the replicas were seen to be equal, if any two could be compared.
     pub(super) equal_after: Option<Duration>,
-    /// Whether the states are the fields that `findings.agree` lists.
+    /// Whether the status fields that `findings.agree` lists are compared, in place of the
+    /// replicas' data.
     pub(super) are_statuses: bool,
-    /// Whether a replica that cannot be read would be a violation, and so gets the whole patience.
+    /// Whether the run repeats one that could not finish this comparison. An unreadable replica is
+    /// then a violation, and so gets the whole time limit.
     pub(super) is_repeat: bool,
 }
 

@@ -19,9 +19,11 @@ use crate::units::span;
     reason = "each is a switch of the scenario"
 )]
 pub struct FindingRules {
-    /// If false, a node that ends by itself only breaks the run.
+    /// Whether a node that ends by itself is a violation. If false, it only leaves the run without
+    /// a verdict.
     pub crash: bool,
-    /// If false, a node that does not serve after the last heal only breaks the run.
+    /// Whether a node that does not serve after the last heal is a violation. If false, it only
+    /// leaves the run without a verdict.
     pub stall: bool,
     /// If false, replicas are not compared.
     pub divergence: bool,
@@ -47,8 +49,8 @@ pub struct FindingRules {
     /// The exits that are no crash. The lab restarts the node after each.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "exits")]
     pub expected_exits: Vec<ExpectedExit>,
-    /// The proofs that an earlier run of this plan has left open. If one stays open again, that
-    /// is a finding. A hunt sets this when it repeats a run.
+    /// The required checks that an earlier run of this plan could not complete. If one is
+    /// incomplete again, that is a finding. A hunt sets this when it repeats a run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub recurred: Vec<Proof>,
 }
@@ -57,11 +59,11 @@ pub struct FindingRules {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PanicRule {
-    /// The run is a violation.
+    /// A logged panic makes the run a violation.
     Finding,
-    /// The report shows it.
+    /// The report shows a logged panic as a warning.
     Warning,
-    /// The report leaves it out.
+    /// A logged panic is not reported.
     Ignore,
 }
 
@@ -84,9 +86,9 @@ pub struct ExpectedExit {
 /// The time limits that the scenario promises.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Required {
-    /// Every node serves so soon after the last heal.
+    /// The time after the last heal within which every node must serve.
     pub(crate) recovery: Option<Duration>,
-    /// A connected majority completes an update so often.
+    /// The longest time that a connected majority may go without completing an update.
     pub(crate) progress: Option<Duration>,
 }
 

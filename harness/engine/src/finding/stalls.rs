@@ -26,7 +26,7 @@ pub(crate) struct Silence {
     pub(crate) nodes: Vec<NodeName>,
     /// The silent nodes that have not even answered a status request.
     pub(crate) unanswering: Vec<NodeName>,
-    /// The plan's `recovery`.
+    /// The time that the plan gives nodes to serve again after the last heal.
     pub(crate) recovery: Duration,
     pub(crate) is_interrupted: bool,
 }
@@ -84,7 +84,8 @@ impl Service {
         faults: &Faults,
         all: usize,
     ) -> Option<Excuse> {
-        // The heal of a kill or a pause fails if the node does not come back, which is the stall.
+        // An unhealed kill or pause of a silent node is no excuse: its heal fails because the node
+        // does not come back, which is the stall.
         let is_unhealed = |action: &Action| {
             let is_awaited = action
                 .lives()
@@ -150,7 +151,7 @@ pub(super) struct Progress {
     pub(super) majority: Vec<NodeName>,
     wait: Wait,
     attempts: u64,
-    /// When the latest of the attempts was called.
+    /// When the latest failed update was invoked.
     tried_at: Nanos,
 }
 

@@ -1,4 +1,5 @@
-//! Draws the triggers of one seed: one that opens episodes, and those that strike within them.
+//! Draws the triggers of one seed: one that begins an episode of faults, and those that add faults
+//! during it.
 //!
 //! Restarts, cuts and requests are separate triggers. A bug of persistence needs a restart at one
 //! event and a cut at another, and a single list of strikes rarely gives both. Times are in
@@ -12,7 +13,8 @@ use crate::chance::Chance;
 use crate::trigger::{Awaited, Backlog, CallPattern, DiskCall, EventPattern, Strike, Trigger};
 use crate::units::span::SpanRange;
 
-/// Each strike besides kills, with the weights that a seed may give it.
+/// The network faults and pauses that a trigger can inject, each with the weights that a seed may
+/// give it.
 const CUTS: [(Strike, &[usize]); 9] = [
     (Strike::Isolate, &[4]),
     (Strike::Pause, &[0, 2]),
@@ -27,15 +29,16 @@ const CUTS: [(Strike, &[usize]); 9] = [
 /// etcd keeps 5,000 entries beyond a snapshot (`DefaultSnapshotCatchUpEntries` in its source). Only
 /// a node that has missed more gets the snapshot.
 const USUAL_BACKLOG: u64 = 6_000;
-/// The operations in a second while a backlog grows.
+/// The clients' operations per second while a node is kept away to fall behind.
 const BACKLOG_RATE: u32 = 2_000;
-/// A slow system gets no longer than this to build a backlog.
+/// The longest time for which a node is kept away to fall behind, however slow the system is.
 const BACKLOG_TIME: SpanRange = SpanRange::millis(30_000, 30_000);
 
 const BRIEF: Duration = Duration::from_secs(15);
 
 impl Run<'_> {
-    /// The triggers of the run; none if it can have no strike at all.
+    /// Draws the run's triggers: one that injects a first fault, and those that follow it up at
+    /// events of the nodes. Empty if the run can have no triggered fault.
     pub(super) fn chains(&self) -> Vec<Trigger> {
         if self.has_only_planned_faults() {
             return Vec::new();
@@ -55,7 +58,8 @@ impl Run<'_> {
         };
         let opening = match self.recipe.opening {
             Opening::Backlog => self.backlog(),
-            // A request that an operator makes during a failover is as likely to go wrong.
+            // Half of these runs begin episodes only with admin requests. The others mix in faults,
+            // since a request during a failover is as likely to go wrong.
             Opening::Request if chance.percent(50) => self.opening(requests.clone(), chance),
             _ => self.opening(evenly(usual, &requests), chance),
         };
@@ -75,8 +79,9 @@ impl Run<'_> {
         triggers
     }
 
-    /// The strike that keeps a node away while a backlog grows. A dead node costs no time, but the
-    /// syncs of its start would use up the strikes that are meant for its catching up.
+    /// The fault that keeps a node away while it falls behind. A dead node costs no time, but the
+    /// syncs of its restart would use up the triggers on disk calls that are meant for its catching
+    /// up.
     pub(super) fn backlog_strike(&self) -> Option<Strike> {
         let preferred = match self.recipe.moment {
             StrikeAt::DiskCall => [Strike::Isolate, Strike::Pause, Strike::Kill],
@@ -117,15 +122,16 @@ impl Run<'_> {
             },
             duration: self.range(1_000, 4_000),
             max_down: repertoire.max_down(),
-            // Where all triggers are the hunt's, a plan need not say so.
+            // `chain` tells the hunt's triggers from the scenario's, so it is set only if the
+            // scenario has any.
             chain: !self.hunt.usual.keys().triggers.is_empty(),
             ..Trigger::new(on, strike)
         }
     }
 
-    /// Draws the trigger that opens episodes. On real servers an episode has a time limit: they
-    /// have many rare events while they restart, so each kill would provoke the next and keep them
-    /// down.
+    /// Draws the trigger that begins an episode of faults after a time without any. On real servers
+    /// an episode has a time limit: they have many rare events while they restart, so each kill
+    /// would provoke the next and keep them down.
     fn opening(&self, strike: Vec<Strike>, chance: &mut Chance) -> Trigger {
         let mut span = |min, max, most: Duration| self.span(chance.log_uniform(min, max)).min(most);
         let calm;
@@ -146,9 +152,10 @@ impl Run<'_> {
             episode.map(|_| Awaited::Update)
         };
         Trigger {
-            // A brief run may have too few events to let any pass.
+            // In a brief run the trigger fires at every chance, since there may be few.
             percent: if self.time < BRIEF { 100 } else { 25 },
-            // A leader that stays in office has to bring its followers back by itself.
+            // Some runs hit the event's peer, so that the leader stays and has to bring its
+            // followers back by itself.
             peer: chance.one_of(&[0, 0, 50, 100]),
             episode,
             awaits: if self.hunt.load.is_drawn {
@@ -160,6 +167,7 @@ impl Run<'_> {
         }
     }
 
+    /// The trigger that, once in a run, keeps a node away until it has missed many updates.
     fn backlog(&self) -> Trigger {
         Trigger {
             times: Some(1),
@@ -175,6 +183,8 @@ impl Run<'_> {
         }
     }
 
+    /// Draws three triggers that fire at rare events of nodes: one for kills, one for network
+    /// faults and pauses, and one for admin requests.
     fn at_rare_events(
         &self,
         kills: Vec<Strike>,
@@ -182,8 +192,8 @@ impl Run<'_> {
         requests: Vec<Strike>,
         chance: &mut Chance,
     ) -> [Trigger; 3] {
-        // A brief chain strikes at the first events after the opening, and leaves time for many
-        // openings. A long one reaches the states that only many faults in a row build.
+        // A brief chain of faults hits the first events of an episode, and leaves time for many
+        // episodes. A long one reaches the states that only many faults in a row build.
         let is_brief = chance.percent(if self.recipe.opening == Opening::Request {
             60
         } else {
@@ -258,7 +268,7 @@ impl Run<'_> {
         if self.allows(Strike::FailCall) && chance.percent(50) {
             strikes = vec![Strike::FailCall];
         }
-        // A node that catches up makes only a few calls, and each is worth a strike.
+        // A node that catches up makes only a few disk calls, and each is worth a fault.
         let (at_syncs, at_renames) = match self.recipe.opening {
             Opening::Backlog => (30, 15),
             _ => (chance.log_uniform_u32(4, 30), 50),
@@ -291,6 +301,8 @@ fn evenly(first: &[Strike], second: &[Strike]) -> Vec<Strike> {
     [first, &second.repeat(copies)].concat()
 }
 
+/// Draws weights for the allowed network faults and pauses, and lists each as often as its weight.
+/// If that leaves none, it lists each allowed one once.
 fn cuts(allows: impl Fn(&Strike) -> bool, chance: &mut Chance) -> Vec<Strike> {
     let weighted = CUTS.map(|(strike, weights)| vec![strike; chance.one_of(weights)]);
     let drawn = Vec::from_iter(weighted.concat().into_iter().filter(&allows));

@@ -13,9 +13,9 @@ use crate::recording::record::InjectionRecord;
 
 /// How long the last of the measuring runs waits for another leader.
 const WAIT_MAX: Duration = Duration::from_secs(30);
-/// How often each run deposes the leader, and for how long.
+/// For each run that measures the failover: how often it deposes the leader, and for how long.
 const ROUNDS: [(u32, Duration); 2] = [(2, Duration::from_secs(2)), (1, WAIT_MAX)];
-/// The time after each of these faults.
+/// The pause after each fault that deposes the leader.
 const GAP: Duration = Duration::from_secs(1);
 /// The status is polled ten times a second, so nothing shorter can be measured.
 const FAILOVER_MIN: Duration = Duration::from_millis(100);

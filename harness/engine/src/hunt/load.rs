@@ -10,7 +10,7 @@ use crate::workload::{Mix, WorkloadKind, WorkloadParams};
 
 /// Fewer operations in a second would leave a run with too few to mean anything.
 const RATE_MIN: u32 = 10;
-/// A brief run needs a rate that allows for so many operations, since most may fail.
+/// The rate must allow for at least this many operations in a run, since most may fail.
 const OPERATIONS_MIN: u32 = 300;
 
 /// The parts of a scenario's load that a hunt may vary.
@@ -20,7 +20,8 @@ pub(super) struct Load {
     usual_rate: u32,
     has_fixed_clients: bool,
     has_fixed_keys: bool,
-    /// The other workloads that the target takes, unless one was chosen for it.
+    /// The other workloads that the target supports. Empty if the scenario or the target has chosen
+    /// one.
     others: Vec<WorkloadKind>,
     /// Whether the target has watches, and no other workload was chosen for it.
     may_watch: bool,
@@ -52,12 +53,13 @@ impl Load {
             has_fixed_clients: profile.clients.is_some() || scenario.script.is_some(),
             has_fixed_keys: named.keys.or(profile.workload.keys).is_some(),
             others: others.filter(is_taken).collect(),
-            // Unlike the other promises, that of watches has no variants for a scenario to name.
+            // The watch workload can be drawn although it checks a promise: unlike the others, its
+            // promise has no variants that a scenario must choose from.
             may_watch: usual.workload.name == WorkloadKind::Watch || is_taken(&WorkloadKind::Watch),
         }
     }
 
-    /// Draws no other workload of this model.
+    /// Keeps the hunt from drawing workloads of this model in place of the usual one.
     pub(super) fn leave_out(&mut self, model: Model) {
         self.others.retain(|kind| kind.model() != model);
     }

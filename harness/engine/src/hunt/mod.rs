@@ -61,8 +61,8 @@ pub struct Hunt {
 }
 
 impl Hunt {
-    /// On real servers, the seeds from each multiple of this on make short runs of every kind, and
-    /// then longer ones.
+    /// The number of seeds after which the lengths of runs repeat. On real servers, each round
+    /// begins with short runs of every kind, and goes on to longer ones.
     pub const ROUND: u64 = recipe::ROUND;
 
     /// A hunt for the bugs of `target`. The target declares `choices` for its settings, and the
@@ -180,7 +180,7 @@ impl Hunt {
         &self.known_patterns
     }
 
-    /// The workloads that its runs may have. There are none if a program makes the calls.
+    /// The workloads that the hunt's runs may have. There are none if a program makes the calls.
     pub fn workloads(&self) -> Vec<WorkloadKind> {
         if self.usual.workload_program().is_some() {
             return Vec::new();
@@ -190,7 +190,7 @@ impl Hunt {
         WorkloadKind::all().filter(is_possible).collect()
     }
 
-    /// The kinds of faults that its runs may have.
+    /// The kinds of faults that the hunt's runs may have.
     pub fn fault_kinds(&self) -> Vec<FaultKind> {
         if let Some(listed) = &self.scenario.injections {
             let kinds = BTreeSet::from_iter(listed.iter().map(|injection| injection.kind));
@@ -200,7 +200,7 @@ impl Hunt {
             .kinds(self.sizes().into_iter().max().unwrap_or(1))
     }
 
-    /// The style that is nearest to the run of a seed.
+    /// A rough classification of the run that the seed gives.
     pub fn style(&self, seed: u64) -> Style {
         Style::nearest(Run::new(self, seed).recipe)
     }
@@ -237,8 +237,9 @@ impl Hunt {
         self.scenario.injections.is_none()
     }
 
-    /// A simulated fault that waits for a leader or a vote ends late. Unless the rest of the
-    /// schedule waits too, the next fault would come too close to it.
+    /// Lets late faults postpone the schedule of a simulation whose scenario requires gaps. A fault
+    /// that waits for a leader or a vote ends late, and the next would otherwise come too close to
+    /// it.
     fn keep_simulated_gaps(&self, draft: &mut Draft) -> Result<(), PlanError> {
         let mut planned = draft.injections.iter().flatten();
         if self.is_simulated() && self.bounds.keep_faults_apart() && planned.next().is_some() {

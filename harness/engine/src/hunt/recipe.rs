@@ -7,9 +7,11 @@ use std::fmt;
 
 use crate::chance::Chance;
 
-/// How many cards each deck has.
+/// The number of consecutive seeds over which the values of each choice are dealt, like the cards
+/// of a shuffled deck.
 const DECK: u64 = 20;
-/// The lengths of runs repeat after so many seeds. The first deck of each round has short runs.
+/// The number of seeds after which the lengths of runs repeat. On real servers the first `DECK` of
+/// them have short runs.
 pub(super) const ROUND: u64 = 2 * DECK;
 /// A tour injects each kind of fault once, and is split over this many runs.
 pub(super) const TOUR_PARTS: usize = 3;
@@ -17,15 +19,16 @@ pub(super) const TOUR_PARTS: usize = 3;
 /// The faults with which a run first disturbs a healthy cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Opening {
-    /// A strike, mostly a cut of the leader.
+    /// The run begins with a triggered fault, mostly a partition that cuts the leader off.
     Cut,
     /// An operator's request: a transfer, a change of the members, or a snapshot.
     Request,
-    /// Planned faults of a few kinds, and cuts.
+    /// The run has a schedule of a few kinds of faults, beside its triggered ones.
     Schedule,
-    /// Long cuts around the leader, each with a second fault in it.
+    /// Long partitions around the leader, each with a second fault during it.
     Stages,
-    /// One fault of each kind in this part of the repertoire.
+    /// One fault of each allowed kind in turn. The kinds are split over several runs, and the
+    /// number says which share this run has.
     Tour(usize),
     /// A node is away until it has missed thousands of updates.
     Backlog,
@@ -34,13 +37,14 @@ pub(super) enum Opening {
     Nothing,
 }
 
-/// The events at which further strikes follow the opening.
+/// The events of nodes at which triggers inject further faults after the first one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StrikeAt {
     Rare,
-    /// Answers and syncs, so that no leader lasts.
+    /// Faults follow a node's answers to clients and its syncs, so that no leader lasts.
     Service,
-    /// Just before a sync or a rename, so that an operation on the disk stays half done.
+    /// Faults come just before a sync or a rename, so that an operation on the disk stays half
+    /// done.
     DiskCall,
     Never,
 }
@@ -68,11 +72,12 @@ pub(super) enum Length {
     Long,
 }
 
-/// The values of a choice, each with its number of cards for real servers and for a simulation.
+/// The values of a choice, each with how many of `DECK` seeds get it: on real servers, and in a
+/// simulation.
 type Deck<T> = &'static [(T, [usize; 2])];
 
-/// The deck of openings. A simulation needs no tour and no run without faults: its many schedules
-/// cover every kind of fault, and its warm-ups have none.
+/// How many of `DECK` seeds begin with each kind of disturbance. A simulation needs no tour of all
+/// faults and no run without any: its many schedules cover every kind, and its warm-ups have none.
 const OPENINGS: Deck<Opening> = &[
     (Opening::Cut, [5, 7]),
     (Opening::Request, [2, 5]),
@@ -98,11 +103,11 @@ const CALLS: Deck<CallMix> = &[
     (CallMix::Watches, [3, 1]),
     (CallMix::Other, [1, 1]),
 ];
-/// The deck that decides on a high rate of calls. Only a simulation gets one, in a short run.
+/// How many of `DECK` seeds have a high rate of calls. Only a simulation gets one, in a short run.
 const IS_DENSE: Deck<bool> = &[(true, [0, 7]), (false, [20, 13])];
 const CATCHES_UP: Deck<bool> = &[(true, [10, 7]), (false, [10, 13])];
-/// The deck that puts an admin request into every stage. A simulation needs no such run, because
-/// enough of its many stages draw a request by chance.
+/// How many of `DECK` seeds make an admin request during every long partition. A simulation needs
+/// no such run, because enough of its many partitions draw a request by chance.
 const ALWAYS_REQUESTS: Deck<bool> = &[(true, [7, 0]), (false, [13, 20])];
 const KILLS_LAGGARDS: Deck<bool> = &[(true, [14, 0]), (false, [6, 20])];
 
@@ -113,20 +118,21 @@ pub(super) struct RunRecipe {
     pub(super) moment: StrikeAt,
     pub(super) calls: CallMix,
     pub(super) length: Length,
-    /// Whether every node has to catch up between two episodes.
+    /// Whether every node has to catch up between two episodes of triggered faults.
     pub(super) catches_up: bool,
     /// Whether the rate is above the usual one, so that calls fall into brief windows.
     pub(super) is_dense: bool,
     pub(super) staging: Staging,
 }
 
-/// The choices that hold for all stages of a run.
+/// The choices that hold for all stages of a run. A stage is a long partition with a second fault
+/// during it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Staging {
-    /// Whether an operator makes a request during each cut.
+    /// Whether an admin request is made during each partition.
     pub(super) always_requests: bool,
-    /// Whether the followers that lag at a quiet end are dead, and not cut off. They then return
-    /// without a higher term, so no election helps them to catch up.
+    /// Whether the followers that fall behind before clients stop updating are killed, and not cut
+    /// off. They then return without a higher term, so no election helps them to catch up.
     pub(super) kills_laggards: bool,
 }
 
@@ -137,7 +143,8 @@ impl RunRecipe {
         RunRecipe {
             is_dense,
             opening: match deal(OPENINGS, column, seed, "hunt openings") {
-                // A tour gains nothing from a longer run, so one in each round is enough.
+                // Injecting each kind of fault once gains nothing from a longer run, so only the
+                // short runs of a round do it.
                 Opening::Tour(_) if seed % ROUND >= DECK => Opening::Stages,
                 opening => opening,
             },
@@ -158,11 +165,13 @@ impl RunRecipe {
         }
     }
 
-    /// This recipe, with the choices replaced that would defeat its opening.
+    /// Overrides the triggers and the mix of calls where they would defeat the run's main faults,
+    /// its `opening`.
     pub(super) fn reconciled(mut self) -> Self {
         match self.opening {
             Opening::Cut | Opening::Request | Opening::Schedule => {}
-            // Strikes would end the states that stages build, and keep a tour's faults waiting.
+            // Triggered faults would end the states that long partitions build, and keep planned
+            // faults waiting.
             Opening::Stages | Opening::Tour(_) => self.moment = StrikeAt::Never,
             Opening::Backlog => {
                 self.calls = CallMix::Mixed;
@@ -179,8 +188,9 @@ impl RunRecipe {
     }
 }
 
-/// The value of one choice for a seed. All seeds of a deck shuffle it alike, and each takes the
-/// card at its own position.
+/// The value of one choice for a seed. Each block of `DECK` seeds shuffles the values alike, and
+/// each seed takes the one at its own position, so the block has every value as often as `deck`
+/// says.
 fn deal<T: Copy>(deck: Deck<T>, column: usize, seed: u64, name: &str) -> T {
     let mut cards = Vec::from_iter(
         deck.iter()

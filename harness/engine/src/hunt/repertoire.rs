@@ -9,8 +9,9 @@ use crate::plan::draft::Draft;
 use crate::plan::{Plan, TargetInfo};
 use crate::trigger::Strike;
 
-/// Kinds that do the same to a node, and differ in the nodes that they choose. The steps of
-/// flapping and of a rolling restart are far briefer than a strike, so those are like no other.
+/// Groups of fault kinds that do the same to a node, and differ only in the nodes that they choose.
+/// Flapping and rolling restarts are in none, since their steps are far briefer than a triggered
+/// fault.
 const FAMILIES: [&[FaultKind]; 3] = [
     &[
         FaultKind::KillOne,
@@ -69,12 +70,14 @@ impl Repertoire {
         }
     }
 
-    /// Whether a strike does no more than some chosen kind of fault does.
+    /// Whether a trigger may inject this fault in a cluster of `nodes`: it must do no more harm
+    /// than some kind that the scenario or the target has chosen.
     pub(super) fn allows(&self, strike: Strike, nodes: u32) -> bool {
         let kind = strike.kind();
         let is_chosen = match strike {
             Strike::Delay | Strike::Duplicate if !self.reorders => false,
-            // It is counted as `halves`, but cuts off more nodes than `isolate-leader` does.
+            // A split needs `halves` itself to be chosen, since it cuts off more nodes than
+            // `isolate-leader` does.
             Strike::Split => self.chosen.contains(&kind),
             _ => !self.kinds_allowing(kind).is_empty(),
         };

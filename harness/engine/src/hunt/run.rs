@@ -11,7 +11,7 @@ use crate::plan::{Plan, PlanError, RunSpec, Until};
 use crate::trigger::Strike;
 use crate::units::span::SpanRange;
 
-/// How many of a hundred staged runs end without updates.
+/// The percentage of runs with long partitions in which clients only read towards the end.
 const ENDS_QUIETLY: u32 = 67;
 const SHORT_WARM_UP: Duration = Duration::from_secs(1);
 
@@ -21,7 +21,7 @@ pub(super) struct Run<'a> {
     pub(super) seed: u64,
     pub(super) recipe: RunRecipe,
     pub(super) nodes: u32,
-    /// The time for its faults.
+    /// The length of the run's fault phase.
     pub(super) time: Duration,
 }
 
@@ -46,7 +46,8 @@ impl<'a> Run<'a> {
                 _ => Opening::Cut,
             };
         }
-        // A backlog that the scenario names is what its author cares about.
+        // If the scenario sets `hunt.backlog`, its author cares about lagging nodes, so more runs
+        // keep a node away until it lags.
         if run.recipe.opening == Opening::Cut
             && hunt.keys.backlog.is_some()
             && run.has_room_for(Opening::Backlog)
@@ -64,8 +65,9 @@ impl<'a> Run<'a> {
         run
     }
 
-    /// Whether a schedule takes the place of the strikes that the recipe has. A planned fault ends
-    /// the strikes in its way and waits for none, so under bounds a run has only one of the two.
+    /// Whether the run gets a schedule of faults in place of its triggers. A planned fault ends the
+    /// triggered ones in its way and waits for none, so a run cannot have both if the scenario
+    /// limits lengths or gaps.
     pub(super) fn has_only_planned_faults(&self) -> bool {
         let needs_schedule = match self.recipe.opening {
             Opening::Stages | Opening::Tour(_) | Opening::Usual | Opening::Nothing => return false,
@@ -79,9 +81,9 @@ impl<'a> Run<'a> {
         !self.hunt.may_add_triggers() || (needs_schedule && !self.hunt.bounds.are_open())
     }
 
-    /// The events at which the run strikes. Strikes at answers need leaders to depose, and no
-    /// bounds on the times of faults, because each ends the one before. Otherwise the run strikes
-    /// before disk calls if it can, and else at rare events.
+    /// The events at which the run's triggers inject faults. Faults at answers need leaders to
+    /// depose, and no limits on their times, because each ends the one before. Otherwise faults
+    /// come before disk calls if the lab can hold those, and else at rare events.
     fn moment(&self) -> StrikeAt {
         let may_depose = self.nodes >= 3
             && self.hunt.bounds.are_open()
@@ -97,6 +99,8 @@ impl<'a> Run<'a> {
         }
     }
 
+    /// Whether the scenario, the cluster's size and the run's time allow this way of disturbing the
+    /// cluster.
     fn has_room_for(&self, opening: Opening) -> bool {
         let Hunt {
             scenario,
@@ -118,7 +122,8 @@ impl<'a> Run<'a> {
                 };
                 !tour.is_empty() && scenario.time.is_none_or(|time| end_of(&tour) < time)
             }
-            // A backlog has its own time and rate, so a scenario that sets those has to ask for it.
+            // A run that keeps a node away until it lags has its own time and rate, so a scenario
+            // that sets those has to ask for it.
             Opening::Backlog => {
                 let is_open = scenario.time.is_none() && scenario.rate.is_none();
                 let is_wanted = keys.backlog.map_or(is_open, |updates| updates > 0);
@@ -131,6 +136,8 @@ impl<'a> Run<'a> {
         }
     }
 
+    /// Builds the scenario of this seed's run: the user's scenario with the drawn size, load,
+    /// faults and settings.
     pub(super) fn draft(&self) -> Result<Draft, PlanError> {
         let hunt = self.hunt;
         let recipe = self.recipe;
@@ -174,25 +181,30 @@ impl<'a> Run<'a> {
         Ok(draft)
     }
 
-    /// Under bounds, lists the schedule that the draft's nemesis gives, and fits it. A nemesis
-    /// alone keeps them only roughly: a series has its own lengths, and `overlap` is a chance.
+    /// If the scenario limits the lengths or gaps of faults, draws the schedule now and adjusts it
+    /// to those limits. A nemesis alone keeps them only roughly: a series has its own lengths, and
+    /// `overlap` is a chance.
     fn fit_schedule(&self, draft: &mut Draft) -> Result<(), PlanError> {
         let bounds = &self.hunt.bounds;
         if draft.injections.is_none() && !bounds.are_open() {
             let plan = RunSpec::try_from(Plan::resolve(draft.clone(), &self.hunt.target)?)?;
             draft.injections = Some(bounds.fit_injections(plan.injections.clone(), plan.time));
-            // Listed faults follow the failover only if their plan says so.
+            // Keep the plan's `[tempo]`: without it, listed faults would not be prolonged to the
+            // failover time.
             draft.change_keys(|keys| keys.tempo.clone_from(&plan.keys().tempo))?;
         }
         self.hunt.keep_simulated_gaps(draft)
     }
 
+    /// Replaces the draft's nemesis by long partitions, each with a second fault during it. In some
+    /// runs the clients stop updating during the last one.
     fn add_stages(&self, draft: &mut Draft) -> Result<(), PlanError> {
         let usual = &self.hunt.usual;
         let has_reads =
             usual.can_only_read() && matches!(self.recipe.calls, CallMix::Appends | CallMix::Mixed);
         let bounds = &self.hunt.bounds;
-        // A quiet end needs a restart during a long cut, which bounds would part or shorten.
+        // An end without updates needs a restart during a long partition, which limits on lengths
+        // and gaps would separate or shorten.
         let may_be_quiet = has_reads
             && !self.always_requests()
             && usual.keys().updates_until.is_none()
@@ -206,7 +218,8 @@ impl<'a> Run<'a> {
             .or(Some(end_of(&stages.injections) + self.hunt.failover()));
         draft.change_keys(|keys| {
             keys.updates_until = keys.updates_until.or(stages.updates_until);
-            // A stall shows only if its faults stay, and they cost no time while updates complete.
+            // Prolong the faults while no update completes. A stall shows only if its faults stay,
+            // and a healthy run loses no time.
             if keys.require_progress.is_some() && !self.hunt.is_simulated() {
                 let until = &mut keys.tempo.get_or_insert_default().until;
                 for injection in &stages.injections {
@@ -248,7 +261,7 @@ fn nodes(hunt: &Hunt, opening: Opening, chance: &mut Chance) -> u32 {
     match opening {
         // Some kinds of faults need many nodes.
         Opening::Tour(_) => return largest,
-        // Stages have more kinds of cuts in a larger cluster, so each size is equally likely.
+        // A larger cluster allows more shapes of partitions, so make each size equally likely.
         Opening::Stages | Opening::Backlog => {
             sizes.retain(|nodes| *nodes >= largest.min(3));
             sizes.dedup();

@@ -13,13 +13,16 @@ use crate::trigger::Strike;
 /// The weight of compactions under watches, for each kind of fault in the run. It is several times
 /// the usual weight of a kind.
 const COMPACTION_WEIGHT: u32 = 10;
-/// The time that a tour gives to a series of faults, such as a rolling restart.
+/// The time for a series of faults, such as a rolling restart, in a run that injects each kind
+/// once.
 const SERIES_TIME: Duration = Duration::from_millis(1_500);
-/// The most time that a tour may take because its scenario asks for long faults or gaps.
+/// The longest time for a run that injects each kind of fault once, if its scenario asks for long
+/// faults or gaps.
 const TOUR_MAX: Duration = Duration::from_secs(180);
 
 impl Run<'_> {
-    /// The planned faults of a run whose triggers open its episodes, if it `has_strikes` at all.
+    /// The nemesis that draws the run's planned faults. If the run has triggers (`has_strikes`) and
+    /// relies on them, it mostly plans none.
     pub(super) fn nemesis(&self, has_strikes: bool) -> Option<NemesisDraft> {
         // The lab does not see a workload program's calls, so triggers may never fire.
         let relies_on_strikes = has_strikes && self.hunt.usual.workload_program().is_none();
@@ -32,7 +35,8 @@ impl Run<'_> {
         }
     }
 
-    /// One fault after the other, of each kind in this part of the repertoire.
+    /// Plans one fault of each allowed kind in turn, in a random order. The kinds are split over
+    /// `TOUR_PARTS` runs, and `part` selects this run's share.
     pub(super) fn tour(&self, part: usize) -> Vec<PlannedInjection> {
         let kinds = self.hunt.repertoire.kinds(self.nodes).into_iter();
         // A lost node or an upgrade would change the cluster for all later faults of the tour.
@@ -88,8 +92,8 @@ impl Run<'_> {
         self.nodes == 1 && self.may_have(FaultKind::PowerLoss)
     }
 
-    /// The planned faults of a run that relies on strikes: none, or power losses if the run needs
-    /// them and the bounds allow both.
+    /// The planned faults of a run that relies on triggers: none, or power losses if it has a
+    /// single node and the scenario does not limit the times of faults.
     fn beside_strikes(&self) -> NemesisDraft {
         if !self.needs_power_losses() || !self.hunt.bounds.are_open() {
             return NemesisDraft::only([]);

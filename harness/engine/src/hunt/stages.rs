@@ -12,12 +12,12 @@ use crate::cluster::node::NodeName;
 use crate::fault::{Fault, PlannedInjection, Selector};
 use crate::trigger::Strike;
 
-/// The time between two steps that are meant to come together.
+/// The time between two faults that are meant to come together, in thousandths of a failover.
 const STEP_GAP: u64 = 200;
-/// The stages of a run leave this much time for the last one.
+/// The time that must be left for another long partition to begin, in thousandths of a failover.
 const STAGE_MAX: u64 = 12_000;
 
-/// The shape of a cut.
+/// The shape of a network partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Cut {
     /// The leader reaches no node.
@@ -43,7 +43,7 @@ const CUTS: [(Cut, u64); 5] = [
 
 const REQUESTS: [Strike; 2] = [Strike::Transfer, Strike::Remove];
 
-/// A second fault during a cut.
+/// A second fault during a long partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SecondFault {
     /// Followers are down throughout, so that every vote of the rest counts.
@@ -57,7 +57,7 @@ enum SecondFault {
     Nothing,
 }
 
-/// The faults of a staged run.
+/// The planned faults of a run that consists of long partitions, each with a second fault.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Stages {
     pub(super) injections: Vec<PlannedInjection>,
@@ -66,7 +66,9 @@ pub(super) struct Stages {
 }
 
 impl Run<'_> {
-    /// The stages that fit into the run. There are none if it can have no cut.
+    /// Draws as many stages, each a long partition with a second fault, as fit into the run. With
+    /// `ends_quietly`, clients stop updating during the last. There are none if no partition is
+    /// allowed.
     pub(super) fn stages(&self, ends_quietly: bool) -> Stages {
         let chance = &mut self.chance("hunt stages");
         let mut stages = Stages::default();
@@ -97,8 +99,8 @@ impl Run<'_> {
         self.recipe.staging.always_requests && self.may_request()
     }
 
-    /// Whether the followers that lag at a quiet end are killed, and not cut off. The leader
-    /// restarts meanwhile, so the system has to survive the loss of a majority.
+    /// Whether the followers that fall behind before clients stop updating are killed, and not cut
+    /// off. The leader restarts meanwhile, so the system has to survive the loss of a majority.
     fn kills_laggards(&self) -> bool {
         self.recipe.staging.kills_laggards
             && self.allows(Strike::Kill)
@@ -116,7 +118,8 @@ impl Run<'_> {
         chance.weighted(&Vec::from_iter(weighted))
     }
 
-    /// The second fault of a stage whose majority can do without so many `spare` nodes.
+    /// Draws the second fault during a partition. `spare` is the number of nodes that the majority
+    /// side can lose.
     fn second(&self, spare: usize, is_quiet: bool, chance: &mut Chance) -> SecondFault {
         let drawn = chance.weighted(&[
             (SecondFault::BareMajority, 6 * u64::from(spare > 0)),
@@ -132,7 +135,8 @@ impl Run<'_> {
         }
     }
 
-    /// Adds the stage that begins at `start`, and returns its end.
+    /// Plans one partition and a second fault during it, from `start` on. Returns when both are
+    /// over, in thousandths of a failover.
     fn stage(
         &self,
         stages: &mut Stages,
@@ -151,7 +155,8 @@ impl Run<'_> {
         let kills_laggards = is_quiet && cut == Cut::FollowersBehind && self.kills_laggards();
         let killed = if kills_laggards { minority } else { 0 };
         let (living, dead) = order.split_at(order.len() - killed);
-        // By then another node leads, if the cut has deposed the leader.
+        // The second fault comes late enough for another node to lead, if the partition has deposed
+        // the leader.
         let mut second_at = start + STEP_GAP + chance.log_uniform(1_500, 4_000);
         if is_quiet {
             stages.updates_until = Some(self.span(second_at));
@@ -266,7 +271,7 @@ impl Run<'_> {
 
 /// One fault of a stage. Its times are in thousandths of a failover.
 struct StageFault {
-    /// The strike under whose kind the fault is counted.
+    /// Gives the kind of fault under which the injection is counted.
     strike: Strike,
     fault: Fault,
     from: u64,
@@ -285,7 +290,8 @@ impl StageFault {
 }
 
 impl Cut {
-    /// The strike that does the same harm. A run can have the cut if it allows this strike.
+    /// The trigger fault that does the same harm as this partition. A run can have the partition if
+    /// it allows that fault.
     fn strike(self) -> Strike {
         match self {
             Cut::LeaderAlone => Strike::Isolate,

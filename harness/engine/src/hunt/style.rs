@@ -1,4 +1,5 @@
-//! The released names for the kinds of runs. Each names a region of the space of recipes.
+//! The public names for the kinds of runs in a hunt. Each covers many combinations of a run's
+//! choices.
 
 use std::fmt;
 
@@ -8,9 +9,9 @@ use super::recipe::{CallMix, Opening, RunRecipe, StrikeAt};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Style {
-    /// Strikes alone.
+    /// The run's faults come from triggers, at events of the nodes.
     Sharp,
-    /// Planned faults of a few kinds, with or without strikes.
+    /// Planned faults of a few kinds, with or without triggered ones.
     Wide,
     /// The load of `testimony run`, under its faults or under none.
     Usual,

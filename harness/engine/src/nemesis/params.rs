@@ -14,7 +14,7 @@ pub struct NemesisParams {
     pub weights: BTreeMap<FaultKind, u32>,
     /// How long a fault lasts.
     pub duration: SpanRange,
-    /// How long faults of these kinds last instead.
+    /// The durations of single kinds of faults, which override `duration`.
     pub durations: BTreeMap<FaultKind, SpanRange>,
     /// How long the cluster is left alone between two faults.
     pub gap: SpanRange,

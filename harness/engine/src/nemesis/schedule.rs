@@ -12,8 +12,8 @@ use crate::units::span::SpanRange;
 /// The most faults in a drawn plan. The longest run, a week, has about half as many at the usual
 /// durations and gaps.
 pub(crate) const INJECTIONS_MAX: usize = 1_000_000;
-/// How long a lane rests after a fault, so that a late heal does not delay the next fault. Less if
-/// the gaps asked for may be shorter.
+/// The pause between two faults that must not overlap, so that a late heal does not delay the
+/// second. Less if the gaps asked for may be shorter.
 const REST_MAX: Duration = Duration::from_millis(200);
 /// The shortest time between the beginnings of two faults.
 const STEP_MIN: Duration = Duration::from_millis(10);
@@ -22,9 +22,9 @@ const WEIGHT_SCALE: u64 = 60;
 /// This percentage at the end of the time of faults, at most [`TAIL_MAX`], has no fault.
 const TAIL_PERCENT: u32 = 10;
 const TAIL_MAX: Duration = Duration::from_millis(500);
-/// How many kinds a swarm keeps at least.
+/// The least number of fault kinds that swarm testing leaves enabled.
 const SWARM_MIN: usize = 3;
-/// How often, in percent, a swarm switches a kind off.
+/// The chance, in percent, that swarm testing switches a kind of fault off.
 const SWARM_OFF: u32 = 35;
 
 /// The schedule of a run of `nodes` nodes and `time` under faults. Sorted by their beginning,
@@ -76,7 +76,7 @@ struct Drawing<'a> {
     rest: Duration,
     chance: Chance,
     weights: Vec<(FaultKind, u32)>,
-    /// When each lane is free again.
+    /// For each class of faults that must not overlap, when its next fault may begin.
     lanes: BTreeMap<Lane, Duration>,
     /// How many injections of each kind were drawn.
     times: BTreeMap<FaultKind, u64>,
@@ -114,7 +114,8 @@ impl<'a> Drawing<'a> {
     /// of it, so that one run sees many kinds.
     fn weight(&self, kind: FaultKind, weight: u32, at: Duration, room: Duration) -> u64 {
         let free = self.is_free(kind, at);
-        // With a second node gone for good a cluster of three could not serve any more.
+        // A permanent loss or an upgrade is drawn once at most. With a second node lost, a cluster
+        // of three could not serve.
         let comes_once = kind.is_for_good() || kind == FaultKind::RollingUpgrade;
         let is_spent = comes_once && self.times.contains_key(&kind);
         if !free || is_spent || self.room_needed(kind) > room {

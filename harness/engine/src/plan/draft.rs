@@ -48,37 +48,41 @@ pub struct Draft {
     /// How many client processes at a time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clients: Option<u32>,
-    /// Where the clients are.
+    /// Whether the clients are outside the cluster's network or beside the nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clients_at: Option<ClientPlace>,
     /// Operations per second over all clients.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rate: Option<u32>,
-    /// See [`Plan::warm_up`](crate::Plan::warm_up).
+    /// How long the clients work before the first fault; see
+    /// [`Plan::warm_up`](crate::Plan::warm_up).
     #[serde(skip_serializing_if = "Option::is_none", with = "span::text_option")]
     pub warm_up: Option<Duration>,
-    /// See [`Plan::time`](crate::Plan::time).
+    /// The length of the fault phase; see [`Plan::time`](crate::Plan::time).
     #[serde(skip_serializing_if = "Option::is_none", with = "span::text_option")]
     pub time: Option<Duration>,
-    /// See [`Plan::recovery`](crate::Plan::recovery).
+    /// The time limit for healing, and then for serving again; see
+    /// [`Plan::recovery`](crate::Plan::recovery).
     #[serde(skip_serializing_if = "Option::is_none", with = "span::text_option")]
     pub recovery: Option<Duration>,
-    /// See [`Plan::final_reads`](crate::Plan::final_reads).
+    /// The time limit for the final reads; see [`Plan::final_reads`](crate::Plan::final_reads).
     #[serde(skip_serializing_if = "Option::is_none", with = "span::text_option")]
     pub final_reads: Option<Duration>,
-    /// See [`Plan::call_timeout`](crate::Plan::call_timeout).
+    /// The time limit for one call; see [`Plan::call_timeout`](crate::Plan::call_timeout).
     #[serde(skip_serializing_if = "Option::is_none", with = "span::text_option")]
     pub call_timeout: Option<Duration>,
-    /// See [`Plan::verify_timeout`](crate::Plan::verify_timeout).
+    /// The time limit for verifying a fault or a heal; see
+    /// [`Plan::verify_timeout`](crate::Plan::verify_timeout).
     #[serde(skip_serializing_if = "Option::is_none", with = "span::text_option")]
     pub verify_timeout: Option<Duration>,
-    /// See [`Plan::start_wait`](crate::Plan::start_wait).
+    /// How long a blocked fault waits before it is skipped; see
+    /// [`Plan::start_wait`](crate::Plan::start_wait).
     #[serde(skip_serializing_if = "Option::is_none", with = "span::text_option")]
     pub start_wait: Option<Duration>,
     /// The program that is every node, in a lab that speaks with nodes over their standard streams.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub program: Option<Vec<String>>,
-    /// How far the sites are apart.
+    /// The network delays between the data centres of a simulation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub site_delays: Option<SiteDelays>,
     /// Settings of the target; they win over those of the bug's profile.
@@ -142,16 +146,17 @@ pub struct WorkloadDraft {
 /// one string, as on the command line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct NemesisDraft {
-    /// Only these kinds; absent: all that the target supports; empty: none.
+    /// The kinds of faults to draw. `None` means all that the target supports, and an empty set
+    /// means no faults.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kinds: Option<BTreeSet<FaultKind>>,
-    /// Weights other than the usual ones.
+    /// The relative frequencies of single kinds of faults, which override their defaults.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub weights: BTreeMap<FaultKind, u32>,
     /// How long a fault lasts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub duration: Option<SpanRange>,
-    /// How long faults of these kinds last instead.
+    /// The durations of single kinds of faults, which override `duration`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub durations: BTreeMap<FaultKind, SpanRange>,
     /// How long the cluster is left alone between two faults.

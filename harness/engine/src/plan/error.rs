@@ -29,7 +29,7 @@ pub enum PlanError {
     OtherTarget {
         /// The plan's target.
         plan: String,
-        /// The target at hand.
+        /// The target against which the plan was resolved.
         target: String,
     },
     /// The plan names a mode, lab, bug, setting or workload that the target does not have.
@@ -39,7 +39,7 @@ pub enum PlanError {
         known(known_words)
     )]
     Unknown {
-        /// The target.
+        /// The target that does not know the name.
         target: String,
         /// The kind of name expected: a mode, a lab, a bug, a setting.
         what: &'static str,
@@ -63,13 +63,13 @@ pub enum PlanError {
     Operation {
         /// The workload.
         workload: &'static str,
-        /// The operation.
+        /// The operation that the workload lacks.
         function: String,
     },
     /// A trigger cannot work.
     #[error("trigger {number} is invalid: {problem}")]
     Trigger {
-        /// The entry's place in the list, from 1.
+        /// The trigger's position in the plan, from 1.
         number: usize,
         /// The problem, in words.
         problem: String,
@@ -77,7 +77,7 @@ pub enum PlanError {
     /// A listed operation cannot be called.
     #[error("call {number} of the script is invalid: {problem}")]
     Call {
-        /// The entry's place in the list, from 1.
+        /// The call's position in the script, from 1.
         number: usize,
         /// The problem, in words.
         problem: String,
@@ -88,9 +88,9 @@ pub enum PlanError {
          another workload"
     )]
     Model {
-        /// The target.
+        /// The target that does not support the model.
         target: String,
-        /// The model.
+        /// The model that the workload needs.
         model: &'static str,
         /// The workload.
         workload: &'static str,
@@ -98,13 +98,13 @@ pub enum PlanError {
     /// The target cannot be put under that kind of fault.
     #[error("{}", unsupported(target, lab, *kind, known_words))]
     Unsupported {
-        /// The target.
+        /// The target that does not support the fault.
         target: String,
         /// The plan's lab.
         lab: String,
         /// The kind of fault.
         kind: FaultKind,
-        /// The kinds that it can be put under.
+        /// The kinds of faults that the target supports in this lab.
         known_words: Vec<String>,
     },
     /// Clients cannot be beside the nodes.
@@ -151,7 +151,7 @@ pub enum PlanError {
     Undescribed {
         /// The workload.
         workload: &'static str,
-        /// The operation.
+        /// The operation that has no request in `[system.http]`.
         function: String,
     },
     /// The description of the user's own system is invalid.
@@ -177,9 +177,9 @@ pub enum PlanError {
         known(known_words)
     )]
     UndeclaredVariable {
-        /// The name.
+        /// The name of the undeclared variable.
         name: String,
-        /// The variables that it declares.
+        /// The variables that the scenario declares.
         known_words: Vec<String>,
     },
     /// Secrets have no value.
@@ -189,7 +189,7 @@ pub enum PlanError {
         names.join(", ")
     )]
     MissingSecrets {
-        /// Their names.
+        /// The names of the secrets that have no value.
         names: Vec<String>,
     },
 }

@@ -162,7 +162,8 @@ impl RunSpec {
         target: &TargetInfo,
     ) -> Result<NemesisParams, PlanError> {
         let kinds = draft.kinds.as_ref().unwrap_or(&target.faults);
-        // These are not among a target's usual faults, so a weight alone adds them.
+        // Faults that must be asked for by name are not among a target's usual ones, so a weight
+        // alone adds them.
         let added = draft.weights.keys().filter(|kind| {
             draft.kinds.is_none() && FaultKind::on_request().any(|optional| optional == **kind)
         });
@@ -305,7 +306,8 @@ fn profile(
     }
     let workload = bug.profile.workload.clone();
     if workload.name.is_some_and(WorkloadKind::is_transactional) {
-        // Without transactions such a bug never runs, whatever the faults.
+        // Keep the planted bug's transactional workload: without transactions the bug never runs,
+        // whatever the faults.
         return Ok(RunProfile {
             workload,
             ..profile

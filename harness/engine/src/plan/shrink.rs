@@ -23,10 +23,11 @@ pub use excerpt::excerpt;
 
 /// The most rounds of shrinking. No plan has needed more than four so far.
 const ROUNDS_MAX: u32 = 8;
-/// Gaps that are tried, the shortest first, in milliseconds.
+/// The lengths to which shrinking tries to cut the gaps between calls and faults, in milliseconds,
+/// the shortest first.
 const GAPS: [u64; 8] = [1, 5, 20, 50, 100, 200, 500, 1_000];
-/// How long after the last injection everything is healed, in milliseconds: what has to wait for a
-/// leader may begin late.
+/// The times that shrinking tries between the last injection and the end of the fault phase, in
+/// milliseconds. A fault that waits for a leader may begin late.
 const ENDS: [u64; 4] = [1, 100, 500, 1_000];
 /// The strides with which calls are thinned out, the largest first.
 const THINNINGS: [usize; 6] = [64, 32, 16, 8, 4, 2];
@@ -140,6 +141,8 @@ impl<'a> Shrinker<'a> {
         true
     }
 
+    /// Tries each guess, a list of indices of calls, as the plan's only calls. Keeps the first that
+    /// still has the finding.
     fn guess(&mut self, guesses: &[Vec<usize>]) {
         let Some(script) = self.best.script.clone() else {
             return;
@@ -297,8 +300,9 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    /// A real program needs about a millisecond for a call. A fault that follows so soon cuts the
-    /// call off in most other interleavings, and those runs could neither confirm nor prove a fix.
+    /// The gaps between calls and faults to try. The virtual lab skips 1 ms, which a real program
+    /// needs for a call: a fault so soon would cut the call off in most other interleavings, and
+    /// those runs could neither confirm nor prove a fix.
     fn gaps_to_try(&self) -> Vec<Duration> {
         let skipped = usize::from(self.best.lab_kind().row().has_interleavings);
         GAPS.map(Duration::from_millis)[skipped..].to_vec()

@@ -13,7 +13,7 @@ use crate::workload::WorkloadKind;
 /// The description of a target and of the runs that it supports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TargetInfo {
-    /// Its name on the command line.
+    /// The target's name on the command line.
     pub name: String,
     /// A description in one sentence.
     pub summary: String,
@@ -23,7 +23,7 @@ pub struct TargetInfo {
     pub labs: Vec<String>,
     /// Whether none of its nodes ever leads, so that it serves when all of them answer.
     pub leaderless: bool,
-    /// The models its histories can be judged as.
+    /// The models against which the target's histories can be checked.
     pub models: Vec<Model>,
     /// The workloads that the target takes; empty: all that are judged as one of its models.
     pub workloads: Vec<WorkloadKind>,
@@ -34,7 +34,7 @@ pub struct TargetInfo {
     pub beyond: BTreeSet<FaultKind>,
     /// The profile of its default run. Absent settings keep their defaults.
     pub profile: RunProfile,
-    /// Each mode's changes to that profile. Most change nothing.
+    /// Each mode's changes to the target's default `profile`. Most change nothing.
     pub mode_profiles: BTreeMap<String, RunProfile>,
     /// The target's own settings with their defaults, for example `snapshot-every`; a plan may set
     /// them.
@@ -52,7 +52,7 @@ impl TargetInfo {
 /// A bug that can be planted in a target, and the run that shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BugInfo {
-    /// Its name on the command line.
+    /// The bug's name on the command line.
     pub name: String,
     /// A description in one sentence.
     pub summary: String,
@@ -72,7 +72,7 @@ pub struct RunProfile {
     pub nodes: Option<u32>,
     /// How many clients.
     pub clients: Option<u32>,
-    /// Where the clients are, in a lab that has places.
+    /// Whether the clients are outside or beside the nodes, in a lab that can tell those apart.
     pub clients_at: Option<ClientPlace>,
     /// Operations per second over all clients.
     pub rate: Option<u32>,

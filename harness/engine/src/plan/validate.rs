@@ -280,7 +280,8 @@ fn check_mix(workload: &WorkloadParams) -> Result<(), PlanError> {
         })
     };
     match workload.mix.total() - watched {
-        // An id or an echo is judged by itself.
+        // A workload with a single operation, such as unique ids or echo, needs no update in its
+        // mix.
         0 if weighted.len() == 1 => Ok(()),
         0 => refuse(
             format!("only {}", watch.name()),

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::seed;
 
-/// The table `[virtual]`.
+/// The table `[virtual]`: the settings of the deterministic lab, which a replay needs besides the
+/// seed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
@@ -17,7 +18,7 @@ pub struct Virtual {
     /// The variables that a first run takes from its caller, besides the search paths.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub inherit: BTreeSet<String>,
-    /// Where commands start, below the top of the project. The first run settles it.
+    /// The working directory of commands, relative to the project's root. The first run records it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub folder: Option<String>,
     /// Whether programs get a file for their assertions. A plan that was stored without this
@@ -32,8 +33,8 @@ pub struct Virtual {
     /// stored without this would make another run with it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub unbuffered: bool,
-    /// Whether the box saves work that tests nothing. A new plan says so by default; one that was
-    /// stored without this keeps its run.
+    /// Whether the virtual lab skips work that tests nothing. New plans set it by default; a stored
+    /// plan without it still replays exactly.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lean: Option<bool>,
     /// Whether the lab writes `ending.json`, and asks a node again whose final read has failed. A
@@ -49,12 +50,13 @@ pub struct Virtual {
     pub ran: Option<Fingerprint>,
 }
 
-/// The table `[virtual.ran]`.
+/// The table `[virtual.ran]`: a hash of a finished run, and the versions and files that it depended
+/// on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Fingerprint {
-    /// A hash of every call, its time, and the bytes that it wrote.
+    /// A hash of every system call, its time, and the bytes that it wrote.
     pub digest: String,
     /// Whether a second run was the same; absent if there was none.
     #[serde(skip_serializing_if = "Option::is_none")]

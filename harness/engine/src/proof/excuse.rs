@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// Why a finding does not accuse the system. Only a [declared](Blame::Declared) one lets the run
-/// pass; each of the others leaves a proof open. Later releases may add more.
+/// Why a finding is not held against the system. Only a [declared](Blame::Declared) excuse lets the
+/// run pass; each of the others leaves a required check incomplete. Later releases may add more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -38,7 +38,7 @@ pub enum Excuse {
     CutOff,
     /// The run never saw the silent node serve.
     NeverServed,
-    /// The workload program was stopped before the patience was used up.
+    /// The workload program was stopped before its time limit for completing an operation was over.
     NotAwaited,
     /// The replicas never stopped changing.
     Restless,
@@ -78,7 +78,7 @@ pub enum Excuse {
 pub enum Blame {
     /// The user or the definition of a fault says that this may happen.
     Declared,
-    /// A measurement blames the machine.
+    /// The machine was measured to be short of memory, disk space or processor time.
     Machine,
     /// The virtual lab may be the cause, so only a run in another lab can tell.
     Lab,

@@ -1,4 +1,5 @@
-//! The types with which a run is decided: the proofs that it owes, and the excuses for a symptom.
+//! The types with which a run is decided: the checks that it needs in order to pass, and the
+//! reasons why a symptom may be no violation.
 
 mod excuse;
 
@@ -46,7 +47,7 @@ pub enum Proof {
     Assertions,
     /// The workload program succeeded.
     Workload,
-    /// The check succeeded.
+    /// The user's check program succeeded after the last heal.
     Check,
 }
 
@@ -55,7 +56,7 @@ pub enum Proof {
 #[serde(default)]
 #[non_exhaustive]
 pub struct EndRecord {
-    /// The proofs whose step the lab has carried out to its end.
+    /// The required checks that the lab has completed.
     pub seen: BTreeSet<Proof>,
     /// The nodes whose replicas were left out, because a fault damaged them or took them for good.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]

@@ -15,7 +15,7 @@ use crate::units::nanos::Nanos;
 pub struct DeclaredExit {
     /// The number of the fault's injection.
     pub injection: u64,
-    /// The node.
+    /// The node that exited.
     pub node: NodeName,
     /// When the lab saw the exit.
     pub at: Nanos,
@@ -52,7 +52,7 @@ impl DeclaredExit {
 pub(super) struct ExitWatch {
     /// The injection that may end each node now.
     armed: BTreeMap<NodeName, ArmedFault>,
-    /// The nodes that have not answered since such an exit.
+    /// The nodes that have not answered since a declared fault made them exit.
     absent: BTreeMap<NodeName, Absence>,
     pub(super) exits: Vec<DeclaredExit>,
 }
@@ -67,7 +67,8 @@ struct ArmedFault {
 struct Absence {
     /// The index of the exit in `ExitWatch::exits`.
     exit: usize,
-    /// The first answer that the lab passes on after an exit may be from before it.
+    /// Whether the next status poll is the first since the exit, so that its answer may be from
+    /// before the exit.
     is_first_poll: bool,
     /// Whether the latest status request went unanswered, or the node has ended again.
     is_silent: bool,

@@ -182,8 +182,8 @@ impl<W: Write + Send> Journal<W> {
     /// Writes the record of a finished injection, or holds it while its node is down or may exit.
     fn end(&mut self, mut record: InjectionRecord) -> io::Result<()> {
         let injection = record.injection;
-        // The history's end does not wait for the lab's next look at the node: the conductor
-        // counts the quiet time before the final reads from now on.
+        // Record the fault's end in the history now, without waiting for the node to answer: the
+        // conductor counts the pause before the final reads from now on.
         if !self.watch.has_crashed(injection) {
             self.mark_healed(&mut record);
         }
@@ -239,8 +239,8 @@ impl<W: Write + Send> Journal<W> {
     }
 }
 
-/// A node that only stays down may have a reason, such as damaged data, so only a crash counts as
-/// a failed heal.
+/// Takes a fault whose node never came back out of the healed count. Only a crash counts as a
+/// failed heal: a node that just stays down may have a reason, such as damaged data.
 fn count_unhealed(summary: &mut RunSummary, kind: FaultKind, absent: &NoReturn) {
     let counts = summary.injections.entry(kind).or_default();
     counts.healed = counts.healed.saturating_sub(1);
@@ -261,7 +261,7 @@ fn note(record: &mut InjectionRecord, seen: &Seen) {
         return;
     };
     record.note = Some(match record.note.take() {
-        // A slow restart fails many attempts in the same way.
+        // Do not repeat the last note: a slow restart fails many attempts in the same way.
         Some(before) if before.ends_with(text) => before,
         Some(before) => format!("{before}; {text}"),
         None => text.clone(),

@@ -6,7 +6,7 @@ use crate::units::pattern::without_colours;
 
 /// Stands for the part of a line that differs from one run to the next.
 const GAP: char = '…';
-/// A kind is made from at most so many bytes of a line.
+/// Only this many bytes of a log line are used to classify it.
 const LINE_MAX: usize = 240;
 /// The most kinds of lines that are kept. A log with random words has arbitrarily many.
 const KINDS_MAX: usize = 2_000;
@@ -15,9 +15,9 @@ const KINDS_MAX: usize = 2_000;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LogKinds {
-    /// The kinds that were seen.
+    /// The distinct log lines, with their varying parts masked.
     pub kinds: BTreeSet<String>,
-    /// Whether the log may have further kinds.
+    /// Whether lines were dropped because the limit on distinct lines was reached.
     pub is_incomplete: bool,
 }
 
@@ -39,8 +39,9 @@ impl LogKinds {
         }
     }
 
-    /// The line from its first word without a digit to its last. Between two such words, one gap
-    /// stands for all that has digits, so that lists of any length are alike.
+    /// Normalizes a log line, so that lines which differ only in numbers are equal. It keeps the
+    /// text from the first word without a digit to the last, with one `…` for each run of words
+    /// with digits.
     pub fn kind_of(line: &str) -> String {
         let line = without_colours(line);
         let is_separator = |letter: char| !letter.is_alphanumeric();

@@ -12,14 +12,14 @@ use crate::units::nanos::Nanos;
 pub struct OutputSizes {
     /// When the sizes were measured.
     pub time: Nanos,
-    /// The node.
+    /// The node whose output files were measured.
     pub node: NodeName,
     /// The bytes in each of [`OutputSizes::STREAMS`].
     pub bytes: [u64; 2],
 }
 
 impl OutputSizes {
-    /// Its file in a run's folder.
+    /// The file in a run's folder that holds these measurements.
     pub const FILE: &'static str = "output-sizes.jsonl";
     /// The output files in a node's folder.
     pub const STREAMS: [&'static str; 2] = ["stdout", "stderr"];

@@ -14,13 +14,13 @@ use crate::units::number::counted;
 pub struct Outage {
     /// The number of the injection in the plan.
     pub injection: u64,
-    /// The node.
+    /// The node that lost power.
     pub node: NodeName,
     /// When the node's processes were gone.
     pub at: Nanos,
     /// When the node last completed a sync, if it ever did.
     pub last_sync: Option<Nanos>,
-    /// The change to the node's folder.
+    /// The unsynced data that the node's folder lost.
     pub forgot: Forgotten,
 }
 
@@ -44,11 +44,11 @@ pub struct Forgotten {
 pub struct FailedRestart {
     /// The number of the injection in the plan.
     pub injection: u64,
-    /// The node.
+    /// The node that did not start after the power loss.
     pub node: NodeName,
     /// How the node failed; continues a sentence that begins with the node.
     pub failure: String,
-    /// The end of its output.
+    /// The last lines of the node's output.
     pub last_lines: Vec<String>,
 }
 
@@ -57,11 +57,11 @@ pub struct FailedRestart {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RuleEffect {
-    /// The node.
+    /// The node that lost data.
     pub node: NodeName,
-    /// The rule.
+    /// The disk rule that caused the loss.
     pub rule: DiskRule,
-    /// The paths that it changed, in the node's data folder.
+    /// The paths in the node's data folder that the disk rule changed.
     pub paths: Vec<String>,
 }
 

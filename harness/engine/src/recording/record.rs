@@ -16,7 +16,7 @@ pub struct InjectionRecord {
     pub kind: FaultKind,
     /// The action performed.
     pub action: Action,
-    /// When the conductor asked for it.
+    /// When the lab was asked to inject the fault.
     pub requested_at: Nanos,
     /// When the injection was verified to be in effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -45,7 +45,7 @@ pub enum Happening {
     Crashed {
         /// The node's name.
         node: String,
-        /// How many records that it was saving cannot be read back.
+        /// How many records that the node was saving were lost in the crash.
         #[serde(default)]
         lost: usize,
     },
@@ -82,7 +82,7 @@ pub enum Happening {
     Says {
         /// The node's name.
         node: String,
-        /// The rest of the sentence.
+        /// What the node did, as a sentence without its subject.
         says: String,
     },
     /// An injection took effect.
@@ -103,7 +103,7 @@ pub enum Happening {
     Called {
         /// The process's name.
         process: String,
-        /// The node it asked first.
+        /// The node that the process asked first.
         node: String,
         /// The call in words: `write x 1`.
         call: String,
@@ -139,7 +139,8 @@ pub enum Happening {
         sent: Nanos,
         /// The node that has restarted or changed its term: the sender or the receiver.
         node: String,
-        /// The term that it has entered; absent if it has restarted.
+        /// The term that the node has entered since the message was sent; absent if it has
+        /// restarted.
         term: Option<u64>,
         /// The kind of message.
         kind: String,

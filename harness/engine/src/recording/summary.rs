@@ -36,8 +36,8 @@ pub struct RunSummary {
         with = "span::text"
     )]
     pub left_out: Duration,
-    /// How many operations the rate allowed for in that time, less any time by which the schedule
-    /// stretched.
+    /// How many operations the rate allowed for while the clients worked, less any time by which
+    /// the schedule was postponed.
     pub operations_planned: u64,
     /// The planned mix, as weights by function.
     pub mix: BTreeMap<String, u32>,
@@ -57,7 +57,7 @@ pub struct RunSummary {
     pub leader_changes: u64,
     /// The outcomes of the injections, by kind.
     pub injections: BTreeMap<FaultKind, InjectionCounts>,
-    /// How many of the skipped ones were never due, since the user ended the run early.
+    /// How many of the skipped injections were never due, since the user ended the run early.
     pub injections_cut_off: u64,
     /// The injections that did not go as planned, in the order in which that was known.
     pub troubles: Vec<InjectionTrouble>,
@@ -82,13 +82,13 @@ pub struct OperationCounts {
     pub unknown: u64,
 }
 
-/// Answers in which a pointer of the user's found nothing.
+/// The answers that did not hold a value where the scenario's JSON pointer expects one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Misread {
-    /// The number of such answers.
+    /// The number of answers that lacked the expected value.
     pub answers: u64,
-    /// The first such answer, and the part that it lacked.
+    /// The error for the first answer that lacked the expected value.
     pub first: String,
 }
 
@@ -151,7 +151,7 @@ pub enum Recovery {
     NotReached,
     /// An operation completed through each node, and each real node also answered the lab.
     Recovered {
-        /// How long that took after the last heal.
+        /// How long after the last heal every node had served.
         #[serde(with = "span::text")]
         after: Duration,
     },

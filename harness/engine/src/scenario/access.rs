@@ -16,7 +16,7 @@ pub struct ClientProgram {
     /// The program and its arguments. A scenario may give one line for `sh -c` instead.
     #[serde(deserialize_with = "command")]
     pub command: Vec<String>,
-    /// Whether its answers to `status` say which node leads.
+    /// Whether the client program's answers to `status` say which node leads.
     #[serde(default)]
     pub leader: bool,
 }
@@ -57,7 +57,8 @@ impl ClientProgram {
     }
 }
 
-/// These headers may hold any brace, but `{var.NAME}` would be sent as it stands.
+/// Deserializes the shared headers. Refuses `{var.NAME}`, which would be sent literally; any other
+/// brace is allowed.
 fn headers<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>, D::Error> {
     let headers = BTreeMap::<String, String>::deserialize(from)?;
     match headers

@@ -53,10 +53,10 @@ pub struct Condition {
         deserialize_with = "optional_pointer"
     )]
     pub at: Option<String>,
-    /// The value required at that place.
+    /// The value that the body must have at the JSON pointer `at`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is: Option<Json>,
-    /// Whether the value at that pointer has to be absent or null.
+    /// Whether the value at the JSON pointer `at` has to be absent or null.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub missing: bool,
     /// The required body, ignoring the white space around it.
@@ -77,9 +77,9 @@ pub enum Place {
 /// A node's HTTP response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Heard {
-    /// The status.
+    /// The HTTP status code.
     pub status: u16,
-    /// The body.
+    /// The response's body, as text.
     pub body: String,
     /// The body as JSON, if it is that.
     pub json: Option<Json>,

@@ -50,7 +50,7 @@ pub struct Operation {
     pub method: String,
     /// The path, and what follows a question mark.
     pub path: Template<InCall>,
-    /// The body.
+    /// The template of the request's body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub body: Option<Template<InCall>>,
     /// Further headers, in which `${NAME}` stands for a secret. A body is `application/json` unless
@@ -67,7 +67,7 @@ pub struct Operation {
     /// Where a comparison that did not match tells what it found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub actual: Option<Place>,
-    /// The answers that mean that it was done.
+    /// The answers that mean that the operation took effect.
     pub ok: Answers,
     /// The answers that mean that the comparison did not match.
     #[serde(default, skip_serializing_if = "is_empty")]
@@ -75,13 +75,15 @@ pub struct Operation {
     /// The answers that mean that there is no such key.
     #[serde(default, skip_serializing_if = "is_empty")]
     pub absent: Answers,
-    /// The answers that mean that it was certainly not done.
+    /// The answers that mean that the operation certainly did not take effect.
     #[serde(default, skip_serializing_if = "is_empty")]
     pub failed: Answers,
-    /// As `failed`; the next node is asked.
+    /// The answers that mean that the operation did not take effect, and the client should ask the
+    /// next node.
     #[serde(default, skip_serializing_if = "is_empty")]
     pub elsewhere: Answers,
-    /// As `failed`; the node that `Location` names is asked.
+    /// The answers that mean that the operation did not take effect, and the client should ask the
+    /// node in `Location`.
     #[serde(default, skip_serializing_if = "is_empty")]
     pub redirect: Answers,
     /// The answers that leave the outcome unknown, as every answer does that is not listed.

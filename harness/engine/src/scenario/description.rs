@@ -35,7 +35,7 @@ pub struct Description {
     pub http: Requests,
     /// The settings shared by all HTTP requests.
     pub connection: Option<Connection>,
-    /// The program that performs the operations instead.
+    /// The client program that performs the operations in place of HTTP requests.
     pub client: Option<ClientProgram>,
     /// The commands that run before the clients.
     pub setup: Option<Setup>,
@@ -51,7 +51,8 @@ pub struct Description {
     /// The damage to a minority's data that the system claims to survive.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub survives: Vec<Damage>,
-    // A file has these three here, and `take_test` moves them to the plan's keys.
+    // A file has `faults`, `workload` and `check` in `[system]`, and `take_test` moves them to the
+    // plan's keys.
     #[serde(skip_serializing)]
     faults: BTreeMap<String, DeclaredFault>,
     workload: Option<OwnWorkload>,

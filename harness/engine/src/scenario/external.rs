@@ -44,7 +44,7 @@ pub struct UserFault {
     /// The command that succeeds once the fault is healed. Without it, `verify` has to fail.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verify_heal: Option<Template<InCommand>>,
-    /// Which node it is done to.
+    /// Which node gets the fault: the leader, a follower or any.
     #[serde(default)]
     pub node: Aim,
 }

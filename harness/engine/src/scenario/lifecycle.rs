@@ -42,7 +42,7 @@ pub struct Variation {
     /// Further arguments, which are appended to the command.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub args: Vec<Template<InStart>>,
-    /// Further variables.
+    /// Further environment variables for the node.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, Template<InStart>>,
     /// The nodes of a role; if empty, those without another role.

@@ -11,7 +11,7 @@ use super::start::{optional_pointer, path};
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ReplicaLookup {
-    /// Whether the client program's `digest` reads it.
+    /// Whether the replica is read through the client program's `digest` operation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub client: bool,
     /// Whether every replica catches up without further calls.
@@ -37,7 +37,7 @@ pub struct DigestLookup {
     /// Where the answer holds the digest.
     #[serde(default = "body")]
     pub value: Place,
-    /// Where it holds the applied position that the digest belongs to: a JSON pointer.
+    /// A JSON pointer to the applied log position that the digest belongs to.
     #[serde(default, deserialize_with = "optional_pointer")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub applied: Option<String>,

@@ -84,7 +84,8 @@ fn fields(api: &mut Api) -> [(&'static str, &mut Option<Operation>); 8] {
     ]
 }
 
-/// A key of the table. It then reads its value, so that each error points at its own line.
+/// An operation's name as a key of `[system.http]`. It is also the seed that deserializes the
+/// operation, so that each error points at its own line.
 struct Name(&'static str);
 
 impl<'de> Deserialize<'de> for Name {

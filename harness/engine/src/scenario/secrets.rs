@@ -29,7 +29,7 @@ pub struct Secrets {
 #[derive(Clone)]
 struct Pattern {
     replacement: String,
-    /// The spellings of each character.
+    /// For each character of the secret, its plain and its escaped forms.
     characters: Vec<Vec<String>>,
 }
 

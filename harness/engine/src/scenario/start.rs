@@ -15,10 +15,10 @@ pub struct Start {
     /// The program and its arguments.
     #[serde(deserialize_with = "command")]
     pub command: Vec<Template<InStart>>,
-    /// Variables set for it.
+    /// The node's environment variables.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, Template<InStart>>,
-    /// Files written before its first start, by their path.
+    /// The files that are written before the node's first start.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<File>,
     /// How each node is written in `{peers}` and `{members}`.
@@ -53,7 +53,7 @@ pub struct Ready {
     /// The path of the GET request.
     #[serde(deserialize_with = "path")]
     pub path: String,
-    /// The status of the answer.
+    /// The HTTP status with which a ready node answers.
     #[serde(default = "usual_status")]
     pub status: u16,
 }
@@ -65,13 +65,13 @@ pub struct LeaderLookup {
     /// The path of the GET request.
     #[serde(deserialize_with = "path")]
     pub path: String,
-    /// Where its role is in the answer: a JSON pointer.
+    /// A JSON pointer to the node's role in the answer.
     #[serde(deserialize_with = "pointer::<InStatus, _>")]
     pub role: String,
-    /// The value at that place if the node leads.
+    /// The value at the pointer `role` if the node leads.
     pub leads: serde_json::Value,
-    /// Where its term, view or epoch is, if it tells one: a JSON pointer. Of several that think
-    /// that they lead, the one with the highest does.
+    /// A JSON pointer to the node's term, view or epoch, if it reports one. Of several nodes that
+    /// claim to lead, the one with the highest is the leader.
     #[serde(
         default,
         skip_serializing_if = "Option::is_none",

@@ -22,7 +22,7 @@ pub trait Vocabulary {
     const PLACE: &'static str;
     /// The names of the allowed placeholders.
     const WORDS: &'static [&'static str];
-    /// Whether `{var.NAME}` may stand there.
+    /// Whether this part of the scenario allows `{var.NAME}`.
     const HAS_VARIABLES: bool = false;
 }
 
@@ -152,7 +152,7 @@ enum Part {
         quoted: bool,
     },
     Variable {
-        /// With `var.` before the name.
+        /// The variable's name, with the prefix `var.`.
         word: String,
         quoted: bool,
     },
@@ -275,7 +275,8 @@ impl<V: Vocabulary> Template<V> {
         for part in &self.parts {
             script += &match part {
                 Part::Text(text) => text.clone(),
-                // The scenario spells these lists itself, perhaps as several words.
+                // `{peers}` and `{members}` are not quoted: the scenario formats them itself,
+                // perhaps as several words.
                 Part::Slot { word, .. } if matches!(*word, "peers" | "members") => fill(word),
                 Part::Slot { word, .. } => shell::quote(&script, &fill(word)),
                 Part::Variable { word, .. } => {

@@ -1,4 +1,5 @@
-//! Matches the events of one run against its triggers, and decides on strikes.
+//! Matches the events of one run against its triggers, and chooses the faults that they inject,
+//! called strikes.
 //!
 //! A trigger on `calm` opens an *episode*, mostly with a strike at the leader. The cluster then
 //! does what it rarely does, and the triggers on rare events strike at exactly that, which makes a
@@ -22,33 +23,35 @@ use crate::scenario::Aim;
 use crate::units::nanos::Nanos;
 use crate::units::span::SpanRange;
 
-/// The weight, in percent, with which an event of a node that does not lead opens an episode.
+/// Scales the chance, in percent, that a trigger on `calm` fires at an event of a node that does
+/// not lead.
 const FOLLOWER_WEIGHT: u32 = 8;
-/// A deferred strike lets up to so many of the events that it waits for pass.
+/// A fault that is deferred to a later event skips up to this many matching events before it
+/// begins.
 const PASSED_MAX: u64 = 2;
 /// The least span that is drawn from a range, since a logarithmic scale cannot begin at zero.
 const SPAN_MIN: Duration = Duration::from_micros(10);
 
-/// A strike whose fault, nodes and times have all been drawn.
+/// A fault that a trigger has chosen to inject, with its nodes and times.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Decision {
     pub(crate) kind: FaultKind,
     pub(crate) fault: Fault,
     pub(crate) after: Duration,
     pub(crate) duration: Duration,
-    /// Whether the strike ends the earlier strikes that cut, delay or pause.
+    /// Whether this fault ends the earlier triggered faults that cut, delay or pause.
     pub(crate) moves: bool,
-    /// See [`Trigger::chain`].
+    /// Whether a hunt has added this fault's trigger to the scenario's own; see [`Trigger::chain`].
     pub(crate) chain: bool,
     pub(crate) max_down: Option<u32>,
     pub(crate) spacing: Spacing,
     /// The node whose connections are reset once the cut is in effect.
     pub(crate) resets: Option<usize>,
-    /// The backlog that ends the strike.
+    /// If set, the fault ends once its node has missed this many updates.
     pub(crate) until: Option<BacklogGoal>,
 }
 
-/// The updates that a node has to miss before its strike ends.
+/// The updates that a node has to miss before its triggered fault ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BacklogGoal {
     pub(crate) backlog: Backlog,
@@ -69,11 +72,13 @@ pub(crate) struct ArmedTriggers {
     nodes: Vec<NodeName>,
     chance: Chance,
     rarity: Option<Rarity>,
-    /// How many episodes were opened; `None` if no trigger opens any.
+    /// How many episodes of faults the triggers on `calm` have begun; `None` if there is no such
+    /// trigger.
     episodes: Option<u64>,
-    /// The strike that waits for a later event, by the node whose event that is.
+    /// For each node, the triggered fault that waits for one of the node's next events, if any.
     deferred: Vec<Option<Deferred>>,
-    /// One event of each kind that a strike may wait for, as far as the lab has reported any.
+    /// One sample of each kind of event (send, sync, answer) that the lab has reported. A deferred
+    /// fault waits for one of these kinds.
     awaitable: Vec<NodeEvent>,
     /// The last status in which each node told a role.
     last_statuses: Vec<NodeStatus>,
@@ -88,25 +93,24 @@ pub(crate) struct ArmedTriggers {
 #[derive(Clone, Debug)]
 struct Armed {
     trigger: Trigger,
-    /// How many strikes the trigger has left; `None` if there is no limit.
+    /// How often the trigger may still fire; `None` if there is no limit.
     left: Option<u64>,
     has_fired: bool,
-    /// Whether the trigger's `gap` or its `overlap` has made it leave an event to an earlier
-    /// strike.
+    /// Whether the trigger has skipped an event to keep its `gap` or `overlap` with earlier faults.
     has_yielded: bool,
     /// How many calls of each node a trigger on `before` has counted.
     calls: Vec<u64>,
-    /// When the latest episode of its group ends, if that has a limit.
+    /// When the trigger stops firing in the current episode of faults, if that has a time limit.
     episode_end: Option<Nanos>,
-    /// The node for which that episode has built a backlog. Only its disk calls count, because the
-    /// busy nodes would use up the strikes before it has received anything.
+    /// The node that the current episode has made fall behind. Only its disk calls can fire the
+    /// trigger, because the busy nodes would use the trigger up before it has received anything.
     lagging: Option<usize>,
 }
 
 #[derive(Clone, Debug)]
 struct Deferred {
     decision: Decision,
-    /// An event of the kind that it waits for; `None` for any.
+    /// A sample of the kind of event that the deferred fault waits for; `None` for any event.
     awaited: Option<NodeEvent>,
     to_pass: u64,
     until: Nanos,
@@ -186,7 +190,8 @@ impl ArmedTriggers {
         changes
     }
 
-    /// Counts an event that must not be struck, such as one of the warm-up.
+    /// Counts an event towards the statistics of rare events without firing a trigger, as during
+    /// the warm-up.
     pub(crate) fn learn(&mut self, now: Nanos, node: usize, event: &NodeEvent) {
         let counts = node < self.nodes.len() && !matches!(event, NodeEvent::Before { .. });
         if counts && let Some(rarity) = &mut self.rarity {
@@ -194,7 +199,8 @@ impl ArmedTriggers {
         }
     }
 
-    /// The strikes that answer an event, when no strike has been in effect for `calm`.
+    /// Matches a node's event against all triggers, and returns the faults to inject. `calm` is the
+    /// time since a triggered fault was last waiting or in effect.
     pub(crate) fn decide(
         &mut self,
         now: Nanos,
@@ -245,8 +251,9 @@ impl ArmedTriggers {
         decisions
     }
 
-    /// The triggers that have never fired, with their numbers from 1. One that has yielded is not
-    /// among them, because the run had another strike in its place.
+    /// The triggers that have never fired, with their numbers from 1. A trigger that skipped an
+    /// event for its `gap` or `overlap` is left out, because the run had another fault in its
+    /// place.
     pub(crate) fn unfired(&self) -> impl Iterator<Item = (usize, &Trigger)> {
         let numbered = (1..).zip(&self.triggers);
         numbered
@@ -254,11 +261,13 @@ impl ArmedTriggers {
             .map(|(number, armed)| (number, &armed.trigger))
     }
 
+    /// For each kind of rare event, how often it occurred and how often it fired a trigger.
     pub(crate) fn coverage(&self) -> BTreeMap<String, RareCounts> {
         self.rarity.iter().flat_map(Rarity::coverage).collect()
     }
 
-    /// Counts a held call for each trigger that waits for it. Returns the first that strikes.
+    /// Counts a disk call that the lab holds back, for each trigger that waits for such calls.
+    /// Returns the index of the first trigger that fires.
     fn count_call(
         &mut self,
         now: Nanos,
@@ -300,7 +309,8 @@ impl ArmedTriggers {
         }
     }
 
-    /// The deferred strike that has waited for this event.
+    /// Takes the deferred fault that waits for this event of `node`, unless it has expired or has
+    /// more events to skip.
     fn due(&mut self, now: Nanos, node: usize, event: &NodeEvent) -> Option<Decision> {
         let is_alike = |other: &NodeEvent| discriminant(other) == discriminant(event);
         let is_output = matches!(
@@ -322,7 +332,8 @@ impl ArmedTriggers {
         slot.take().map(|deferred| deferred.decision)
     }
 
-    /// Draws the strike of a trigger. Returns it unless it is deferred.
+    /// Fires a trigger and draws its fault. Returns `None` if the fault is deferred to a later
+    /// event.
     fn fire(
         &mut self,
         index: usize,
@@ -352,7 +363,8 @@ impl ArmedTriggers {
         if !self.chance.percent(trigger.defer) {
             return Some(decision);
         }
-        // The receiver's next event shows that the message has arrived.
+        // After a send, the fault may also wait for the receiver's next event, which shows that the
+        // message has arrived.
         let choices = self.awaitable.len() + usize::from(receiver.is_some());
         let awaited = self.awaitable.get(self.chance.index(choices)).cloned();
         let watched = match receiver {
@@ -368,6 +380,8 @@ impl ArmedTriggers {
         None
     }
 
+    /// Begins an episode of faults for one group of triggers: resets their counters, and draws how
+    /// often each may fire until `end`.
     fn open_episode(&mut self, chain: bool, end: Option<Nanos>) {
         self.episodes = self.episodes.map(|episodes| episodes + 1);
         for armed in group(&mut self.triggers, chain) {
@@ -394,8 +408,8 @@ impl ArmedTriggers {
             _ => node,
         };
         let count = self.nodes.len();
-        // A strike with a backlog spares the leader: the backlog needs updates, and some systems
-        // never replace their leader.
+        // A fault that lasts until its node has missed updates spares the leader: it needs updates,
+        // and some systems never replace their leader.
         let spares_leader = trigger.until.is_some() && self.leader == Some(victim);
         let victim = (victim + usize::from(spares_leader)) % count;
         let any_other = (victim + 1 + chance.index(count - 1)) % count;
@@ -404,7 +418,8 @@ impl ArmedTriggers {
             _ => any_other,
         };
         let group = [&[node], &self.latest_sends[node].receivers[..]].concat();
-        // A trigger draws nothing for a key that it lacks, so that stored plans keep their runs.
+        // Make no random draw if the trigger lacks `group`, so that stored plans still replay
+        // exactly.
         let hits_group = trigger.group > 0
             && chance.percent(trigger.group)
             && strike.can_hit(group.len(), count);
@@ -412,7 +427,7 @@ impl ArmedTriggers {
         let duration = span(chance, trigger.duration);
         let node_for = |aim| match (aim, self.leader) {
             (Aim::Any, _) => Selector::Node(self.nodes[victim].clone()),
-            // Without a leader this names no node, and the strike is left out.
+            // Without a known leader this selector resolves to no node, and the fault is dropped.
             (_, None) => Selector::Leader,
             (Aim::Leader, Some(leader)) => Selector::Node(self.nodes[leader].clone()),
             (Aim::Follower, Some(leader)) => Selector::Node(
@@ -468,7 +483,8 @@ impl Armed {
     }
 }
 
-/// The triggers that share their episodes.
+/// The triggers that a hunt has added to the scenario's own if `chain` is set, and else the others.
+/// Each group has its own episodes.
 fn group(triggers: &mut [Armed], chain: bool) -> impl Iterator<Item = &mut Armed> {
     let all = triggers.iter_mut();
     all.filter(move |armed| armed.trigger.chain == chain)

@@ -1,4 +1,4 @@
-//! The system calls that a lab can hold until a trigger has struck.
+//! The system calls that a lab can hold back until a trigger has injected its fault.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Tells how far a cluster has recovered since the last strike.
+//! Tracks how far a cluster has recovered since the last triggered fault.
 //!
 //! The next change of leader cures most stalls. If an episode opens only once the cluster has
 //! recovered, a stall lasts until the end of the run, where it is judged.
@@ -7,22 +7,25 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::status::ClusterStatus;
 
-/// What a trigger on `calm` waits for besides its time. Each includes those before it.
+/// The recovery that a trigger on `calm` awaits besides its time without faults. Each variant
+/// includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Awaited {
-    /// An update has completed.
+    /// An update has completed since the last triggered fault.
     Update,
-    /// Every node that tells its position has applied that update.
+    /// An update has completed, and every node that reports its applied position has caught up with
+    /// it.
     CatchUp,
 }
 
-/// The recovery since the last strike.
+/// How far the cluster has recovered since the last triggered fault.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Calm {
     reached: Option<Awaited>,
-    /// The highest position in the first status after the update.
+    /// The log position that all nodes must reach: the highest applied one in the first status
+    /// after an update completed.
     goal: Option<u64>,
 }
 
@@ -33,7 +36,7 @@ impl Calm {
 
     pub(super) fn note_status(&mut self, status: &ClusterStatus) {
         if self.reached == Some(Awaited::Update) {
-            // A node that keeps no replica stays at 0 for ever.
+            // Ignore the applied position 0: a node that keeps no replica stays there for ever.
             let positions = || {
                 status
                     .nodes

@@ -11,7 +11,7 @@ use crate::cluster::status::{NodeStatus, Role};
 pub enum NodeEvent {
     /// The node has synced its disk.
     Sync {
-        /// About how much it had written; 0 if the lab cannot tell.
+        /// About how many bytes the node had written before the sync; 0 if the lab cannot tell.
         bytes: usize,
     },
     /// The node has sent something to another node.
@@ -20,7 +20,8 @@ pub enum NodeEvent {
         to: usize,
         /// The size of the message.
         bytes: usize,
-        /// The form of the bytes; `None` in a simulation, whose messages have none.
+        /// The message's kind, as guessed from its first words or its size. `None` in a simulation,
+        /// whose messages have no bytes.
         form: Option<Form>,
     },
     /// The node has answered a client's call with success.
@@ -38,7 +39,7 @@ pub enum NodeEvent {
         id: u64,
         /// The call's kind.
         call: DiskCall,
-        /// The paths that it names, below the data folder.
+        /// The paths that the system call names, relative to the data folder.
         files: Vec<String>,
     },
 }

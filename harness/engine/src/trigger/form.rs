@@ -8,7 +8,7 @@ use crate::chance::fingerprint;
 
 /// Only this many words identify a kind of message. Later ones are mostly the clients' data.
 const WORDS_MAX: usize = 12;
-/// A message is text if at most one of so many bytes is not printable.
+/// A message counts as text if at most one in this many bytes is not printable.
 const UNPRINTABLE_SHARE: usize = 8;
 /// Text may follow a binary header of this size, which mostly holds its length.
 const HEADER_BYTES: usize = 4;
@@ -28,13 +28,15 @@ impl Form {
     /// So many bytes at the start of a message are read.
     pub const HEAD_BYTES: usize = 160;
 
-    /// The form of the bytes that a node has sent.
+    /// Classifies a message by a hash of its first words if it is text, and else by its rounded
+    /// size.
     pub fn of(message: &[u8]) -> Form {
         let head = message.get(HEADER_BYTES..message.len().min(Form::HEAD_BYTES));
         let is_printable = |byte: &u8| byte.is_ascii_graphic() || byte.is_ascii_whitespace();
         let head = head.unwrap_or_default();
         let unprintable = head.iter().filter(|byte| !is_printable(byte)).count();
-        // One piece may hold several messages, and the next header's length may look like a word.
+        // Use only the first run of printable bytes: the buffer may hold several messages, and the
+        // next header's length may look like a word.
         let first = head
             .split(|byte| !is_printable(byte))
             .find(|text| !text.is_empty());

@@ -11,14 +11,15 @@ use crate::fault::PlannedInjection;
 #[serde(default)]
 #[non_exhaustive]
 pub struct StrikeLog {
-    /// The strikes that took effect or may have, with their real times, as a plan would list them.
+    /// The triggered faults that took effect or may have, with their real times, as a plan would
+    /// list them.
     pub injections: Vec<PlannedInjection>,
-    /// The event that set off each of those strikes, in words, by its injection.
+    /// For each triggered injection, a description of the event that fired its trigger.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub events: BTreeMap<u64, String>,
     /// The kinds of events that were rare, by their descriptions.
     pub rare: BTreeMap<String, RareCounts>,
-    /// The most updates that a node missed under a strike with `until`.
+    /// The most updates that a node missed during a fault of a trigger with `until`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backlog: Option<u64>,
 }
@@ -29,12 +30,12 @@ pub struct StrikeLog {
 pub struct RareCounts {
     /// How often the event occurred while it was rare.
     pub seen: u64,
-    /// How often a trigger chose it for a strike.
+    /// How often the event fired a trigger.
     pub struck: u64,
 }
 
 impl StrikeLog {
-    /// Its name in a run's folder.
+    /// The file in a run's folder that holds this log.
     pub const FILE: &str = "strikes.json";
 
     /// The text of the file.

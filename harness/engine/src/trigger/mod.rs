@@ -33,32 +33,35 @@ pub use log::{RareCounts, StrikeLog};
 pub(crate) use spacing::{Overlaps, Spacing};
 pub use strike::Strike;
 
-/// A rule that answers events with strikes: one `[[triggers]]` table of a scenario.
+/// A rule that injects a fault, called a strike, when a node has a certain event: one
+/// `[[triggers]]` table of a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Trigger {
-    /// The strikes, of which one is drawn each time. One that is listed twice is twice as likely.
+    /// The faults of which the trigger draws one each time it fires. One that is listed twice is
+    /// twice as likely.
     #[serde(with = "strike::words")]
     pub strike: Vec<Strike>,
     /// The declared faults that [`Strike::Command`] draws from; all of them if this is empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<String>,
-    /// How many of a hundred matching events are struck.
+    /// The percentage of matching events at which the trigger fires.
     #[serde(default = "always")]
     pub percent: u32,
-    /// How long after its event a strike begins.
+    /// The delay from the event to the start of the fault.
     #[serde(default = "at_once")]
     pub after: SpanRange,
-    /// How long a strike lasts.
+    /// How long each fault of the trigger lasts.
     #[serde(default = "usual_duration")]
     pub duration: SpanRange,
-    /// The most strikes in a run. Each strike of a [`EventPattern::Calm`] with the same `chain`
-    /// begins a new episode, for which a new limit is drawn, from 1 to this number.
+    /// How often the trigger may fire in a run. Whenever a trigger on [`EventPattern::Calm`] with
+    /// the same `chain` fires, a new episode begins, for which a new limit is drawn, from 1 to this
+    /// number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub times: Option<u32>,
-    /// For how long the other triggers may strike in an episode that this [`EventPattern::Calm`]
-    /// has opened. Without it they strike until they have used up their `times`.
+    /// For a trigger on [`EventPattern::Calm`]: for how long the other triggers may fire after it
+    /// has. Without a limit they fire until they have used up their `times`.
     #[serde(default, with = "span::text_option")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub episode: Option<Duration>,
@@ -67,17 +70,19 @@ pub struct Trigger {
     #[serde(default, with = "span::text_option")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gap: Option<Duration>,
-    /// The trigger strikes during another strike only while at most so many of a hundred strikes
-    /// overlap.
+    /// The trigger fires during another triggered fault only while at most this percentage of such
+    /// faults overlap.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overlap: Option<u32>,
-    /// How many of a hundred strikes at a send hit its receiver, and not its sender.
+    /// The percentage of faults after a send that hit the message's receiver in place of its
+    /// sender.
     #[serde(default, skip_serializing_if = "is_never")]
     pub peer: u32,
-    /// How many of a hundred strikes wait for one of the next events.
+    /// The percentage of the trigger's faults that are postponed to one of the next events.
     #[serde(default, skip_serializing_if = "is_never")]
     pub defer: u32,
-    /// How many of a hundred strikes end the earlier ones that cut, delay or pause.
+    /// The percentage of the trigger's faults that end the earlier triggered partitions, delays and
+    /// pauses.
     #[serde(default, skip_serializing_if = "is_never")]
     pub moves: u32,
     /// How many of a hundred cuts also reset the connections of their node. What was under way is
@@ -87,13 +92,15 @@ pub struct Trigger {
     /// A strike is left out if more nodes than this would be dead or paused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_down: Option<u32>,
-    /// How many of a hundred strikes also hit the nodes that got the node's latest message.
+    /// The percentage of the trigger's faults that also hit the receivers of the node's latest
+    /// message.
     #[serde(default, skip_serializing_if = "is_never")]
     pub group: u32,
     /// How far the cluster has to recover before this [`EventPattern::Calm`] strikes again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub awaits: Option<Awaited>,
-    /// A strike ends once its node has missed so much. Its `duration` is then only a limit.
+    /// If set, each fault ends once its node has missed this many updates. `duration` is then only
+    /// a limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Backlog>,
     /// Whether a hunt has added the trigger to the triggers of a scenario. The two groups have
@@ -137,9 +144,11 @@ pub enum EventPattern {
     /// A node has done what it rarely does. The span is the time that the cluster takes to replace
     /// a leader, by which silence and frequency are measured.
     Rare(#[serde(with = "span::text")] Duration),
-    /// No strike was in effect for this long. It prefers the events of the leader.
+    /// No triggered fault has been in effect for this long. The trigger then fires at one of the
+    /// next events, preferably the leader's.
     Calm(#[serde(with = "span::text")] Duration),
-    /// A node is about to make such a call. The call waits for a kill, a power loss or its failure.
+    /// A node is about to make a matching disk call. The lab holds the call back until the kill,
+    /// the power loss or the call's failure is injected.
     Before(CallPattern),
 }
 

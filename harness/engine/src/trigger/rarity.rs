@@ -13,14 +13,16 @@ use super::log::RareCounts;
 use crate::cluster::status::Role;
 use crate::units::nanos::Nanos;
 
-/// A signature is rare while it has come at most so often for each episode.
+/// A kind of event counts as rare while it has occurred at most this often per episode of faults.
 const PER_EPISODE: u64 = 8;
-/// The weight of an event, in percent, is 100 if it comes once in so many failovers.
+/// An event that occurs once in this many failover times fires a trigger at its usual chance. Rarer
+/// events get a higher chance, and more frequent ones a lower.
 const USUAL_FAILOVERS: u128 = 2;
 const WEIGHT_MAX: u32 = 200;
-/// A burst of log lines lasts for one of so many parts of a failover.
+/// A burst of log lines, of which only the first counts as rare, lasts for the failover time
+/// divided by this.
 const BURSTS_IN_A_FAILOVER: u32 = 4;
-/// The most signatures that are counted. A log with random words has arbitrarily many.
+/// The most kinds of events that are counted. A log with random words has arbitrarily many.
 const SIGNATURES_MAX: usize = 1_000;
 /// With more forms of text than this, messages are told apart by size. No protocol has that many
 /// kinds of messages, so their words must be random.
@@ -48,7 +50,7 @@ pub(super) enum Signature {
 pub(super) enum Output {
     /// A simulated message.
     Send(SizeClass),
-    /// The bytes of a real server.
+    /// A real server's message, classified by its first words or its size.
     Message(Form),
     Sync(SizeClass),
     Answer,
@@ -70,7 +72,7 @@ pub(super) struct RareEvent {
     pub(super) weight: u32,
 }
 
-/// The counts of all signatures of one run.
+/// Counts the events of one run by kind, to tell which are rare.
 #[derive(Clone, Debug)]
 pub(super) struct Rarity {
     failover: Duration,
@@ -89,11 +91,13 @@ pub(super) struct Rarity {
 /// The recent activity of one node.
 #[derive(Clone, Debug, Default)]
 struct RecentOutput {
-    /// Its last output and whether that followed silence, unless it was sent something since.
+    /// The node's last output, and whether that followed silence. `None` once the node has been
+    /// sent a message since.
     last: Option<LastOutput>,
-    /// The node that it last sent to, or that last sent to it.
+    /// The other node of this node's latest sent or received message.
     peer: Option<usize>,
-    /// Real servers send keep-alives on every link, so each form has a silence of its own.
+    /// When the node last sent each kind of message to each peer. Kinds are kept apart because real
+    /// servers send keep-alives on every link.
     sent_at: BTreeMap<(usize, Option<Form>), Nanos>,
     other_output_at: BTreeMap<Output, Nanos>,
     burst_end: Nanos,
@@ -120,8 +124,8 @@ impl Rarity {
         }
     }
 
-    /// A real server logs dozens of different lines when it starts. If each of them could be
-    /// struck, the server would be killed again at every start.
+    /// Makes only the first of a burst of log lines count as rare. A real server logs dozens of
+    /// different lines when it starts, and would otherwise be killed again at every start.
     pub(super) fn expect_bursts(&mut self) {
         self.burst = self.failover / BURSTS_IN_A_FAILOVER;
     }
@@ -161,7 +165,7 @@ impl Rarity {
         })
     }
 
-    /// Notes a rare event that the triggers were free to strike.
+    /// Counts a rare event that could fire a trigger, and whether it did.
     pub(super) fn note(&mut self, signature: Signature, is_struck: bool) {
         let counts = self.rare.entry(signature).or_default();
         counts.seen += 1;
@@ -174,6 +178,8 @@ impl Rarity {
             .collect()
     }
 
+    /// Classifies an event so that alike ones are counted together: by its kind and size, and by
+    /// whether it follows silence, replies or repeats. Updates the node's recent activity.
     fn signature(&mut self, now: Nanos, node: usize, event: &NodeEvent) -> Signature {
         let form = self.form(event);
         let (output, to) = match event {
@@ -202,7 +208,8 @@ impl Rarity {
             None => recent.other_output_at.insert(output, now),
         };
         let follows_silence = before.is_none_or(|before| now.since(before) > self.failover / 2);
-        // Only simulated messages need this guess: a real reply has a form of its own.
+        // Guess from the peer whether a simulated message is a reply. A real reply is told apart by
+        // its bytes.
         let is_reply = follows_silence && form.is_none() && to.is_some() && to == recent.peer;
         recent.peer = to.or(recent.peer);
         let latest = LastOutput {

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use crate::units::nanos::Nanos;
 
-/// How close a strike may come to the ones before it. The default allows everything.
+/// The least gap and the most overlap that a triggered fault may have with earlier ones. The
+/// default allows everything.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Spacing {
     pub(crate) gap: Option<Duration>,
@@ -18,12 +19,12 @@ pub(crate) struct Overlaps {
     overlapping: u64,
 }
 
-/// What a run knows of its earlier strikes.
+/// How the earlier triggered faults of a run overlapped, and when the latest ended.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EarlierStrikes {
     overlaps: Overlaps,
     is_one_in_effect: bool,
-    /// When the heal of the latest one was verified.
+    /// When the heal of the latest triggered fault was verified.
     ended_at: Option<Nanos>,
 }
 

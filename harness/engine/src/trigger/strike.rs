@@ -19,7 +19,7 @@ pub enum Strike {
     PowerLoss,
     /// Cuts the power of every node.
     PowerLossAll,
-    /// Stops the node.
+    /// Pauses the node.
     Pause,
     /// Cuts all the node's links.
     Isolate,
@@ -47,7 +47,8 @@ pub enum Strike {
     Replace,
     /// Duplicates the node's messages, and delays some until after the strike has ended.
     Duplicate,
-    /// Fails the call that is held, or else its next sync, with an input/output error.
+    /// Fails the disk call that the lab holds back, or else the node's next sync, with an
+    /// input/output error.
     FailCall,
 }
 
@@ -95,7 +96,7 @@ const STRIKES: [StrikeRow; 19] = [
 
 /// A delayed message arrives after up to so many times the duration of its strike.
 const DELAY_FACTOR_MAX: u32 = 4;
-/// Of a hundred duplicated messages so many are late. Most often one copy is thus on time.
+/// The percentage of duplicated messages that are late. Most often one copy is thus on time.
 const LATE_COPIES: u32 = 30;
 
 impl Strike {

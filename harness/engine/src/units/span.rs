@@ -10,9 +10,9 @@ use thiserror::Error;
 /// The shortest and the longest span that may be drawn. Written `500ms..3s`, or `1s` for just one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SpanRange {
-    /// The shortest.
+    /// The shortest duration in the range.
     pub min: Duration,
-    /// The longest; not below `min`.
+    /// The longest duration in the range; not below `min`.
     pub max: Duration,
 }
 

@@ -15,8 +15,8 @@ pub(super) trait Generator:
     /// The next operation of `process`, which has none open.
     fn next(&mut self, process: ProcessId, now: Nanos) -> Call;
 
-    /// Takes a call that a plan lists as if it had drawn it, so that its own calls fit to that one.
-    /// Returns `false` if `process` may not make the call now.
+    /// Accounts for a call that the plan lists, so that later generated calls are consistent with
+    /// it. Returns `false` if `process` may not make the call now.
     fn adopt(&mut self, _process: ProcessId, _call: &Call) -> bool {
         true
     }

@@ -29,9 +29,9 @@ use crate::chance::Chance;
 
 pub(crate) struct WorkloadRow {
     name: &'static str,
-    /// The fields of [`Mix`] that it uses.
+    /// The fields of [`Mix`] that the workload uses.
     pub(crate) weighted: &'static [&'static str],
-    /// Its own names for weights, each with the field of [`Mix`] that stores the weight.
+    /// The workload's own names for weights, each with the field of [`Mix`] that stores the weight.
     pub(crate) weight_names: &'static [(&'static str, &'static str)],
     default_mix: fn() -> Mix,
     /// The model that its histories are checked against.
@@ -39,14 +39,14 @@ pub(crate) struct WorkloadRow {
     /// The promise that its histories are judged by, if that is not linearizability. A plan has to
     /// name the duration of a lease and the permits of a semaphore, which are examples here.
     pub(crate) promise: Option<Promise>,
-    /// Whether a target that has its model must also list it, since it calls more than a plain lock
-    /// allows.
+    /// Whether a target must list the workload explicitly. Supporting its model is not enough if it
+    /// calls more than a plain lock allows.
     pub(crate) must_be_listed: bool,
-    /// The operations that it invokes.
+    /// The operations that the workload invokes.
     functions: &'static [Function],
     /// The operation that reveals the effects of the others.
     watch: &'static Function,
-    /// The fewest keys that it can work with.
+    /// The fewest keys that the workload needs.
     pub(crate) keys_min: u32,
     /// Adds what the checker must know to the header of a history.
     pub(crate) describe: fn(&mut Header),
@@ -156,7 +156,7 @@ workloads! {
     Propose = "propose" [read: 45, cas: 50, contains: 5] {
         model: Model::Kv,
         functions: &[Read, Cas, Contains],
-        // A key that is set once is soon of no interest.
+        // Keys retire after few operations, since each can be set only once.
         defaults: |usual| WorkloadParams { operations_per_key: 10, contention: 50, ..usual },
         generator: |seed, params| Box::new(Objects::new(seed, params, KeyKind::Plain).proposing()),
     }
@@ -171,7 +171,8 @@ workloads! {
         model: Model::Queue,
         functions: &[Enqueue, Dequeue],
         watch: &Dequeue,
-        // Each open dequeue may have taken any value.
+        // Queues retire early to keep the check short: each dequeue with an unknown outcome may
+        // have taken any value.
         defaults: |usual| WorkloadParams { operations_per_key: 150, unknowns_per_key: 4, ..usual },
         generator: |seed, params| Box::new(Objects::new(seed, params, KeyKind::Queue)),
     }
@@ -187,7 +188,8 @@ workloads! {
         model: Model::Mutex,
         functions: &[Acquire, Release],
         watch: &Acquire,
-        // A process that may hold a lock without knowing it never releases it.
+        // A lock retires after one unknown outcome, since a process that holds it without knowing
+        // never releases it.
         defaults: |usual| WorkloadParams { unknowns_per_key: 1, ..usual },
         generator: |seed, params| Box::new(Locks::new(seed, params, 0)),
     }
@@ -351,7 +353,8 @@ workloads! {
     /// The operations that `[system.workload]` declares for a model of the user's own.
     Own = "own" [read: 100] {
         model: Model::Own,
-        // Each new state costs the checker a question to the model program.
+        // Keys retire early, since each new state costs the checker a request to the user's model
+        // program.
         defaults: |usual| WorkloadParams { operations_per_key: 60, unknowns_per_key: 3, ..usual },
         generator: |seed, params| Box::new(DeclaredOperations::new(seed, params)),
     }

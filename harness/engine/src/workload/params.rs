@@ -68,8 +68,8 @@ pub struct WorkloadParams {
     /// How many reads, each from another node, look at every recently updated key when a fault has
     /// ended or a new leader has come, before the key is updated again.
     pub read_back: u32,
-    /// From how many nodes each key is read at the end. A queue is emptied through so many, a lock
-    /// is not looked at any more.
+    /// From how many nodes each key is read at the end. A queue is drained through that many nodes,
+    /// and a lock is not read.
     pub final_reads: u32,
     /// How often, in percent, a read of a log asks for the element at one offset instead of for all
     /// of them. At 100 the reads at the end go through the log one by one.

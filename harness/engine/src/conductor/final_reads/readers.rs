@@ -20,7 +20,7 @@ use crate::units::nanos::Nanos;
 /// owner of their key by chance.
 const READS_MIN: u64 = 10;
 
-/// What became of the workload's reads.
+/// The outcomes of the workload's reads before the final reads.
 #[derive(Clone, Debug, Default)]
 pub(in crate::conductor) struct PastReads {
     warm_up: WarmUpReads,
@@ -81,8 +81,8 @@ impl Conductor {
 
     /// Adds final reads, so that each serving node has to answer the keys that it failed to read.
     ///
-    /// A simulation stays as it is, since its bytes depend on its plan alone. A correct node may
-    /// refuse to read what a fault has damaged or taken for good.
+    /// A simulation gets no such reads, since its recording must depend on its plan alone. Nor does
+    /// a run with a damaged or lost node, where a correct node may refuse a read.
     pub(in crate::conductor) fn insist_on_answers(&self, reads: FinalReads) -> FinalReads {
         let Some(past) = &self.past_reads else {
             return reads;

@@ -1,15 +1,15 @@
-//! Strikes that last until their node has missed a number of updates; see [`Backlog`].
+//! Triggered faults that last until their node has missed a number of updates; see [`Backlog`].
 
 use super::{Injection, Injections, State};
 use crate::cluster::node::NodeName;
 use crate::trigger::Backlog;
 use crate::units::nanos::Nanos;
 
-/// A backlog that a strike builds up.
+/// Counts the updates that a node misses while a triggered fault keeps it away.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Growing {
     goal: Backlog,
-    /// The index of the node that was struck.
+    /// The index of the node that the fault keeps away.
     node: usize,
     updates: u64,
 }
@@ -25,13 +25,15 @@ impl Growing {
 }
 
 impl Injections {
-    /// The backlog that is being built up, and the node that misses it.
+    /// The goal and the node of the current fault that lasts until its node has missed a number of
+    /// updates, if there is one.
     pub(in crate::conductor) fn backlog(&self) -> Option<(Backlog, &NodeName)> {
         let growing = self.list.iter().find_map(Injection::growing_backlog)?;
         Some((growing.goal, &self.nodes[growing.node]))
     }
 
-    /// Counts a completed update, and ends the strikes that have waited for it.
+    /// Counts a completed update, and ends each triggered fault whose node has now missed enough
+    /// updates.
     pub(in crate::conductor) fn note_update(&mut self, now: Nanos) {
         self.strikes.triggers.calm.note_update();
         for injection in &mut self.list {

@@ -15,7 +15,7 @@ use crate::recording::summary::Trouble;
 use crate::units::nanos::Nanos;
 use crate::units::span;
 
-/// The clock of a schedule that stretches.
+/// The clock of the fault schedule. It stops while the start or heal of a fault is overdue.
 #[derive(Clone, Debug)]
 pub(super) struct Lag {
     /// How far the schedule is behind real time.
@@ -23,9 +23,9 @@ pub(super) struct Lag {
     limit: Duration,
     /// The moment of the schedule that has been reached.
     position: Nanos,
-    /// Whether the clock stands at a start or an end that is not verified yet.
+    /// Whether the schedule's clock is stopped until the lab verifies the start or end of a fault.
     is_stopped: bool,
-    /// Since when the clock has stood with no fault under way.
+    /// Since when the schedule's clock has been stopped with no fault under way.
     idle_since: Nanos,
     /// How long an election may take.
     recovery: Duration,
@@ -36,7 +36,8 @@ pub(super) struct Lag {
 }
 
 impl Lag {
-    /// The clock of a simulation whose plan asks for one.
+    /// The schedule's clock for a simulation whose plan lets late faults postpone the schedule.
+    /// `None` for any other plan.
     pub(super) fn of_simulation(plan: &RunSpec) -> Option<Lag> {
         let stretches = plan.keys().sim.stretch && plan.lab_kind().is_simulated();
         stretches.then(|| Lag::new(&Stretch::new(plan, Duration::ZERO), false))

@@ -7,7 +7,7 @@ use crate::plan::CALL_GRACE;
 use crate::units::nanos::Nanos;
 
 impl Injection {
-    /// The attempts to heal it that count towards the limit.
+    /// The number of attempts to heal the fault, except those that only waited for a slow restart.
     pub(super) fn failed_heals(&self) -> u32 {
         self.heals - self.excused_heals
     }

@@ -1,4 +1,4 @@
-//! Carries the strikes of triggers out as injections.
+//! Injects strikes: the faults that triggers start in response to an event of a node.
 //!
 //! A strike differs from a planned injection in three ways. It is left out, and not counted, if
 //! something is in its way. It yields to planned injections and may end other strikes early. And it
@@ -19,33 +19,34 @@ use crate::recording::summary::{InjectionTrouble, Trouble};
 use crate::trigger::{ArmedTriggers, Calm, Decision, NodeEvent, Spacing, StrikeLog};
 use crate::units::nanos::Nanos;
 
-/// The shortest span. A simulated strike comes at least this long after its event, so that a plan
-/// which lists the strike at its time gives the same order.
+/// The shortest duration. In a simulation a triggered fault comes at least this long after its
+/// event, so that a plan which lists the fault at its time gives the same order.
 const INSTANT: Duration = Duration::from_nanos(1);
 /// The shortest delay that a timer in real time can keep.
 const TIMER_STEP: Duration = Duration::from_millis(1);
-/// An ambush is planned just after the kill that provokes an election. That election may be over
-/// before the killed node is back, so the ambush watches from the kill on.
+/// How long before its planned time an ambush begins to watch for a vote or a new leader. It is
+/// planned just after the kill that provokes the election, which may be over before the killed node
+/// is back.
 const ARMED_EARLY: Duration = Duration::from_millis(100);
 
-/// The triggers of a run, and the strikes that are over.
+/// The triggers of a run, and the finished faults that they have started.
 #[derive(Clone, Debug)]
 pub(super) struct Strikes {
     pub(super) triggers: ArmedTriggers,
-    /// The most updates that a node has missed under a strike with `until`.
+    /// The most updates that a node has missed during a fault of a trigger with `until`.
     pub(super) backlog: Option<u64>,
     /// The highest number that an injection has.
     last_id: u64,
     /// When the time of faults began.
     opened_at: Nanos,
-    /// When a strike was last waiting or in effect.
+    /// When a triggered fault was last waiting or in effect.
     busy_at: Nanos,
     over: Vec<PlannedInjection>,
-    /// The event of each strike and its node, by injection.
+    /// For each triggered injection, the index of the node and the event that fired its trigger.
     events: BTreeMap<u64, (usize, NodeEvent)>,
 }
 
-/// The additional state of an injection that is a strike.
+/// The additional state of an injection that a trigger has started.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Struck {
     moves: bool,
@@ -54,7 +55,7 @@ pub(super) struct Struck {
     spacing: Spacing,
     resets: Option<usize>,
     ends_early: bool,
-    /// The system call that waits for this strike.
+    /// The system call that the lab holds back until this fault is injected.
     held: Option<HeldCall>,
 }
 
@@ -102,12 +103,13 @@ impl Strikes {
 }
 
 impl Injections {
-    /// Whether events can still lead to strikes.
+    /// Whether the events of nodes can still fire a trigger.
     pub(in crate::conductor) fn wants_events(&self) -> bool {
         !self.closing && !self.strikes.triggers.is_empty()
     }
 
-    /// Shows the triggers an event. Returns whether they have decided on a strike.
+    /// Passes a node's event to the triggers, and schedules the faults of those that fire. Returns
+    /// whether any fired.
     pub(in crate::conductor) fn observe(
         &mut self,
         now: Nanos,
@@ -125,7 +127,8 @@ impl Injections {
             NodeEvent::Before { id, .. } => Some(HeldCall { node, id: *id }),
             _ => None,
         };
-        // The calls of a restart would use up the triggers, whose strikes could not begin.
+        // Ignore the system calls of a restarting node. They would use up the triggers, whose
+        // faults cannot begin while the node is down.
         if held.is_some()
             && self
                 .nodes
@@ -178,8 +181,9 @@ impl Injections {
         }
     }
 
-    /// On real servers an ambush is a trigger that fires once: it becomes a strike that kills the
-    /// node of its event. The simulator sees inside its nodes and carries an ambush out itself.
+    /// Turns a waiting ambush into an immediate kill of `node`, if `event` is the vote or the new
+    /// leadership that it awaits. Only real servers need this: the simulator carries an ambush out
+    /// itself.
     fn spring_ambush(&mut self, now: Nanos, node: usize, event: &NodeEvent) {
         let name = &self.nodes[node];
         let Some(position) = self.schedule_position() else {
@@ -198,7 +202,7 @@ impl Injections {
         };
         let is_up = !self.down().contains(name);
         if is_up && let Some(index) = self.list.iter().position(awaits) {
-            // It is counted again when it begins.
+            // `begin_strike` counts the injection as planned again.
             self.counts_of(index).planned -= 1;
             let ambush = &mut self.list[index];
             let nodes = vec![victim];
@@ -250,7 +254,8 @@ impl Injections {
         }
     }
 
-    /// Notes whether a strike is under way, and ends the strikes that a due one replaces.
+    /// Ends the triggered faults that a due one with `moves` replaces. Also notes whether any
+    /// triggered fault is under way.
     pub(super) fn move_strikes(&mut self, now: Nanos) {
         self.note_strikes(now);
         let mut moving_groups = Vec::new();
@@ -262,7 +267,7 @@ impl Injections {
                 moving_groups.push(struck.chain);
             }
         }
-        // A moving strike does not end a kill or a power loss early.
+        // A triggered fault that replaces earlier ones does not end a kill or a power loss early.
         let restarts = |injection: &Injection| {
             matches!(
                 injection.planned.fault,
@@ -277,9 +282,11 @@ impl Injections {
         }
     }
 
-    /// Begins a strike that is due. It waits only for a strike that is being ended.
+    /// Requests a triggered fault that is due, or drops it if something is in its way. It waits
+    /// only for another triggered fault that is being ended early.
     pub(super) fn begin_strike(&mut self, index: usize, now: Nanos) -> Option<Command> {
-        // A strike that holds a call must not wait for a heal, which may need that very call.
+        // A fault that holds a system call back must not wait for a heal, which may need that very
+        // call.
         let may_wait = self.list[index]
             .struck
             .is_none_or(|struck| struck.held.is_none());
@@ -298,8 +305,9 @@ impl Injections {
         None
     }
 
-    /// Whether an injection and the one with the number `other` both remove a member, and one is a
-    /// strike. Systems promise only one such change at a time, and so a schedule draws only one.
+    /// Whether the injection at `index` and the one numbered `other` both remove a member, and a
+    /// trigger has started at least one of them. Systems promise only one membership change at a
+    /// time, so a drawn schedule never has two.
     pub(super) fn strikes_a_second_member(&self, index: usize, other: u64) -> bool {
         let removes = |injection: &Injection| {
             matches!(
@@ -316,7 +324,8 @@ impl Injections {
         removes(candidate) && self.list.iter().any(is_second)
     }
 
-    /// Ends the strike that keeps a planned injection from beginning, if it is a strike.
+    /// Ends the fault that keeps a planned injection from beginning, if a trigger has started that
+    /// fault.
     pub(super) fn make_way(&mut self, obstacle: &Obstacle, now: Nanos) {
         if let Obstacle::Conflicts { id, .. } = obstacle
             && let Some(index) = self.find(*id, |_| true)
@@ -355,7 +364,8 @@ impl Injections {
         }
     }
 
-    /// Logs an injection whose heal is asked for now, if it is a strike that was in effect.
+    /// Adds an injection to the triggers' log when its heal is requested, if a trigger started it
+    /// and it was in effect.
     pub(super) fn log_strike(&mut self, index: usize, now: Nanos) {
         let injection = &mut self.list[index];
         injection.end_early(now);
@@ -364,7 +374,8 @@ impl Injections {
         }
     }
 
-    /// Logs a strike that has failed, if it is a request. The cluster may have acted on it anyway.
+    /// Logs a triggered fault that has failed, if it is an admin request. The cluster may have
+    /// acted on it anyway.
     pub(super) fn log_unconfirmed_strike(&mut self, index: usize) {
         let Injection {
             planned, struck, ..
@@ -376,6 +387,8 @@ impl Injections {
         }
     }
 
+    /// Tells the triggers whether one of their faults is waiting or in effect, so that they can
+    /// measure the time between faults.
     fn note_strikes(&mut self, now: Nanos) {
         let is_under_way =
             |injection: &Injection| injection.struck.is_some() && injection.state != State::Over;
@@ -389,6 +402,8 @@ impl Injections {
         self.strikes.triggers.earlier.note(now, is_one_in_effect);
     }
 
+    /// Queues the fault that a trigger has chosen as an injection, to begin after the trigger's
+    /// delay.
     fn schedule_strike(&mut self, decision: Decision, held: Option<HeldCall>, now: Nanos) {
         let after = if self.has_real_servers() && decision.after < TIMER_STEP {
             Duration::ZERO
@@ -427,8 +442,8 @@ impl Injections {
             .is_none_or(|max_down| stopped == 0 || self.down().len() + stopped <= max_down as usize)
     }
 
-    /// Whether a strike keeps its distance from earlier ones. Its trigger has checked this too, but
-    /// another strike may have begun since.
+    /// Whether a triggered fault keeps the required gap and overlap with earlier ones. Its trigger
+    /// has checked this too, but another fault may have begun since.
     fn respects_spacing(&self, index: usize, now: Nanos) -> bool {
         let spacing = self.list[index].struck.unwrap_or_default().spacing;
         self.strikes.triggers.earlier.admit(spacing, now)
@@ -445,7 +460,8 @@ impl Injections {
 }
 
 impl Injection {
-    /// Shortens a strike that has begun, so that it ends as soon as it can.
+    /// Shortens a triggered fault that has begun, so that it ends as soon as it can. Does nothing
+    /// to a planned fault.
     pub(super) fn end_early(&mut self, now: Nanos) {
         let lasts = self
             .action

@@ -30,7 +30,7 @@ struct Leadership {
     term: Option<u64>,
 }
 
-/// A run's measurements of its system's tempo.
+/// The measured failovers of a run, by which its faults are prolonged.
 #[derive(Clone, Debug)]
 pub(super) struct Pacing {
     tempo: Tempo,
@@ -51,7 +51,7 @@ struct FailoverWatch {
     leader: Option<Leadership>,
     /// When the fault would end if it were not prolonged.
     planned_end: Option<Nanos>,
-    /// Since when the fault has kept that leader from a majority that could elect another.
+    /// Since when the fault has cut the old leader off from a majority that could elect another.
     deposed_since: Option<Nanos>,
     replaced_at: Option<Nanos>,
 }
@@ -141,7 +141,8 @@ impl Injections {
         None
     }
 
-    /// When an injection ends, as far as that is known now.
+    /// When an injection ends, as far as that is known now. It lasts beyond `planned_end` if
+    /// failovers are slow, or while it waits for a restarted node, an update or a new leader.
     fn end_of(
         &self,
         injection: &Injection,
@@ -157,7 +158,8 @@ impl Injections {
             Some(failover) if is_measured => planned_end + failover.saturating_sub(USUAL_FAILOVER),
             _ => planned_end,
         };
-        // A restart may need this very fault to end, so only its first attempt is waited for.
+        // Wait only for a node's first attempt to restart, because the restart may need this very
+        // fault to end.
         let is_away = |other: &Injection| {
             let takes_down = other
                 .action

@@ -104,7 +104,8 @@ impl Monitor {
         true
     }
 
-    /// From now on [`settle`](Self::settle) gets the fields that `findings.agree` lists.
+    /// Makes [`settle`](Self::settle) compare the status fields that `findings.agree` lists from
+    /// now on, in place of the replicas' data.
     pub fn turn_to_statuses(&mut self) {
         self.statuses.get_or_insert_default().are_statuses = true;
     }
@@ -150,7 +151,7 @@ impl Monitor {
         self.report(finding.with_excuse(excuse));
     }
 
-    /// Records that the lab has completed the step that gives this proof.
+    /// Records that a check which the run needs in order to pass has succeeded.
     pub fn saw(&mut self, proof: Proof) {
         self.end.seen.insert(proof);
     }
@@ -183,7 +184,8 @@ impl Monitor {
         self.faults.in_effect().next().is_some()
     }
 
-    /// What the end of the run has shown until `now`.
+    /// The final checks that have succeeded until `now`, and whether the machine was overloaded
+    /// since the last heal.
     pub fn end_record(&self, now: Nanos) -> EndRecord {
         let mut record = self.end.clone();
         if let Some(wait) = self.recovery {
@@ -198,6 +200,7 @@ impl Monitor {
         self.required.recovery.unwrap_or(self.limit())
     }
 
+    /// The removed nodes that are not confirmed as members again, except damaged or lost ones.
     fn outsiders(&self) -> Vec<NodeName> {
         let mut nodes = self.nodes.clone();
         nodes.retain(|node| {
@@ -214,8 +217,8 @@ impl Monitor {
         self.recovery = Some(self.patience.begin(now));
         self.progress = None;
         self.outage = None;
-        // A simulation asks only about a node that is silent or behind, since each request would
-        // change the bytes of a run.
+        // A simulation asks to add removed nodes again only once a node is silent or behind, since
+        // each request would change its recording.
         if self.is_real {
             self.members.begin_to_ask();
         }
@@ -274,7 +277,7 @@ impl Monitor {
             nodes.retain(|node| self.excuse_of(node, silence).is_none());
             excuse = None;
         }
-        // Only a wait that can end in a violation is worth the whole patience.
+        // Wait for the whole time limit only if the silence can become a violation.
         let is_repeat = self.rules.recurred.contains(&Proof::Service);
         if excuse.is_some_and(|excuse| !(is_repeat && excuse.is_of_a_wait())) {
             self.report_silence(now, nodes, silence.recovery, excuse, silence);
@@ -282,7 +285,8 @@ impl Monitor {
         }
 
         let wait = self.recovery.unwrap_or_default();
-        // A node with a dead thread often spins, and so makes the load that would excuse it.
+        // A silent node that has panicked gets no extra time for an overloaded machine. With a dead
+        // thread it often spins, and so causes that load itself.
         let crash = if self.rules.crash {
             self.panics.crash_among(&nodes)
         } else {
@@ -303,7 +307,8 @@ impl Monitor {
                 span::format(limit)
             );
             self.notice.get_or_insert(Notice::new(notice));
-            // The lab's next report may show that a node is gone, or the user may interrupt.
+            // Wait a second at most: the lab's next report may show that a node is gone, or the
+            // user may interrupt.
             return Some(left.min(Duration::from_secs(1)));
         }
         if let Some(crash) = crash {
@@ -320,7 +325,8 @@ impl Monitor {
     /// The reason why the system may not be to blame for this node's silence.
     fn excuse_of(&self, node: &NodeName, silence: &Silence) -> Option<Excuse> {
         let all = self.nodes.len();
-        // If no node serves, that is why a node could not be added again.
+        // Being outside the members excuses a node only if other nodes serve. Otherwise the outage
+        // is why it could not be added again.
         if silence.nodes.len() < all && self.members.may_be_outside(node) {
             return Some(Excuse::NoMember);
         }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::cluster::node::NodeName;
 use crate::units::nanos::Nanos;
 
-/// The time from one answer about a node to the next request.
+/// The pause between the answer to a request to add a node again and the next such request.
 const PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default)]
@@ -21,7 +21,7 @@ pub(super) struct RemovedNodes {
 
 #[derive(Clone, Debug)]
 struct Readmission {
-    /// When to ask again; `None` while a request is under way.
+    /// When to ask the cluster again to add the node; `None` while a request is under way.
     next_request: Option<Nanos>,
     /// Whether the latest answer said that the node is a member.
     is_confirmed: bool,

@@ -34,7 +34,7 @@ pub struct Assertions {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct AssertionState {
     place: String,
-    /// Whether it was reached; a `sometimes` only counts with a true condition.
+    /// Whether the assertion was reached; a `sometimes` only counts with a true condition.
     met: bool,
 }
 

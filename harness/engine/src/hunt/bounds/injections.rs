@@ -1,4 +1,5 @@
-//! Fits planned injections into the bounds, and changes them as little as it can.
+//! Adjusts planned injections to the scenario's limits on fault lengths and gaps, and changes them
+//! as little as it can.
 
 use std::time::Duration;
 
@@ -15,17 +16,17 @@ struct Interval {
     end: Duration,
 }
 
-/// An injection as it was drawn, and as it was fitted.
+/// An injection's interval as it was drawn, and after it was adjusted to the scenario's limits.
 #[derive(Clone, Copy)]
 struct Placed {
     drawn: Interval,
     fitted: Interval,
 }
 
-/// The injections that are fitted so far.
+/// The injections that have been adjusted to the scenario's limits so far.
 #[derive(Default)]
 struct Timeline {
-    /// The injections that the next one may overlap as it was drawn, in their order.
+    /// The earlier injections whose original intervals may overlap that of the next one, in order.
     recent: Vec<Placed>,
     /// When the last of the injections that are not in `recent` ends.
     others_end: Duration,
@@ -78,7 +79,8 @@ impl Bounds {
         fitted
     }
 
-    /// The steps of a series are brief by their nature, so they are only ever shortened.
+    /// The injection's duration, clamped to the scenario's limits. Instant faults and the steps of
+    /// a series are brief by nature, so they are only ever shortened.
     fn length_of(&self, injection: &PlannedInjection) -> Duration {
         let nearest = self.nearest(injection.kind, injection.duration);
         let is_step = is_series(injection) && !matches!(injection.fault, Fault::Ambush { .. });
@@ -89,7 +91,8 @@ impl Bounds {
         }
     }
 
-    /// When the injection begins that was drawn for `drawn_at`.
+    /// The new start of an injection that was drawn to begin at `drawn_at`, so that it keeps the
+    /// scenario's gap and overlap with the earlier ones.
     fn start_after(&self, previous: Placed, drawn_at: Duration, timeline: &Timeline) -> Duration {
         let fitted_end = timeline.fitted_end();
         if let Some(pause) = drawn_at.checked_sub(timeline.drawn_end()) {
@@ -132,7 +135,7 @@ impl Timeline {
         self.fitted_end_of_those_over_at(Duration::MAX)
     }
 
-    /// When the injections end that were drawn to be over at this time.
+    /// The latest adjusted end among the injections whose original end is not after `drawn_at`.
     fn fitted_end_of_those_over_at(&self, drawn_at: Duration) -> Duration {
         let recent = self.recent.iter();
         let over = recent.filter(|placed| placed.drawn.end <= drawn_at);

@@ -24,7 +24,7 @@ const LENGTHENED_MAX: Duration = Duration::from_secs(60);
 /// The `duration`, `durations`, `gap` and `overlap` of a scenario's nemesis.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Bounds {
-    /// The lengths of the kinds for which the scenario gives any.
+    /// The allowed duration of each kind of fault for which the scenario gives one.
     durations: BTreeMap<FaultKind, SpanRange>,
     /// The least time between two faults that do not overlap.
     gap: Duration,
@@ -85,7 +85,8 @@ impl Bounds {
         }
     }
 
-    /// The least time of a run that is to have a few of these faults.
+    /// The run time that `FAULTS_MIN` faults of the longest kind need with their gaps, up to
+    /// `LENGTHENED_MAX`.
     pub(super) fn time_needed(&self) -> Duration {
         let ranges = self.durations.values();
         let means = ranges.map(|range| range.min.saturating_add(range.max) / 2);

@@ -1,4 +1,4 @@
-//! Fits the triggers that a hunt has drawn into the bounds.
+//! Adjusts the triggers that a hunt has drawn to the scenario's limits on fault lengths and gaps.
 
 use std::time::Duration;
 
@@ -18,7 +18,8 @@ impl Bounds {
             return;
         }
         for trigger in triggers {
-            // A strike that moves would end the earlier ones too soon, and follow them at once.
+            // With `moves`, a new fault would end the earlier ones too soon, and follow them
+            // without a gap.
             trigger.moves = 0;
             if let Some(allowed) = self.keep_strikes_of_one_length(trigger, chance) {
                 fit_duration(trigger, allowed);
@@ -29,8 +30,8 @@ impl Bounds {
         }
     }
 
-    /// A trigger has one duration for all its strikes, so it keeps those that share their bound
-    /// with a drawn one. Returns that bound.
+    /// Picks one of the trigger's lasting faults at random, and drops those with another allowed
+    /// duration, since a trigger has one duration for all. Returns that allowed duration.
     fn keep_strikes_of_one_length(
         &self,
         trigger: &mut Trigger,
@@ -46,20 +47,21 @@ impl Bounds {
         kept
     }
 
+    /// Makes the trigger's faults keep the scenario's gap and overlap.
     fn space(&self, trigger: &mut Trigger) {
-        // A reset is a second fault during its cut.
+        // A reset of connections during a partition would be a second, overlapping fault.
         trigger.resets = 0;
-        // Strikes take several nodes down at once, as a schedule never does. So they overlap only
-        // if the scenario says that faults may.
+        // Triggered faults can take several nodes down at once, as a schedule never does. So they
+        // overlap only if the scenario says that faults may.
         trigger.overlap = Some(self.overlap.unwrap_or(0));
         trigger.gap = Some(self.gap);
         if let EventPattern::Calm(calm) = trigger.on {
-            // The calm follows the gap. The other triggers get their turn in it, so the episode has
-            // to last until then.
+            // This trigger's fault-free wait begins only after the gap. The other triggers can fire
+            // during that wait, so their episode has to last until then.
             trigger.gap = Some(self.gap + calm);
             let wait = trigger.duration.max + self.gap;
             trigger.episode = trigger.episode.map(|episode| episode + wait);
-            // Few strikes fit into such a run, so none can be spared.
+            // Few faults fit into a run with gaps, so the trigger fires at every chance.
             trigger.percent = 100;
         }
     }
@@ -82,8 +84,8 @@ fn fit_duration(trigger: &mut Trigger, allowed: SpanRange) {
     }
 }
 
-/// Enlarges a backlog so that it takes at least `least` to build, because its strike ends with it.
-/// The clients' pace varies, but never reaches twice their rate.
+/// Raises the number of updates that a node must miss, so that the fault which waits for them lasts
+/// at least `least`. The clients' pace varies, but never reaches twice their rate.
 fn lengthen(backlog: &mut Backlog, least: Duration) {
     let per_second = 2 * backlog.rate.unwrap_or(0);
     let updates = least.saturating_mul(per_second).as_secs();

@@ -22,8 +22,8 @@ use crate::workload::WorkloadKind;
 
 const EXTERNAL: &str = crate::labs::LabKind::External.name();
 
-// TOML is half of this crate's machine code, and used once in a run. Inline, these functions are
-// compiled with the caller, and not for speed as the conductor is.
+// These functions are `#[inline]` so that they are compiled with their caller, and not for speed as
+// this crate is. TOML is half of this crate's machine code, and is used once in a run.
 impl Plan {
     /// The text of `plan.toml`. Reading it gives the same plan, but
     /// [without its secrets](RunSpec::without_secrets).
@@ -225,7 +225,8 @@ fn quoting(mut error: Error, text: &str) -> Error {
     let line = text[start..].lines().next().unwrap_or_default();
     let mut shown = text.to_owned();
     for range in secret_parts(line, text) {
-        // The same length keeps the error's position.
+        // Mask the secret with as many stars as it has bytes, so that the error's position stays
+        // right.
         let stars = "*".repeat(range.len());
         shown.replace_range(start + range.start..start + range.end, &stars);
     }

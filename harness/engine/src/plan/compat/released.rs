@@ -1,4 +1,5 @@
-//! The released names for the hidden settings. New code uses [`RunSpec`].
+//! Accessors, kept for compatibility, for the data that a plan stores among its `settings`. New
+//! code uses [`RunSpec`].
 
 use testimony_history::{Header, Level, Promise, Property};
 
@@ -24,7 +25,7 @@ pub mod isolation {
     /// The setting that names the level that the history must keep.
     pub const LEVEL: &str = "level";
 
-    /// Whether a setting is one of these two, which no target lists among its own.
+    /// Whether a setting is [`ISOLATION`] or [`LEVEL`], which no target lists among its own.
     pub fn is_setting(name: &str) -> bool {
         [ISOLATION, LEVEL].contains(&name)
     }
@@ -50,29 +51,29 @@ impl Draft {
 }
 
 impl Plan {
-    /// See [`RunSpec::description`].
+    /// The plan's whole `[system]` table; see [`RunSpec::description`].
     pub fn description(&self) -> Option<Description> {
         description(self.system.as_ref(), &self.settings).ok()?
     }
 
-    /// See [`RunSpec::virtual_lab`].
+    /// The plan's `[virtual]` table; see [`RunSpec::virtual_lab`].
     pub fn boxed(&self) -> Virtual {
         table(&self.settings, boxed::VIRTUAL).unwrap_or_default()
     }
 
-    /// See [`RunSpec::with_virtual_lab`].
+    /// A copy of the plan with its `[virtual]` table changed; see [`RunSpec::with_virtual_lab`].
     #[must_use]
     pub fn with_boxed(&self, change: impl FnOnce(&mut Virtual)) -> Plan {
         RunSpec::of(self).with_virtual_lab(change).plan
     }
 
-    /// See [`RunSpec::interleaved`].
+    /// A copy of the plan with another order of threads; see [`RunSpec::interleaved`].
     #[must_use]
     pub fn interleaved(&self, interleaving: u64) -> Plan {
         RunSpec::of(self).interleaved(interleaving).plan
     }
 
-    /// See [`RunSpec::isolation`].
+    /// The isolation that the database is asked for; see [`RunSpec::isolation`].
     pub fn isolation(&self) -> Option<&str> {
         self.settings.get(isolation::ISOLATION).map(String::as_str)
     }
@@ -90,7 +91,8 @@ impl Plan {
         super::promise(self).ok()?.and_then(Promise::if_weaker)
     }
 
-    /// See [`RunSpec::describe`], which also adds a promise.
+    /// Adds the isolation level of a transactional workload to a history's header.
+    /// [`RunSpec::describe`] also adds a promise.
     pub fn describe_transactions(&self, header: &mut Header) {
         if self.workload.name.is_transactional() {
             RunSpec::of(self).describe(header);

@@ -3,7 +3,7 @@
 
 /// How many characters of the file's line are shown on each side of the mistake.
 const CONTEXT: usize = 120;
-/// The list of all keys of a table fits in this.
+/// The characters allowed for the parser's message: enough to list all keys of a table.
 const MESSAGE_MAX: usize = 700;
 
 pub(super) fn of(error: &toml::de::Error) -> String {

@@ -9,7 +9,8 @@ use super::{fewer, is_valid};
 use crate::fault::PlannedInjection;
 use crate::plan::{Plan, RunSpec};
 
-/// A pause between two faults may last so long, or as long as the longest that the plan has.
+/// Removing faults shortens the pauses between the rest to this, or to the plan's longest pause if
+/// that is longer.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// Smaller plans, the likeliest first, each with what it has less of. The plan should end soon
@@ -36,7 +37,7 @@ pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
         one_key.workload.keys = 1;
         cuts.push(("keys", one_key));
     }
-    // Without a half, then without a quarter, and so on. Early faults go first.
+    // Leave out each half of the faults, then each quarter, and so on. Early faults go first.
     for size in Vec::from_iter(sizes()).into_iter().rev() {
         cuts.extend((0..count.div_ceil(size)).map(|part| only(&|index| index / size != part)));
     }

@@ -24,7 +24,8 @@ pub fn excerpt(plan: &Plan, length: Duration, chance: &mut Chance) -> Option<Pla
     let mut part = plan.clone();
     part.seed = chance.below(u64::from(u32::MAX));
     part.warm_up = plan.warm_up.min(SHORTEST);
-    // A brief run has too few entries for the snapshots of the long one.
+    // Sometimes lower the snapshot interval, since a brief run writes too few entries to reach the
+    // original one.
     let usual = plan
         .settings
         .get(SNAPSHOT_EVERY)

@@ -17,7 +17,8 @@ impl RunSpec {
         self.lab_kind().row().nodes == NodeSource::Started
     }
 
-    /// Whether triggers can wait for `before`, and strike with `fail-call`.
+    /// Whether the lab can hold a node's disk calls back, as triggers on `before` and the fault
+    /// `fail-call` need.
     pub fn can_hold_calls(&self) -> bool {
         self.lab_kind().can(Capability::Disks) && !self.lab_kind().is_simulated()
     }

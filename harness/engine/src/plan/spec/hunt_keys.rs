@@ -26,7 +26,7 @@ pub(crate) struct HuntKeys {
     /// How many updates a node misses in the runs that keep one away.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) backlog: Option<u64>,
-    /// The findings that the hunt counts and looks past.
+    /// The known findings, which the hunt counts without stopping at them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) known: Vec<KnownFinding>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]

@@ -30,17 +30,18 @@ pub struct ScenarioKeys {
     /// The name of the system under test in reports.
     #[serde(deserialize_with = "name")]
     pub name: Option<String>,
-    /// The variables that are stored by name alone.
+    /// The names of the secrets: variables whose values are never written to a plan's file.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) secrets: Vec<VariableName>,
     /// The table `[variables]`. It may hold the values of secrets, so it is read through
     /// [`RunSpec`](crate::RunSpec).
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) variables: BTreeMap<VariableName, VariableValue>,
-    /// Every node has to serve so soon after the last heal.
+    /// The time after the last heal within which every node must serve.
     #[serde(with = "span::text_option", skip_serializing_if = "Option::is_none")]
     pub require_recovery: Option<Duration>,
-    /// A connected majority has to complete an update so often, whatever fault is in effect.
+    /// The longest time that a connected majority may go without completing an update, whatever
+    /// fault is in effect.
     #[serde(with = "span::text_option", skip_serializing_if = "Option::is_none")]
     pub require_progress: Option<Duration>,
     /// At least this share of all calls has to complete, from 0 to 1.
@@ -64,7 +65,7 @@ pub struct ScenarioKeys {
     /// The rules that define a finding.
     #[serde(skip_serializing_if = "is_default")]
     pub findings: FindingRules,
-    /// How the lengths of faults follow the system.
+    /// The rules for prolonging faults until the system has reacted, for example by a failover.
     pub tempo: Option<Tempo>,
     /// The program of a third-party target.
     #[serde(skip_serializing_if = "is_default")]
@@ -110,7 +111,7 @@ impl ScenarioKeys {
     ];
 }
 
-/// The table `[server]`.
+/// The table `[server]`: which executable a third-party target runs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
@@ -121,14 +122,14 @@ pub struct Server {
     pub ran: Option<ServerProgram>,
 }
 
-/// The table `[server.ran]`.
+/// The table `[server.ran]`: the path and version of the server that a run started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ServerProgram {
     /// Where the program was.
     pub path: String,
-    /// The version that it reported, if it reported one.
+    /// The version that the server reported, if it reported one.
     #[serde(default)]
     pub version: Option<String>,
 }
@@ -186,7 +187,7 @@ impl<'de> Deserialize<'de> for VariableValue {
             String(text) => return Ok(Self(text)),
             Bool(flag) => return Ok(Self(flag.to_string())),
             Number(number) if !number.is_f64() => return Ok(Self(number.to_string())),
-            // A version such as 3.10 would reach programs as 3.1.
+            // Refuse decimal numbers too: a version such as 3.10 would reach programs as 3.1.
             _ => "a variable is a text, a whole number, true or false: put this value in quotes",
         };
         Err(D::Error::custom(problem))

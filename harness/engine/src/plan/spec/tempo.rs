@@ -39,7 +39,7 @@ impl Tempo {
     /// Whether the length of this injection follows the measured failover.
     pub(crate) fn measures(&self, injection: &PlannedInjection) -> bool {
         use FaultKind::{Flapping, KillNewLeader, KillVoter, RollingRestart, RollingUpgrade};
-        // These test what happens when faults come faster than elections.
+        // Series are never prolonged: they test faults that come faster than elections.
         let is_series = matches!(
             injection.kind,
             Flapping | RollingRestart | RollingUpgrade | KillVoter | KillNewLeader

@@ -26,15 +26,16 @@ impl RunSpec {
         planned.chain(strikes).max().unwrap_or_default()
     }
 
-    /// The plan without triggers, which lists the strikes of one of its runs at their times. Each
-    /// can then be left out by itself. If the [calls are listed](crate::Plan::scripted) too, the
-    /// simulated lab makes the same run again.
+    /// Replaces the plan's triggers by the faults that they injected in one run, at fixed times.
+    /// Each can then be left out by itself. If the [calls are listed](crate::Plan::scripted) too,
+    /// the simulated lab makes the same run again.
     #[must_use]
     pub fn pinned(&self, log: &StrikeLog) -> RunSpec {
         let mut spec = self.clone();
         spec.change_keys(|keys| keys.triggers.clear());
         if log.backlog.is_some() {
-            // The time of the longest strike did not count towards that of the run.
+            // Add the longest triggered fault, which kept a node away until it lagged. Its time did
+            // not count towards the fault phase.
             spec.plan.time += log
                 .injections
                 .iter()
@@ -47,7 +48,8 @@ impl RunSpec {
             duration: strike.duration.min(time - strike.at),
             ..strike.clone()
         };
-        // An ambush that has struck is in the log under its own number.
+        // Drop each planned kill at an election that has fired: the log has it under the same id,
+        // with its actual time.
         spec.plan
             .injections
             .retain(|planned| log.injections.iter().all(|strike| strike.id != planned.id));

@@ -23,7 +23,8 @@ impl RunSummary {
         }
         for record in injections {
             let counts = summary.injections.entry(record.kind).or_default();
-            // A strike counts as planned once its trigger has fired.
+            // A triggered fault is not in the plan, and counts as planned once its trigger has
+            // fired.
             counts.planned += u64::from(
                 plan.injections
                     .iter()

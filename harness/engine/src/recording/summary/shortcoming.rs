@@ -36,28 +36,28 @@ pub enum Shortcoming {
     },
     /// Most answers to a function lacked what the user says is in them.
     Misread {
-        /// The function.
+        /// The function whose answers were not understood.
         function: String,
-        /// One such answer, and the part that it lacked.
+        /// The error for the first answer that was not understood.
         first: String,
     },
     /// Hardly anything was answered.
     FewCompleted {
         /// How many operations completed.
         completed: u64,
-        /// The least number that had to complete.
+        /// The least number of operations that had to complete.
         needed: u64,
     },
     /// A function of the mix was never completed.
     FunctionMissing {
-        /// The function.
+        /// The function of which no call completed.
         function: String,
-        /// About how many were to be expected.
+        /// About how many calls of the function were expected to complete.
         expected: u64,
     },
     /// No compare-and-set matched.
     NoCasSwapped {
-        /// How many of these calls completed.
+        /// How many compare-and-sets completed, all without a match.
         completed: u64,
     },
     /// Nothing was answered in the time of faults.
@@ -100,27 +100,27 @@ pub enum Shortcoming {
     },
     /// Hardly any transaction of one shape committed.
     FewCommitted {
-        /// The shape.
+        /// The kind of transaction that seldom committed, such as read-only or updating.
         shape: String,
-        /// How many committed.
+        /// How many transactions of this kind committed.
         count: u64,
-        /// The least number that had to commit.
+        /// The least number of transactions that had to commit.
         needed: u64,
     },
     /// Planned faults never began, because earlier ones took too long.
     FaultsOutOfTime {
         /// The number of faults that never began.
         count: u64,
-        /// Why the first of these faults never began.
+        /// Why the first of the late faults never began.
         reason: String,
     },
     /// Hardly any of the calls that the plan lists was answered.
     FewListedCompleted {
-        /// How many calls it lists.
+        /// How many calls the plan lists.
         listed: u64,
-        /// How many of these calls completed.
+        /// How many calls completed.
         completed: u64,
-        /// The least number that had to complete.
+        /// The least number of calls that had to complete.
         needed: u64,
     },
 }
@@ -130,7 +130,8 @@ pub enum Shortcoming {
 pub(super) fn of(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> {
     let gave_up = summary.finished && !summary.interrupted && !summary.reached_faults;
     if gave_up && summary.completed() == 0 {
-        // All else that is missing follows from this, and advice about it would lead astray.
+        // No operation completed. The other shortcomings follow from that, and advice about them
+        // would mislead.
         let nothing_completed = Shortcoming::NothingCompleted {
             invoked: summary.invoked(),
             worked: summary.worked,
@@ -154,7 +155,8 @@ pub(super) fn of(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> 
     found.extend(
         match plan.and_then(|plan| Some((plan, plan.script.as_ref()?))) {
             Some((plan, script)) => listed_operations(summary, plan, script),
-            // Assertions may be all that such a run has, so the lab judges whether that is enough.
+            // A run without a history may have only assertions, so the lab judges whether it has
+            // tested enough.
             None if plan
                 .is_some_and(|plan| summary.mix.is_empty() && !RunSpec::of(plan).has_history()) =>
             {

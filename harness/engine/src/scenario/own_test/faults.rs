@@ -44,7 +44,7 @@ impl Vocabulary for InFault {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct DeclaredFault {
-    /// The built-in fault whose place it takes.
+    /// The built-in fault that this declared fault implements, if any.
     #[serde(rename = "as")]
     pub built_in: Option<BuiltIn>,
     #[serde(default)]
@@ -52,7 +52,8 @@ pub struct DeclaredFault {
     /// Whether the fault may end its node, which the lab then restarts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exits: bool,
-    /// A text in the last lines of that exit. Any other exit is a crash.
+    /// A text that the node logs just before the exit that this fault causes. Any other exit is a
+    /// crash.
     pub(crate) exit_log: Option<String>,
     /// Applies the fault.
     pub inject: FaultStep,

@@ -62,6 +62,7 @@ impl Generator for Bank {
         keyless(Function::Transfer, transfer.encode())
     }
 
+    /// Makes the next calls read all balances, after a fault or a change of leader.
     fn look_back(&mut self, _now: Nanos) {
         self.reads_due = self.params.read_back;
     }

@@ -26,7 +26,8 @@ pub(in crate::workload) struct Barriers {
 
 #[derive(Clone, Copy, Debug)]
 struct Position {
-    /// An index into `reached`, or its length.
+    /// The process's current barrier: an index into `reached`, or its length for a barrier that no
+    /// process has reached yet.
     barrier: usize,
     arrived: bool,
 }

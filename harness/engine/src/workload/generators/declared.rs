@@ -204,6 +204,7 @@ impl Generator for DeclaredOperations {
         )
     }
 
+    /// Accepts a listed call, and keeps later unique values above the numbers in it.
     fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
         count_past(&mut self.calls, call);
         true
@@ -216,6 +217,7 @@ impl Generator for DeclaredOperations {
         }
     }
 
+    /// Only an update shows that a node serves, unless all declared operations are reads.
     fn shows_service(&self, call: &Call) -> Option<bool> {
         let all = self.operations.iter();
         let mut updates = all.filter(|(_, operation)| !operation.read).peekable();
@@ -242,6 +244,7 @@ impl Generator for DeclaredOperations {
         keyed(read.f.clone(), key, argument)
     }
 
+    /// A final read continues until each declared read has been called with each of its arguments.
     fn reads_on(&self, shown: u64, _answer: &Answer) -> Option<u64> {
         Some(shown + 1).filter(|next| *next < self.reads().count() as u64)
     }

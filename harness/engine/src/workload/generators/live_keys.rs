@@ -50,7 +50,7 @@ impl LiveKeys {
         self.in_use.retain(|key| key.number != number);
     }
 
-    /// An update of the key with such a number has an unknown outcome.
+    /// Counts an update with an unknown outcome for the key whose number `is_meant` accepts.
     pub(super) fn count_unknown(&mut self, is_meant: impl Fn(u64) -> bool) {
         for key in &mut self.in_use {
             key.unknowns += u32::from(is_meant(key.number));

@@ -28,7 +28,8 @@ use key::{Key, KeyKind};
 
 /// How long a key is spared from updates at most while it is read back.
 const HOLD: Duration = Duration::from_millis(300);
-/// How often, in percent, a read seeks an unread update, and an update a read key.
+/// How often, in percent, a read prefers a key whose last update is unread, and an update prefers a
+/// key that has been read since.
 const SEEK: u32 = 90;
 /// How often, in percent, a set is asked for what was never added.
 const NEVER_ADDED: u32 = 5;
@@ -77,6 +78,8 @@ impl Generator for Objects {
         self.call(process, choice)
     }
 
+    /// Accepts a listed call: keeps later unique values above its numbers, and adds its key to the
+    /// final reads.
     fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
         count_past(&mut self.values_made, call);
         if let Some(key) = &call.key {
@@ -93,6 +96,8 @@ impl Generator for Objects {
         }
     }
 
+    /// After a fault or a change of leader, has each recently updated key read before it is updated
+    /// again.
     fn look_back(&mut self, now: Nanos) {
         for key in &mut self.keys {
             key.look_back(self.params.read_back, now + HOLD);
@@ -109,6 +114,7 @@ impl Generator for Objects {
         keyed(self.watch(), key, self.reads_by_offset().then_some(offset))
     }
 
+    /// The final read of a queue, or of a log by offset, continues until an answer has no element.
     fn reads_on(&self, shown: u64, answer: &Answer) -> Option<u64> {
         let found = match self.watch() {
             Function::Dequeue => answer.value.as_ref(),
@@ -138,7 +144,7 @@ impl Objects {
             KeyKind::Plain => key::kinds_by_mix(&params.mix, count),
             kind => vec![kind; count],
         };
-        // The first generation gets lives of all lengths, so that keys retire one by one.
+        // The first keys get widely varying lifetimes, so that they retire one by one.
         objects.keys = Vec::from_iter(kinds.into_iter().map(|kind| objects.fresh_key(kind, 25)));
         objects
     }

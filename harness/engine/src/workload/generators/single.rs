@@ -74,6 +74,7 @@ impl Generator for SingleObject {
         Call { f, key, value }
     }
 
+    /// Accepts a listed call, and keeps later unique values above the numbers in it.
     fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
         count_past(&mut self.made, call);
         true

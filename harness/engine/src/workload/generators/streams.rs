@@ -77,7 +77,8 @@ impl Generator for Streams {
         let stream = &mut self.live[slot];
         let cursor = stream.cursors.get(&process).copied();
         let (f, value) = match (f, cursor) {
-            // Many servers take a poll of a stream that does not exist for an error.
+            // The first call on a stream is a send, since many servers refuse to poll a stream that
+            // does not exist.
             (f, _) if f == Function::Send || stream.sends == 0 => {
                 if stream.sends == 0 {
                     note_key(&mut self.touched, &stream.key);
@@ -93,6 +94,8 @@ impl Generator for Streams {
         keyed(f, &stream.key, value.map(Value::Int))
     }
 
+    /// Accepts a listed call: keeps later messages unique, and adds the stream of a send to the
+    /// final reads.
     fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
         count_past(&mut self.messages_made, call);
         if let (Function::Send, Some(key)) = (&call.f, &call.key) {

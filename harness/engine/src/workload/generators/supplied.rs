@@ -73,7 +73,7 @@ pub struct CallSource {
 }
 
 impl CallSource {
-    /// The weights of its frequent functions.
+    /// Estimates the weights of the generator's frequent functions from sample calls.
     pub(crate) fn mix(self) -> BTreeMap<String, u32> {
         let mut mix = BTreeMap::<String, u32>::new();
         for call in self.sample(1, MIX_SAMPLES) {
@@ -99,13 +99,13 @@ pub(in crate::workload) struct SuppliedOperations {
     last_calls: BTreeMap<ProcessId, LastCall>,
     /// What is known of each key that a call has named, by its text.
     called: BTreeMap<String, CalledKey>,
-    /// The called keys that have a query.
+    /// The keys for the final reads: those that were called, and for which a query is known.
     readable: Vec<Value>,
 }
 
 #[derive(Clone, Debug)]
 struct CalledKey {
-    /// The [`Draw::key`] of its first call.
+    /// The [`Draw::key`] with which the first call on this key was drawn.
     number: u64,
     queries: Vec<Call>,
     /// The key's updates that are under way, or whose outcome is unknown.
@@ -132,6 +132,8 @@ impl SuppliedOperations {
         self.called.get_mut(&call.key.as_ref()?.to_string())
     }
 
+    /// Registers a key at its first call, and samples the generator for queries that can read it at
+    /// the end.
     fn note_key(&mut self, key: &Value, number: u64) {
         let name = key.to_string();
         if self.called.contains_key(&name) {
@@ -182,6 +184,7 @@ impl Generator for SuppliedOperations {
         call
     }
 
+    /// Accepts a listed call, and keeps later unique values above the numbers in it.
     fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
         count_past(&mut self.calls, call);
         true
@@ -219,6 +222,7 @@ impl Generator for SuppliedOperations {
         queries[usize::try_from(shown).unwrap_or(0) % queries.len()].clone()
     }
 
+    /// A key's final read makes as many calls as any key has queries, up to `FINAL_QUERIES_MAX`.
     fn reads_on(&self, shown: u64, _answer: &Answer) -> Option<u64> {
         let most = self.called.values().map(|key| key.queries.len()).max()?;
         let next = shown + 1;

@@ -47,7 +47,7 @@ pub(in crate::workload) struct Transactions {
     open: BTreeMap<ProcessId, OpenTransaction>,
     /// Reads of the live keys that are due after a fault.
     reads_due: u32,
-    /// The slot of the last access.
+    /// The index in `live` of the key that was accessed last.
     last: usize,
     calls: u64,
     keys_made: i64,
@@ -225,6 +225,7 @@ impl Generator for Transactions {
         keyless(Function::Txn, Micro::encode(&micros))
     }
 
+    /// Accepts a listed call, and keeps later unique values above the numbers in it.
     fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
         count_past(&mut self.values_made, call);
         true
@@ -242,6 +243,7 @@ impl Generator for Transactions {
         }
     }
 
+    /// Makes the next calls read the live keys, after a fault or a change of leader.
     fn look_back(&mut self, _now: Nanos) {
         self.reads_due = self.params.read_back;
     }

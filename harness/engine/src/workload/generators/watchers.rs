@@ -95,6 +95,7 @@ impl Generator for Watchers {
         }
     }
 
+    /// Accepts a listed call, and keeps later unique values above the numbers in it.
     fn adopt(&mut self, _process: ProcessId, call: &Call) -> bool {
         count_past(&mut self.values_made, call);
         true

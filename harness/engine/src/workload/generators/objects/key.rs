@@ -43,7 +43,7 @@ pub(in crate::workload) enum KeyKind {
 pub(super) struct Key {
     pub(super) kind: KeyKind,
     pub(super) name: Value,
-    /// How many operations were called on it.
+    /// How many operations were called on the key.
     pub(super) operations: u32,
     /// How many reads are still due after a fault or a change of leader.
     pub(super) reads_due: u32,
@@ -61,7 +61,7 @@ pub(super) struct Key {
     reading: u32,
     /// Updates under way.
     updating: u32,
-    /// Whether the key was updated since the last look back.
+    /// Whether the key was updated since a fault or a change of leader last had it read back.
     updated: bool,
     /// Until when the key is not updated, since it is being read back.
     held_until: Nanos,
@@ -121,7 +121,8 @@ impl Key {
             Function::Write | Function::Cas => self.kind == KeyKind::Plain,
             Function::Append => matches!(self.kind, KeyKind::Text | KeyKind::Log),
             Function::Add => matches!(self.kind, KeyKind::Counter | KeyKind::Set),
-            // The other functions belong to one kind, and all keys of such a run are of that kind.
+            // The other functions fit any key: a workload that has them has keys of a suitable kind
+            // only.
             _ => true,
         };
         fits && !(is_update(f) && now < self.held_until)

@@ -14,9 +14,9 @@ use crate::workload::params::WorkloadParams;
 /// The call that a holder makes while it keeps its lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::workload) enum Holding {
-    /// An acquire, which is to be refused.
+    /// The holder calls acquire again, which the lock has to refuse.
     Asks,
-    /// An acquire, which needs a release of its own.
+    /// The holder acquires its reentrant lock again, which needs a release of its own.
     Nests,
     Renews,
 }
@@ -105,7 +105,8 @@ impl Generator for Locks {
             (Function::Acquire, Ending::Ok(_), Holding::Nests) if !is_refused => depth + 1,
             (Function::Acquire, Ending::Ok(_), _) if !is_refused => 1,
             (Function::Release, Ending::Ok(_), _) => depth.saturating_sub(1),
-            // The lease has expired, or will.
+            // The process gives a lease up even if its release failed: the lease has expired, or
+            // will.
             (Function::Release, _, Holding::Renews) => 0,
             (Function::Renew, ..) if is_refused => 0,
             _ => depth,
