@@ -15,7 +15,8 @@ use testimony_history::{Answer, Call, Ending, Model, Reply as RecordedReply};
 use super::translation::own::OwnCalls;
 use super::translation::{Asked, Reply, Request, ResponseError, answer, asked};
 
-/// How many answers in a row may name another node; an election can make two nodes name each other.
+/// The most redirects that a client follows in a row. During an election, two nodes may redirect to
+/// each other.
 const REDIRECTS_MAX: u32 = 5;
 /// How long to wait before the next node is asked.
 const PAUSE: Duration = Duration::from_millis(25);
@@ -31,7 +32,7 @@ pub(super) struct Rules {
     pub(super) timeout: Duration,
     pub(super) model: Model,
     pub(super) nodes: Vec<NodeName>,
-    /// Present if the nodes replicate a machine of the user's own.
+    /// The conversions for the calls of a user's own state machine. `None` for the built-in map.
     pub(super) own_calls: Option<OwnCalls>,
 }
 
@@ -52,11 +53,11 @@ impl Rules {
     }
 }
 
-/// A client.
+/// A simulated client, with its session and its pending call.
 #[derive(Debug)]
 pub(super) struct Client {
     process: ProcessId,
-    /// By how much its clock is ahead.
+    /// How far the client's clock is ahead of the true time.
     ahead: Duration,
     session: Option<Session>,
     open: Option<Open>,
@@ -65,7 +66,7 @@ pub(super) struct Client {
 #[derive(Clone, Copy, Debug)]
 struct Session {
     id: u64,
-    /// The number of the last update.
+    /// The sequence number of the session's last update.
     sequence: u64,
 }
 
@@ -76,7 +77,7 @@ struct Open {
     /// The map's operation that is asked for: the call itself, or a step of a call on a lock.
     step: Call,
     asked: Asked,
-    /// The node that is asked.
+    /// The index of the node to which the request goes.
     at: usize,
     deadline: Nanos,
     redirects: u32,
@@ -91,13 +92,13 @@ struct Open {
 /// A client's next step.
 #[derive(Debug)]
 pub(super) enum Move {
-    /// Sends a request, and waits at most so long for the answer.
+    /// Sends a request, and waits at most `patience` for the answer.
     Ask {
         node: usize,
         request: Request,
         patience: Duration,
     },
-    /// Waits.
+    /// Pauses for this long before retrying.
     Wait(Duration),
     /// Ends the call with this outcome.
     End { call: Call, reply: RecordedReply },
@@ -106,7 +107,7 @@ pub(super) enum Move {
 /// The result of a request.
 #[derive(Debug)]
 pub(super) enum Heard {
-    /// An answer.
+    /// The node's reply.
     Reply(Reply),
     /// A redirect to the leader, which has this index in the plan.
     Elsewhere(usize),
@@ -131,7 +132,7 @@ enum CallError {
 }
 
 impl Client {
-    /// The client of a process, whose clock is so much ahead.
+    /// The client of `process`, with a clock that is `ahead` of the true time.
     pub(super) fn new(process: ProcessId, ahead: Duration) -> Self {
         Client {
             process,
@@ -274,7 +275,8 @@ impl Client {
             CallError::Retryable(why) => open.last_error = why,
             CallError::Unknown(why) => {
                 why.clone_into(&mut open.last_error);
-                // An unused open session does no harm.
+                // If only the request to open a session was uncertain, the call itself has had no
+                // effect.
                 if !open.opening {
                     open.unknown = Some(why.to_owned());
                 }

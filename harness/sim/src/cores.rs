@@ -1,7 +1,8 @@
-//! The cores of a simulated cluster with their disks: all that knows a protocol's types.
+//! The interface to the *cores*: each node's instance of the protocol, with its disk. Only this
+//! module knows a protocol's types.
 //!
-//! The world sees them as [`Cores`] and their messages as [`Letter`]s. So network, clients and
-//! faults are compiled once, and not for each protocol.
+//! The simulation sees the nodes as [`Cores`] and their messages as [`Letter`]s. So the network,
+//! clients and faults are compiled once, and not for each protocol.
 
 pub(crate) mod panics;
 pub(crate) mod typed;
@@ -41,7 +42,8 @@ pub(super) enum Input<'a> {
     },
 }
 
-/// An output of a node. Its saves stay with its core until [`Cores::save`].
+/// An output of a node. Records to save are not among them, and stay in [`Cores`] until
+/// [`Cores::save`].
 pub(super) enum Output<'a> {
     Send { to: NodeId, message: Letter<'a> },
     Reply { ticket: u64, reply: Reply },
@@ -55,46 +57,48 @@ pub(super) struct Steps<'a> {
     /// The reading of the node's clock.
     pub(super) clock: Duration,
     pub(super) outputs: Vec<Output<'a>>,
-    /// How many records it wants saved.
+    /// How many records the node has asked to save in these steps.
     pub(super) records: usize,
-    /// The approximate size of those records; `None` if no trigger needs it.
+    /// The approximate size of the records to save. `None` if no trigger needs it.
     pub(super) bytes: Option<usize>,
     /// The first invariant that the audit has seen violated.
     pub(super) breach: Option<Breach>,
-    /// The message of the core's panic, after which it is not to be used any more.
+    /// The message if the node's protocol code panicked. That instance must not be used again.
     pub(super) panic: Option<String>,
 }
 
-/// The cores of all nodes, by their places in the plan.
+/// The protocol instances of all nodes, with their types erased. `place` is a node's index in the
+/// plan.
 pub(super) trait Cores {
     fn has_sessions(&self) -> bool;
     /// Whether the nodes go on while their disks write.
     fn is_async(&self) -> bool;
     fn own_calls(&self) -> Option<OwnCalls>;
-    /// Sets the time that an observer is told.
+    /// Sets the virtual time that is reported to the observer with each activity.
     fn set_time(&self, now: Nanos);
-    /// Starts a core from what its disk has kept. Returns the invariant that its state violates, if
+    /// Starts a node's protocol from its disk. Returns the invariant that its state violates, if
     /// any.
     fn start(&self, place: usize, setup: &Setup) -> Result<Option<Breach>, StartError>;
-    /// Gives an input to the core at `steps.place`, and audits the result.
+    /// Gives an input to the node at `steps.place`, and checks the protocol's invariants
+    /// afterwards.
     fn step<'a>(&'a self, input: Input<'a>, steps: &mut Steps<'a>);
     /// Makes this many of a node's unsaved records durable, oldest first.
     fn save(&self, place: usize, records: usize);
-    /// Ends a core. The records that still wait for its disk are lost.
+    /// Kills a node's protocol instance. Its records that are not yet durable are lost.
     fn kill(&self, place: usize);
     fn wipe(&self, place: usize);
     /// A node's role and progress; `None` while it is down.
     fn view(&self, place: usize) -> Option<View>;
-    /// Compares the states and the digests that the cores show.
+    /// Finds two nodes that have applied equally many entries, but differ in their state or digest.
     fn diverged(&self) -> Option<DivergedPair>;
-    /// The snapshot of its state machine, if it shows one.
+    /// A snapshot of a node's state machine, if the protocol exposes it.
     fn snapshot(&self, place: usize) -> Option<Vec<u8>>;
-    /// What its disk holds, if that can be shown.
+    /// The contents of a node's disk as text, if the protocol supports that.
     fn disk(&self, place: usize) -> Option<String>;
 }
 
-/// A message of any protocol. It knows its cluster, since `Any` would refuse protocols whose
-/// messages borrow.
+/// A message of any protocol, with its type erased. It delivers itself to its cluster, since
+/// downcasting with `Any` would rule out messages that borrow.
 pub(super) trait Message<'a> {
     fn describe(&self) -> Description;
     fn contents(&self) -> &dyn fmt::Debug;
@@ -102,7 +106,7 @@ pub(super) trait Message<'a> {
     fn deliver(self: Box<Self>, from: NodeId, steps: &mut Steps<'a>);
 }
 
-/// Two nodes that have applied equally many entries and differ, by their places.
+/// The indexes of two nodes that have applied equally many entries, but differ in their state.
 pub(super) struct DivergedPair {
     pub(super) first: usize,
     pub(super) second: usize,

@@ -29,15 +29,15 @@ pub struct SimRun {
     pub simulated: Simulated,
     /// The run's findings about its nodes.
     pub findings: Vec<finding::Finding>,
-    /// The log of its triggers, if the plan has any.
+    /// What the run's triggers saw and injected, if the plan has any.
     pub strikes: Option<StrikeLog>,
     /// For how much of the run the cluster served.
     pub served: Served,
-    /// The different lines that real servers of its nodes would have logged.
+    /// The distinct lines that the nodes would have logged as real servers.
     pub log: BTreeSet<String>,
-    /// What the simulator saw at its end.
+    /// What the simulator observed at the end of the run.
     pub ending: EndRecord,
-    /// Why the simulator ended it early, if it did.
+    /// Why the simulator ended the run early, if it did.
     pub broke_off: Option<BreakOff>,
 }
 
@@ -56,7 +56,7 @@ pub struct Simulated {
     pub story: Vec<u8>,
     /// The first violated invariant, or the first panic.
     pub breach: Option<Finding>,
-    /// Nodes that could not start again. A run with any of them is broken.
+    /// Why the run is broken, for example because a node could not restart. Empty for a valid run.
     pub deaths: Vec<String>,
     /// The run's cost in messages and time.
     pub costs: Costs,
@@ -69,7 +69,7 @@ pub struct Finding {
     pub time: Nanos,
     /// The invariant that must hold: `Election Safety`.
     pub invariant: String,
-    /// The observation that breaks it.
+    /// The observation that violates the invariant.
     pub seen: String,
 }
 
@@ -120,11 +120,11 @@ pub struct Latency {
 /// Messages of one kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageTraffic {
-    /// The kind: `append`.
+    /// The kind of message, such as `append`.
     pub kind: String,
-    /// How many were sent.
+    /// How many messages of this kind were sent.
     pub messages: u64,
-    /// About how many bytes they were together.
+    /// The approximate total size of these messages, in bytes.
     pub bytes: u64,
 }
 

@@ -25,6 +25,7 @@ use testimony_engine::{Plan, RunSpec};
 
 #[cfg(feature = "async")]
 pub use asynchronous::{Async, AsyncNode, Host, StartResult};
+pub use cores::panics::keep_panics_quiet;
 #[doc(hidden)]
 pub use cores::panics::with_panics_printed;
 #[doc(hidden)]
@@ -38,7 +39,6 @@ pub use translation::own::{Completed, Operation};
 #[doc(hidden)]
 pub use translation::own::{OwnOperations, decode_call, decode_response};
 // The Maelstrom lab carries its messages through the same network.
-pub use cores::panics::keep_panics_quiet;
 #[doc(hidden)]
 pub use network::{Passage, SimNetwork};
 pub use simulator::{Simulator, run_to};
@@ -46,12 +46,13 @@ pub use simulator::{Simulator, run_to};
 /// Carries a plan out in virtual time. Never sleeps.
 ///
 /// # Errors
-/// If nothing of that name can be simulated, or a node cannot start with the plan's settings.
+/// If the plan's target cannot be simulated, or a node cannot start with the plan's settings.
 pub fn simulate(plan: &Plan, options: SimOptions) -> Result<Simulated, SimError> {
     run(plan, options).map(|run| run.simulated)
 }
 
-/// As [`simulate`], with all that later releases know about a run.
+/// Like [`simulate`], but also returns the run's findings, the log of its triggers and further
+/// details.
 ///
 /// # Errors
 /// As [`simulate`].

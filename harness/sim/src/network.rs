@@ -23,18 +23,18 @@ pub struct SimNetwork {
     calls: Moments,
     nodes: usize,
     links: Vec<Link>,
-    /// Whether no link doubles a message, or lets one overtake another.
+    /// Whether the links keep their order like TCP, and never duplicate a message.
     is_ordered: bool,
 }
 
 /// One direction between two nodes.
 #[derive(Clone, Debug)]
 struct Link {
-    /// How long its messages take where nothing is broken and its ends are near.
+    /// The link's latency without faults, and without the distance between sites.
     latency: Delay,
     shape: Shape,
     flaws: Flaws,
-    /// When a throttled link has let pass what was sent so far.
+    /// When a throttled link will have transmitted all that was sent so far.
     free_at: Nanos,
     /// How often the link was reset. Messages from before the last reset are lost.
     breaks: u32,
@@ -44,7 +44,8 @@ struct Link {
     last_sent_at: Nanos,
     /// How many messages were sent before the last one at that same time.
     sent_at_same_time: u64,
-    /// The numbers of the last message that was sent, and of the last that was delivered in order.
+    /// The sequence numbers of the last message that was sent, and of the last that was delivered
+    /// in order.
     sent: u32,
     delivered: u32,
     /// When the last message of an ordered link is due.
@@ -89,7 +90,7 @@ impl SimNetwork {
         network
     }
 
-    /// Puts the nodes into sites that are so far apart.
+    /// Assigns the nodes to sites, and gives each link the delay between its two sites.
     pub(super) fn spread(&mut self, delays: &SiteDelays) {
         for (at, link) in self.links.iter_mut().enumerate() {
             let from = Site::of(at / self.nodes);
@@ -98,7 +99,7 @@ impl SimNetwork {
         }
     }
 
-    /// How far two nodes are apart.
+    /// The extra one-way delay between the sites of two nodes.
     pub(super) fn distance(&self, from: usize, to: usize) -> Duration {
         self.links[from * self.nodes + to].distance
     }
@@ -159,7 +160,8 @@ impl SimNetwork {
         self.is_ordered = true;
     }
 
-    /// Hands a message to a node that is up.
+    /// Decides whether a message reaches a running node, and on an ordered link whether it comes
+    /// over a new connection.
     pub(super) fn deliver(&mut self, passage: Passage) -> Delivery {
         if !self.arrives(passage) {
             return Delivery::Lost;
@@ -188,18 +190,21 @@ impl SimNetwork {
         }
         for peer in 0..self.nodes {
             self.reset(peer, node);
-            // The number that is left out tells the receiver of the new connection.
+            // Skip a sequence number in each direction. The gap tells the receiver that the
+            // connection is new.
             self.links[peer * self.nodes + node].sent += 1;
             self.links[node * self.nodes + peer].sent += 1;
         }
     }
 
-    /// Sets the shape and flaws of a link.
+    /// Sets a link's faults: its cut, delay and bandwidth, and its rates of lost, duplicated and
+    /// late messages.
     pub fn shape(&mut self, from: usize, to: usize, shape: Shape, flaws: Flaws) {
         let link = &mut self.links[from * self.nodes + to];
         link.shape = shape;
         link.flaws = flaws;
-        // A healed link must not stay slow behind its old messages. Those are lost if overtaken.
+        // Forget the queue, so that new messages on a healed link do not wait behind delayed ones.
+        // Those are lost if overtaken.
         link.due = Nanos::ZERO;
     }
 

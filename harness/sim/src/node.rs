@@ -1,4 +1,4 @@
-//! One simulated node: what waits for its core and for its disk.
+//! One simulated node: its queued inputs and outputs, its pending disk writes, and its clocks.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub(super) struct Node<'a> {
     /// ignored.
     pub(super) life: u32,
     pub(super) started_at: Nanos,
-    /// The term of a user's node, and when it last changed.
+    /// The node's term, and when it last changed. They are tracked only for a user's protocol.
     pub(super) term: u64,
     pub(super) term_since: Nanos,
     pub(super) paused: bool,
@@ -28,7 +28,7 @@ pub(super) struct Node<'a> {
     pub(super) held: Vec<Output<'a>>,
     /// How many records the disk is writing.
     pub(super) writing: usize,
-    /// About how many bytes those are, while triggers may ask.
+    /// The approximate size of the records being written. It is computed only if triggers need it.
     pub(super) writing_bytes: usize,
     /// Records that the disk has not begun to write: those of an async node while it writes
     /// others, and those that a planted bug has acknowledged.
@@ -36,16 +36,16 @@ pub(super) struct Node<'a> {
     pub(super) unsynced_bytes: usize,
     /// How many more outputs the node releases before a pending kill takes effect.
     pub(super) outputs_until_kill: Option<usize>,
-    /// The requests that the node owes an answer.
+    /// The tickets of the requests that the node has not answered yet.
     pub(super) owed: BTreeSet<u64>,
     pub(super) clock: NodeClock,
     /// The clock of an async node. It drifts like `clock`, but never jumps.
     pub(super) monotonic_clock: NodeClock,
-    /// How much longer than usual its disk takes.
+    /// The extra time that each of the node's disk writes takes.
     pub(super) disk_delay: Duration,
     /// The fault that makes the node's saves fail, which kills the node.
     pub(super) disk_trouble: Option<Interrupted>,
-    /// Whether the node tells others what is not true.
+    /// Whether a fault makes the node replay old messages and falsify answers.
     pub(super) lies: bool,
     /// The last message that the node sent while it lied.
     pub(super) previous_message: Option<Letter<'a>>,
@@ -56,9 +56,10 @@ pub(super) struct Node<'a> {
 pub(super) struct NodeClock {
     /// The true time at which the clock was last set.
     set_at: Nanos,
-    /// The reading that it was set to, in nanoseconds.
+    /// The clock's reading when it was last set, in nanoseconds.
     set_to: i64,
-    /// How many millionths faster than the true clock; negative: slower.
+    /// How much faster than true time the clock runs, in parts per million. Negative if it is
+    /// slower.
     drift: i64,
 }
 
@@ -94,7 +95,7 @@ impl Node<'_> {
         self.is_up
     }
 
-    /// The node's core has started.
+    /// Marks the node as running, and counts this start.
     pub(super) fn start(&mut self, now: Nanos) {
         self.started_at = now;
         self.life += 1;
@@ -135,12 +136,13 @@ impl Node<'_> {
         });
     }
 
-    /// How many records wait for the disk; from now on none does.
+    /// Returns how many records are not yet durable, and resets that count.
     pub(super) fn take_unsaved(&mut self) -> usize {
         std::mem::take(&mut self.writing) + std::mem::take(&mut self.unsynced)
     }
 
-    /// Its clock jumps by so many nanoseconds, and drifts by so many millionths from now on.
+    /// Makes the node's clock jump by `jump` nanoseconds, and drift by `drift` parts per million
+    /// from now on.
     pub(super) fn skew_clock(&mut self, now: Nanos, jump: i64, drift: i64) {
         self.clock.set(now, jump, drift);
         self.monotonic_clock.set(now, 0, drift);
@@ -151,7 +153,7 @@ impl Node<'_> {
         self.monotonic_clock.set(now, 0, 0);
     }
 
-    /// The breach that reports a panic of this node's core.
+    /// Reports a panic of this node as a violation of the invariant "No Panic".
     pub(super) fn panicked(&self, why: &str) -> Breach {
         Breach {
             invariant: "No Panic",

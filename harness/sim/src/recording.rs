@@ -12,7 +12,7 @@ use testimony_history::Recorder;
 /// The start time in the header of every simulated run, which reads no real clock.
 const STARTED: &str = "1970-01-01T00:00:00.000Z";
 
-/// A recorder with a virtual clock, and the other files.
+/// The in-memory files of a simulated run: its history, faults, status samples and story.
 pub(super) struct SimRecording {
     clock: Arc<AtomicU64>,
     pub(super) recorder: Arc<Recorder<Vec<u8>>>,

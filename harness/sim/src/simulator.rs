@@ -54,7 +54,7 @@ impl Simulator {
     /// Runs a plan only to show it to the observer, and discards the result.
     #[doc(hidden)]
     pub fn observe(self, plan: &RunSpec, observer: Observer) {
-        // The observer has seen all that led to an error.
+        // Ignore an error, since the observer has already seen all that led to it.
         let _ = (self.run)(Simulation {
             plan,
             options: SimOptions::default(),
@@ -96,7 +96,7 @@ pub fn run_to(breakpoint: Breakpoint, plan: &RunSpec) -> Result<Option<Standstil
     World::new(plan, &*cores, bug, SimOptions::default())?.run_to(breakpoint)
 }
 
-/// Makes cores that show their disks.
+/// Builds a bundled protocol's nodes so that their disks can be printed at a breakpoint.
 struct Inspected<'a>(&'a RunSpec);
 
 impl Task for Inspected<'_> {
@@ -115,7 +115,7 @@ fn run_bundled(simulation: Simulation<'_>) -> Result<SimRun, SimError> {
     simulated.unwrap_or_else(|| Err(SimError::UnknownTarget(target.clone())))
 }
 
-/// A run of whichever protocol it is.
+/// The inputs of a simulated run, independent of the protocol's type.
 struct Simulation<'a> {
     plan: &'a RunSpec,
     options: SimOptions,

@@ -1,4 +1,5 @@
-//! Calls of a history as requests to a core, and its replies as answers.
+//! Translates a history's calls into requests to the replicated state machine, and its responses
+//! into answers.
 
 pub(crate) mod own;
 pub(crate) mod vocabulary;
@@ -21,7 +22,8 @@ pub(super) enum Asked {
     Command(Command),
     /// A query, which changes nothing, so that no client can tell whether it was executed.
     Query(Query),
-    /// An operation of the user's own machine, which only the cores can name.
+    /// An operation of the user's own state machine. It stays a [`Call`] until it reaches code that
+    /// knows the machine's types.
     Own { call: Box<Call>, is_query: bool },
 }
 
@@ -100,7 +102,7 @@ pub(super) enum ResponseError {
 /// Translates a map's response into the answer to a call. An absent key reads as 0 in a counter.
 ///
 /// # Errors
-/// If it refuses the call, or answers another question.
+/// If the response refuses the call, or does not fit its function.
 pub(super) fn answer(
     call: &Call,
     model: Model,
@@ -175,7 +177,8 @@ pub(super) enum Request {
     Snapshot,
 }
 
-/// A reply from the replicated map. The response of another machine is a value with its JSON.
+/// A node's reply, in the types of the built-in map. A user's own machine wraps its response in it
+/// as a JSON value.
 pub(super) type Reply = testimony_consensus::replica::Reply<Store>;
 
 #[cfg(test)]

@@ -64,7 +64,7 @@ pub(super) struct World<'a> {
     pub(super) faults: Faults,
     pub(super) clients: BTreeMap<ProcessId, Client>,
     pub(super) rules: Rules,
-    /// The sender of each ticket, and whether an answer still counts.
+    /// The client or injection that awaits each request's result, indexed by the request's ticket.
     pub(super) askers: Vec<Asker>,
     pub(super) recording: SimRecording,
     pub(super) cores: &'a dyn Cores,
@@ -77,13 +77,13 @@ pub(super) struct World<'a> {
     /// When each open call was made, and how long the completed ones took.
     pub(super) called_at: BTreeMap<ProcessId, Nanos>,
     pub(super) latencies: BTreeMap<Site, Vec<Nanos>>,
-    /// The node beside which each client is.
+    /// The index of each client's home node, whose site the client shares.
     pub(super) homes: Vec<usize>,
     /// Whether a planted bug makes the nodes answer before their records are durable.
     pub(super) acks_before_sync: bool,
     shuffles_after_pause: bool,
-    /// Whether the protocol is a user's. Only its runs stop at a storm and tell of late messages,
-    /// because the seeds of the bundled protocols have to keep their bytes.
+    /// Whether the protocol is a user's. Only then does a run stop at a storm of messages and
+    /// report late ones, because the bundled protocols' output for each seed must not change.
     is_own: bool,
     recent_messages: RecentMessages,
     served: Served,
@@ -92,7 +92,7 @@ pub(super) struct World<'a> {
     started: bool,
     finished: bool,
     until_breach: bool,
-    /// After so many events the run is ended and judged.
+    /// The number of events after which the run is ended and judged, if the plan sets one.
     events_max: Option<u64>,
     broke_off: Option<BreakOff>,
     breakpoint: Option<Breakpoint>,
@@ -126,13 +126,13 @@ pub(super) enum Event<'a> {
     Waited { process: ProcessId },
     /// The deadline of a kill that waits for the node's output.
     KillDeadline { node: usize, life: u32 },
-    /// An ambush has waited long enough.
+    /// The timeout of a kill that waits for a node to vote or to become the leader.
     AmbushOver { injection: u64 },
     /// A node notices that its disk has failed, even if it has not written to it.
     DiskFailureNoticed { node: usize, life: u32 },
     /// An admin request is sent, or sent again.
     Admin { injection: u64 },
-    /// The conductor wanted to be woken.
+    /// A timer of the conductor, which schedules the calls and faults, has fired.
     Wake,
     /// The nodes' status is polled.
     Poll,
@@ -141,9 +141,9 @@ pub(super) enum Event<'a> {
 /// The party that awaits the answer to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Asker {
-    /// A client.
+    /// The client of this process.
     Process(ProcessId),
-    /// An injection that asks the cluster for something.
+    /// The fault with this number, which has sent an admin request such as removing a member.
     Injection(u64),
     /// The request already has its result, so a further one is ignored.
     Answered,
@@ -243,7 +243,8 @@ impl<'a> World<'a> {
             self.handle(event);
             self.settle();
             if !self.started && self.now > START_WITHIN {
-                // A panic says more than the election that it has prevented.
+                // If a node panicked or broke an invariant, report that instead of the missing
+                // leader.
                 if self.breach.is_some() {
                     break;
                 }
@@ -433,7 +434,8 @@ impl<'a> World<'a> {
         }
     }
 
-    /// The audit has seen an invariant broken. Later breaches mostly follow from the first.
+    /// Reports a violated invariant as a finding, if it is the run's first. Later ones mostly
+    /// follow from it.
     pub(super) fn breached(&mut self, breach: Breach) {
         if self.breach.is_none() {
             let finding = finding::Finding::of_invariant(self.now, breach.invariant, &breach.what);
@@ -442,7 +444,8 @@ impl<'a> World<'a> {
         self.note_breach(breach);
     }
 
-    /// A node has panicked or cannot start, for the reason in `log`.
+    /// Tells the monitor that a node has exited by itself, after a panic or a failed start, with
+    /// `log` as its stderr.
     pub(super) fn ended_by_itself(&mut self, place: usize, log: &str) {
         let monitor = self.conductor.monitor();
         let node = &self.names[place];
@@ -452,7 +455,8 @@ impl<'a> World<'a> {
         monitor.exited(self.now, node, None);
     }
 
-    /// Keeps the first breach for the story. The run goes on, since clients may see it too.
+    /// Records the run's first violated invariant, and adds it to the story. The run goes on, since
+    /// clients may see its effect too.
     pub(super) fn note_breach(&mut self, breach: Breach) {
         if self.breach.is_some() {
             return;
@@ -523,7 +527,7 @@ impl<'a> World<'a> {
         found.unwrap_or(0)
     }
 
-    /// Where the node of this id runs, if it was not replaced.
+    /// The index of the node with this id. `None` if that node was replaced.
     pub(super) fn place_of(&self, id: NodeId) -> Option<usize> {
         self.nodes.iter().position(|node| node.setup.id == id)
     }

@@ -21,7 +21,7 @@ pub struct Host<N: AsyncNode> {
 
 struct Waiting<N: AsyncNode> {
     outputs: Vec<Output<Async<N>>>,
-    /// The node's clock at its first step.
+    /// The node's clock at its first step, which tells this start of the node from its others.
     life: Option<Duration>,
     calls_made: u64,
     calls: BTreeMap<u64, oneshot::Sender<N::Message>>,
@@ -45,8 +45,8 @@ pub(super) enum Purpose {
 
 #[derive(Clone, Copy)]
 pub(super) struct CallNumber {
-    /// The caller's clock at its first step, which tells its starts apart. An answer thus cannot
-    /// end the call that has the same number after a restart.
+    /// The caller's clock at its first step, which differs after each restart. It keeps a late
+    /// answer from completing a new call with the same number.
     life: Option<Duration>,
     number: u64,
 }
@@ -85,12 +85,14 @@ impl<N: AsyncNode> Host<N> {
         }
     }
 
-    /// Looks at all that was written, as a process sees its files: also at what is not durable yet.
+    /// Gives `look` everything that was saved, including what is not durable yet, as a process sees
+    /// its own files.
     pub fn read<T>(&self, look: impl FnOnce(&N::Disk) -> T) -> T {
         self.storage.read(look)
     }
 
-    /// Adds an event to the story. Changes of the node's role are noted without this.
+    /// Adds an event to the run's story in the report. Changes of the node's role are added
+    /// automatically.
     pub fn note(&self, note: Note) {
         self.push(Output::Note(note));
     }
@@ -110,7 +112,8 @@ impl<N: AsyncNode> Host<N> {
         }
     }
 
-    /// Answers a message that was sent for this purpose.
+    /// Sends `answer` as the reply to a call if the request was one, and otherwise as a plain
+    /// message.
     pub(super) fn answer(&self, to: NodeId, asked: Purpose, answer: N::Message) {
         match asked {
             Purpose::Call(number) => self.push_packet(to, Purpose::Answer(number), answer),
@@ -123,19 +126,20 @@ impl<N: AsyncNode> Host<N> {
         if call.life == waiting.life
             && let Some(caller) = waiting.calls.remove(&call.number)
         {
-            // The caller may have given up.
+            // Sending fails if the caller has timed out, which is harmless.
             let _ = caller.send(answer);
         }
     }
 
     pub(super) fn complete_saves(&self, records: usize) {
         for saver in self.waiting().saves.drain(..records) {
-            // The node need not wait for its save.
+            // Sending fails if the node does not wait for this save, which is allowed.
             let _ = saver.send(());
         }
     }
 
-    /// Hands out what the tasks have asked for, and returns the node's messages to itself.
+    /// Moves the tasks' pending saves, messages and replies to `outputs`. Messages that the node
+    /// sent to itself are returned instead.
     pub(super) fn flush(
         &self,
         now: Duration,
@@ -150,7 +154,7 @@ impl<N: AsyncNode> Host<N> {
                 outputs.push(output);
                 continue;
             };
-            // A call during the start is made before the first step.
+            // Fill in `life`, which was not known yet if the call was made during the node's start.
             if let Purpose::Call(call) = &mut message.purpose {
                 call.life = Some(life);
             }

@@ -41,7 +41,8 @@ enum Arrival<N: AsyncNode> {
 }
 
 impl<N: AsyncNode> Async<N> {
-    /// Runs the tasks until all wait. The error is that of the node's start.
+    /// Spawns a task for each queued input, and runs all tasks until they wait. Fails if the node's
+    /// `start` has failed.
     fn settle(&mut self) -> Result<(), String> {
         if self.node.is_none() {
             self.runtime.run_until_idle();
@@ -187,7 +188,8 @@ impl<N: AsyncNode> Replica for Async<N> {
 }
 
 impl<N: AsyncNode> Drop for Async<N> {
-    /// A node's `drop` may spawn a task, which would panic outside of a runtime.
+    /// Drops the node inside its runtime, since its `drop` may spawn a task, which would panic
+    /// outside.
     fn drop(&mut self) {
         self.runtime.within(|| self.node = None);
     }

@@ -48,7 +48,7 @@ pub trait AsyncNode: Send + Sync + Sized + 'static {
     /// The node's role and progress. It is called while every task waits, and must not block.
     fn view(&self) -> View;
 
-    /// A digest of the state, by which the replicas are compared. It must not block either.
+    /// A digest of the state, by which the replicas are compared. It must not block.
     fn digest(&self) -> Option<Digest> {
         None
     }

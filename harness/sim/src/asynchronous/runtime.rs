@@ -29,8 +29,8 @@ impl SteppedRuntime {
         let notifier = Arc::clone(&idle);
         let mut builder = Builder::new_current_thread();
         builder.enable_time().start_paused(true);
-        // A runtime that parks would move its stopped clock to the next timer. Being woken just
-        // before keeps it from that.
+        // A paused runtime that parks advances its clock to the next timer. Waking it just before
+        // it parks prevents that.
         builder.on_thread_park(move || notifier.notify_waiters());
         seed(&mut builder, setup);
         Ok(SteppedRuntime {

@@ -1,4 +1,4 @@
-//! Catches the panic of a core, which is the crash of one node and not of the simulation.
+//! Catches a panic in a node's protocol code, so that it crashes that node and not the simulation.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -8,7 +8,7 @@ use std::sync::Once;
 thread_local! {
     static IS_IN_A_CORE: Cell<bool> = const { Cell::new(false) };
     static IS_PRINTED: Cell<bool> = const { Cell::new(false) };
-    /// The panics of the present call into a core, each with its file and line.
+    /// The panics of the current call into protocol code, each with its file and line.
     static PANICS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -25,7 +25,8 @@ pub fn keep_panics_quiet() {
                 let text = format!("{place}: {}", message(panic.payload()));
                 PANICS.with_borrow_mut(|panics| panics.push(text));
             }
-            // Later panics of a run mostly repeat the first.
+            // Print only the first panic of a node, and only on request. Later ones mostly repeat
+            // it.
             if !IS_IN_A_CORE.get() || IS_PRINTED.replace(false) {
                 print(panic);
             }
@@ -33,7 +34,8 @@ pub fn keep_panics_quiet() {
     });
 }
 
-/// Does the `work`, in which the first panic of a node is printed with its backtrace after all.
+/// Runs `work`, and prints the first panic of a node with its backtrace, despite
+/// [`keep_panics_quiet`].
 pub fn with_panics_printed<T>(work: impl FnOnce() -> T) -> T {
     IS_PRINTED.set(true);
     let result = work();
@@ -50,7 +52,8 @@ pub(crate) fn caught<T>(call: impl FnOnce() -> T) -> Result<T, String> {
     result.map_err(|cause| last.unwrap_or_else(|| message(&*cause).to_owned()))
 }
 
-/// Ends the present call into a core with the first panic that tokio has caught in a task.
+/// Rethrows the first panic that tokio caught in one of the node's tasks, so that it crashes the
+/// node.
 #[cfg(feature = "async")]
 pub(crate) fn resume_panic_of_task() {
     if let Some(first) = PANICS.take().into_iter().next() {

@@ -28,7 +28,7 @@ pub(crate) struct TypedCores<R: Replica> {
 
 struct Inside<R: Replica> {
     members: Vec<Member<R>>,
-    /// Absent if the plan forbids a look inside the nodes.
+    /// The checker of the protocol's internal invariants. `None` if the plan turns it off.
     audit: Option<R::Audit>,
     /// The outputs of the present step. The buffer is reused to avoid allocations.
     outputs: Vec<replica::Output<R>>,
@@ -53,7 +53,7 @@ enum TypedInput<R: Replica> {
     Saved(usize),
 }
 
-/// What a core shows of its state.
+/// The state that a node exposes for comparing replicas: its state machine or a digest.
 #[derive(PartialEq)]
 struct ShownState<'a, M> {
     applied: u64,
@@ -271,7 +271,8 @@ impl<R: Replica> Cores for TypedCores<R> {
     fn diverged(&self) -> Option<DivergedPair> {
         let members = &self.inside.borrow().members;
         let states = Vec::from_iter(members.iter().map(|member| self.shown_state(member)));
-        // Equality is transitive, so each state is compared only with the first at its position.
+        // Equality is transitive, so compare each state only with the first node that has applied
+        // as many entries.
         (0..states.len()).rev().find_map(|second| {
             let state = states[second].as_ref()?;
             let first = states[..second].iter().position(|other| {

@@ -1,5 +1,5 @@
-//! Shows what the nodes of a run do to an observer. The simulator has no clock, so it cannot itself
-//! notice a core that never returns.
+//! Reports the nodes' activities to an observer. The simulator reads no real clock, so it cannot
+//! itself notice protocol code that never returns.
 
 use std::fmt;
 use std::panic::RefUnwindSafe;
@@ -12,14 +12,14 @@ pub type Observer = Box<dyn Fn(&NodeActivity<'_>)>;
 
 /// Follows the runs of a [`Simulator`](crate::Simulator), and changes none.
 pub trait RunWatcher: fmt::Debug + RefUnwindSafe + Sync {
-    /// A run begins on this thread.
+    /// Called when a run begins on this thread. Returns the observer of that run.
     fn watch(&self, plan: &RunSpec) -> Observer;
 }
 
 /// Something that a node does.
 #[derive(Debug)]
 pub struct NodeActivity<'a> {
-    /// The node.
+    /// The node that acts.
     pub node: NodeId,
     /// The virtual time.
     pub time: Nanos,

@@ -9,9 +9,9 @@ use testimony_engine::{Nanos, NodeName, ProcessId};
 pub enum Breakpoint {
     /// Before the first event at this time or later.
     Time(Nanos),
-    /// Before the last answer leaves that a node sends to this process between these two times.
+    /// Stop just before a node sends its last answer to this process between these two times.
     Answer(ProcessId, [Nanos; 2]),
-    /// Where this node, or any, first logs a line with this text.
+    /// Stop when this node, or any node for `None`, first logs a line that contains this text.
     Log(Option<NodeName>, String),
 }
 
@@ -21,7 +21,7 @@ pub enum Breakpoint {
 pub struct Standstill {
     /// The virtual time.
     pub time: Nanos,
-    /// The node that answers or logs.
+    /// The node whose answer or log line hit the breakpoint. `None` for a breakpoint at a time.
     pub node: Option<NodeName>,
     /// The replicas, in the order of the plan.
     pub replicas: Vec<StoppedReplica>,
@@ -33,7 +33,7 @@ pub struct Standstill {
 pub struct StoppedReplica {
     /// The replica's node.
     pub node: NodeName,
-    /// Whether a fault has paused it.
+    /// Whether a fault has paused the node.
     pub is_paused: bool,
     /// The replica's role and progress; `None` while it is down.
     pub view: Option<View>,

@@ -14,7 +14,8 @@ use testimony_history::{Answer, Call, Function, Value};
 
 use super::{Asked, ONLY_KEY};
 
-/// The functions of operations that are no variants, or whose names would be ambiguous.
+/// The function names in a history for operations that are not enum variants, or whose variant name
+/// would be ambiguous.
 const COMMAND: &str = "command";
 const QUERY: &str = "query";
 const NOT_JSON: &str = "is not the same after serde has written it as JSON and read it back, so no \
@@ -71,7 +72,7 @@ pub trait OwnOperations {
     fn key(operation: &OperationOf<Self::Machine>) -> Option<Value>;
 }
 
-/// All that the clients know of such operations.
+/// The functions with which clients generate and decode the calls of a user's own state machine.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OwnCalls {
     pub(crate) source: CallSource,
@@ -98,7 +99,7 @@ fn next_call<O: OwnOperations>(draw: &mut Draw<'_>, last: Option<&LastCall>) -> 
         })
     });
     let operation = O::generate(draw, last);
-    // The calls that a shrunk plan lists have texts as keys.
+    // Make the key a string, since the scripted calls of a shrunk plan have only string keys.
     let key = match O::key(&operation) {
         None => Value::str(ONLY_KEY),
         Some(text @ Value::Str(_)) => text,

@@ -11,7 +11,8 @@ use super::{Asked, Reply, Request};
 pub(crate) struct Vocabulary<M: StateMachine> {
     operation: fn(Asked) -> Operation<M::Command, M::Query>,
     response: fn(M::Response) -> Response,
-    /// Absent for the map, whose operations the plan's workload draws.
+    /// The generator and decoder of a user's own calls. `None` for the built-in map, whose calls
+    /// come from the plan's workload.
     pub(crate) own_calls: Option<OwnCalls>,
 }
 

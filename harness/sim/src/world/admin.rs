@@ -17,7 +17,8 @@ use crate::translation::{Reply, Request};
 const ADMIN_PAUSE: Duration = Duration::from_millis(50);
 /// How long an operator waits for an answer.
 const ADMIN_PATIENCE: Duration = Duration::from_millis(500);
-/// The number of the task that confirms the first node as a member. No injection has one so high.
+/// The first id of the admin tasks that confirm each node's membership at the end of a run. No
+/// injection has an id this high.
 const CONFIRMATIONS: u64 = 1 << 63;
 
 /// An admin request that is repeated until the cluster confirms it, or its deadline passes.
@@ -142,7 +143,8 @@ impl World<'_> {
                 }
             }
         }
-        // Removed nodes name a former leader for ever, and can send the operator round in a circle.
+        // After half of the time, ask the real leader directly. Removed nodes keep naming a former
+        // leader, and can redirect in a circle.
         let is_late = task.deadline < self.now + self.faults.verify_timeout / 2;
         if let Some(leader) = leader
             && is_late

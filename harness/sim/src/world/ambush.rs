@@ -1,6 +1,7 @@
 //! Ambushes: kills that wait until a node votes or becomes the leader.
 //!
-//! Some bugs need a fault right after such an event, where a random one rarely strikes.
+//! Some bugs need a crash right after a vote or an election, where a randomly timed one rarely
+//! lands.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,18 +12,18 @@ use super::{Event, World};
 
 /// A new leader that is ambushed dies within its first messages, and at the latest after this time.
 const LEADER_KILL_DEADLINE: Duration = Duration::from_millis(200);
-/// How long an ambush waits.
+/// How long a pending kill waits for its vote or election, before the injection fails.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// A kill that waits for an event of an election.
 pub(crate) struct Ambush {
-    /// The indexes of the nodes that it watches.
+    /// The indexes of the nodes whose vote or election triggers the kill.
     places: BTreeSet<usize>,
     turn: Turn,
 }
 
 impl World<'_> {
-    /// Waits until one of these nodes votes or becomes the leader, as `turn` says.
+    /// Arms a kill for the first of these nodes that votes or becomes the leader, as `turn` says.
     pub(crate) fn start_ambush(&mut self, injection: u64, places: BTreeSet<usize>, turn: Turn) {
         self.faults
             .ambushes
@@ -48,7 +49,7 @@ impl World<'_> {
         }
     }
 
-    /// Fails an ambush whose event has not come in time.
+    /// Fails the injection of a kill whose vote or election has not happened in time.
     pub(crate) fn ambush_over(&mut self, injection: u64) {
         if self.faults.ambushes.remove(&injection).is_none() {
             return;

@@ -11,8 +11,9 @@ use super::{Event, World};
 const EVENTS_MAX: u32 = 2_000_000;
 
 impl World<'_> {
-    /// Lets the nodes run without calls and faults until the monitor has decided. Only a finding
-    /// remains of that, so the files of a run are the same with and without it.
+    /// After the run, lets the nodes go on without calls or faults, to check that the replicas
+    /// converge. Only a finding is kept, so the run's files are the same with and without this
+    /// check.
     pub(super) fn catch_up(&mut self) {
         let is_due = self.conductor.has_recovered() && self.breach.is_none();
         if !is_due || !self.conductor.monitor().rules().divergence || self.is_settled() {
@@ -32,7 +33,8 @@ impl World<'_> {
         self.recording.story = story;
     }
 
-    /// Returns whether the monitor has decided within [`EVENTS_MAX`] events.
+    /// Simulates the nodes until the monitor has decided whether the replicas converge. Returns
+    /// false if that takes more than [`EVENTS_MAX`] events.
     fn run_until_settled(&mut self) -> bool {
         for _ in 0..EVENTS_MAX {
             let Some((at, event)) = self.agenda.take() else {
@@ -56,6 +58,8 @@ impl World<'_> {
         false
     }
 
+    /// Gives the monitor each running node's applied position, and returns whether it has decided
+    /// if the replicas converge.
     fn is_settled(&mut self) -> bool {
         let positions = self
             .names

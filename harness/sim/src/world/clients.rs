@@ -34,7 +34,8 @@ impl World<'_> {
         self.proceed(process, next);
     }
 
-    /// A request has a result. If it is no longer awaited, nothing follows.
+    /// Passes a request's result to the client or admin task that awaits it. A second result, such
+    /// as a late timeout, is ignored.
     pub(crate) fn heard(&mut self, ticket: u64, heard: Heard) {
         let Some(asker) = self
             .askers
@@ -92,7 +93,7 @@ impl World<'_> {
         }
     }
 
-    /// The node beside which a process is.
+    /// The index of the process's home node, whose site its client shares.
     fn home(&self, process: ProcessId) -> usize {
         let slot = process.0 % self.homes.len() as u64;
         self.homes[usize::try_from(slot).unwrap_or(0)]

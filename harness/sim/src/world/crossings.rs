@@ -1,5 +1,5 @@
-//! Tells of the messages that arrive after a restart or in a later term. A protocol that takes such
-//! a message for a fresh one has one of the most frequent bugs.
+//! Adds to the story the messages that arrive after a restart or in a later term. Mistaking such a
+//! message for a fresh one is among the most frequent bugs.
 
 use testimony_engine::{Happening, Nanos};
 
@@ -10,8 +10,8 @@ use crate::cores::Letter;
 const SHOWN_MAX: usize = 160;
 
 impl World<'_> {
-    /// Notes when the term of a node changes. It looks in runs without a story too, so that an
-    /// observer counts the same activities in both.
+    /// Records when a node's term changes. It queries the node even in runs without a story, so
+    /// that an observer counts the same activities in every run of a plan.
     pub(super) fn follow_term(&mut self, place: usize) {
         if self.is_own
             && let Some(view) = self.cores.view(place)

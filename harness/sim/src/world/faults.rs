@@ -18,13 +18,14 @@ use super::ambush::Ambush;
 use super::{Event, World};
 use crate::interrupted::Interrupted;
 
-/// A delayed kill lets fewer outputs than this leave, unless the node releases more in one batch.
+/// A delayed kill strikes before the node has released this many more outputs, unless it releases a
+/// larger batch.
 const KILL_OUTPUTS_MAX: u64 = 8;
 /// A delayed kill takes effect after this time at the latest.
 const KILL_DEADLINE: Duration = Duration::from_millis(20);
-/// How often, in percent, a node dies at once.
+/// The percentage of kills that take effect at once, instead of after a few more outputs.
 const AT_ONCE: u32 = 50;
-/// A disk that fails is noticed after so long, if nothing is saved.
+/// After how long a node notices a failed disk, if it does not try to save.
 const DISK_NOTICED: Duration = Duration::from_secs(1);
 
 /// The faults that are currently in effect.
@@ -84,7 +85,8 @@ impl World<'_> {
         }
     }
 
-    /// Begins the faults that take time to come into effect, and hands on the others.
+    /// Starts injecting a fault, and returns how to heal it. Faults that take effect at once go to
+    /// `apply`.
     fn begin(&mut self, injection: u64, action: &Action) -> Heal {
         match action {
             Action::Kill { nodes } => self.kill(injection, nodes),
@@ -271,8 +273,8 @@ impl World<'_> {
         }
     }
 
-    /// Nothing can be saved any more, since the disks fail or have no room. The nodes die when they
-    /// try, or after a while.
+    /// Makes the nodes' disks fail or fill up. Each node crashes at its next save, or after
+    /// [`DISK_NOTICED`].
     fn fail_disks(
         &mut self,
         injection: u64,
@@ -313,9 +315,8 @@ impl World<'_> {
         Heal::Restart(nodes.clone())
     }
 
-    /// A member that has left dies for good, and there is a new node in its place. It has another
-    /// id, because a node may still count a vote or a promise of its predecessor, which the new one
-    /// would not keep.
+    /// Replaces a removed member by a new node with an empty disk. It gets a new id, because other
+    /// nodes may still count a vote or a promise of its predecessor, which it would not keep.
     pub(crate) fn replace(&mut self, place: usize) {
         self.crash(place);
         let ids = self.nodes.iter().map(|node| node.setup.id.0);

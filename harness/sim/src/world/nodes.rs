@@ -92,7 +92,8 @@ impl<'a> World<'a> {
         }
         let next = self.now + node.clock.true_span(TICK);
         self.agenda.put(next, Event::Tick { node: place, life });
-        // A process that was stopped sees one late tick for all that it missed in a row.
+        // A paused node gets only one tick for all that it missed in a row, as a stopped process
+        // would.
         let waits = node.paused && matches!(node.inbox.back(), Some(Input::Tick));
         if !waits {
             self.push_input(place, Input::Tick);
@@ -206,7 +207,7 @@ impl<'a> World<'a> {
         }
     }
 
-    /// The disk begins to write so many records.
+    /// Starts a disk write of `records` records, and schedules its completion.
     fn save(&mut self, place: usize, records: usize) {
         let takes = SYNC.draw(&mut self.chance.at(place as u64, self.now));
         let node = &mut self.nodes[place];
@@ -327,7 +328,7 @@ impl<'a> World<'a> {
         }
     }
 
-    /// A lying node now and then repeats what it said to another node before.
+    /// Returns the message to send. A lying node now and then sends its previous message instead.
     fn maybe_replay(&mut self, place: usize, message: Letter<'a>) -> Letter<'a> {
         let node = &mut self.nodes[place];
         if !node.lies {
@@ -442,7 +443,7 @@ impl<'a> World<'a> {
     }
 }
 
-/// The line that a real server of the same core logs.
+/// The line that a real server of the same protocol logs for this event.
 fn log_line(note: &Note) -> String {
     match note {
         Note::Leads(term) => format!("leads term={term}"),
@@ -456,7 +457,7 @@ fn log_line(note: &Note) -> String {
 /// The false reply that a lying node gives in place of this one.
 fn falsified(reply: Reply) -> Reply {
     let other = |response: Response| match response {
-        // The reads of a transaction.
+        // An array holds a transaction's reads, so keep its length and make each read null.
         Response::Value(serde_json::Value::Array(reads)) => {
             Response::Value(vec![serde_json::Value::Null; reads.len()].into())
         }

@@ -1,4 +1,4 @@
-//! Runs a world up to its breakpoint, and copies the state of its replicas there.
+//! Runs a simulation up to its breakpoint, and copies the replicas' states there.
 
 use testimony_engine::Nanos;
 
@@ -11,7 +11,8 @@ impl World<'_> {
     pub(crate) fn run_to(mut self, breakpoint: Breakpoint) -> Result<Option<Standstill>, SimError> {
         self.breakpoint = Some(breakpoint);
         self.run()?;
-        // The findings of the run's end come after its last event.
+        // Check the breakpoint once more, since a finding at the run's end lies after its last
+        // event.
         self.stops_before(Nanos(self.now.0 + 1));
         Ok(self.standstill)
     }
@@ -24,12 +25,14 @@ impl World<'_> {
                 self.copy_states(time, None);
                 true
             }
-            // A client that is sent on to the leader gets several answers, and the last one counts.
+            // Go on until the call returns: a redirected client gets several answers, and the last
+            // one counts.
             Some(Breakpoint::Answer(_, [_, returned])) => next > returned,
             Some(_) => self.standstill.is_some(),
         }
     }
 
+    /// Copies the replicas' states if this answer goes to the client that the breakpoint names.
     pub(super) fn before_answer(&mut self, place: usize, ticket: u64) {
         if let Some(Breakpoint::Answer(process, [called, _])) = self.breakpoint
             && let Ok(ticket) = usize::try_from(ticket)
@@ -40,6 +43,7 @@ impl World<'_> {
         }
     }
 
+    /// Copies the replicas' states if this is the first log line that matches the breakpoint.
     pub(super) fn before_log(&mut self, place: usize, line: impl FnOnce() -> String) {
         if let (Some(Breakpoint::Log(node, text)), None) = (&self.breakpoint, &self.standstill)
             && node.as_ref().is_none_or(|name| *name == self.names[place])
