@@ -16,7 +16,7 @@ use crate::kernel::tracee::Tracee;
 pub(crate) const MICROSECOND: u64 = 1_000;
 pub(crate) const MILLISECOND: u64 = 1_000_000;
 pub(crate) const SECOND: u64 = 1_000_000_000;
-/// The monotonic clock at the start. Programs subtract spans from it.
+/// The monotonic clock's first value. It is large, so that programs can subtract durations from it.
 pub(crate) const START: u64 = 100_000 * SECOND;
 pub(crate) const NEVER: u64 = u64::MAX;
 
@@ -44,7 +44,8 @@ impl Clock {
         Duration::from_nanos(self.now().saturating_sub(START))
     }
 
-    /// Reads the clock for a program.
+    /// Reads the virtual clock for a program. Each reading advances it slightly, so that a loop
+    /// that polls the clock ends.
     pub(crate) fn read(&self) -> u64 {
         self.advance(self.now() + page::READING_NANOS);
         self.now()
@@ -69,7 +70,8 @@ impl Clock {
             .map(|offset| self.page.get(offset).wrapping_add(self.now()))
     }
 
-    /// Prepares the page for a thread whose process has this time of day.
+    /// Prepares the shared clock page for the next thread: sets its process's time of day, and
+    /// renews its budget of clock readings.
     pub(crate) fn show(&self, day: &day::Day) {
         self.page.set(page::READS_LEFT, READINGS);
         self.page.set(page::DAY_OFFSET, day.offset(self.now()));

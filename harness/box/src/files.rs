@@ -39,13 +39,13 @@ const PYTHON_CACHE: &str = "__pycache__";
 /// Where a file comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Origin {
-    /// Programs make it during the run.
+    /// Programs create the file during the run.
     Run,
-    /// The order's project.
+    /// The file is in the user's project folder.
     Project,
     /// `/proc` or `/sys`.
     Kernel,
-    /// The rest of the machine.
+    /// The file belongs to the host system, such as a library.
     System,
 }
 
@@ -140,7 +140,7 @@ impl Files {
     }
 }
 
-/// Whether the box has put the file there, or it only lists where libraries are.
+/// Whether the sandbox generates this file, or it is the loader's cache of library paths.
 fn is_generated(path: &Path) -> bool {
     let mut own = FILES
         .iter()

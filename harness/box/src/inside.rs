@@ -40,7 +40,7 @@ pub fn skew_clock(process: u32, jump_ms: i64, drift_ppm: i64) -> io::Result<usiz
     })
 }
 
-/// Puts the calling thread on a host. The sockets that it has stay where they are.
+/// Moves the calling thread to a simulated host. Its existing sockets stay on their host.
 ///
 /// # Errors
 /// Outside the box.
@@ -48,7 +48,7 @@ pub fn move_to(host: Host) -> io::Result<()> {
     ask(&Request::MoveTo(host)).map(drop)
 }
 
-/// Changes what these links do, all at one moment.
+/// Sets the faults of these links, all at one moment.
 ///
 /// # Errors
 /// Outside the box.
@@ -124,7 +124,7 @@ pub fn remount(folder: &Path, bytes: u64, is_read_only: bool) -> io::Result<()> 
     ask(&request).map(drop)
 }
 
-/// The bytes in use in a folder that the order keeps in memory.
+/// The bytes in use in one of the box's in-memory folders.
 ///
 /// # Errors
 /// If the order keeps no such folder in memory.

@@ -32,26 +32,28 @@ pub(crate) struct Machine {
     pub(crate) threads: BTreeMap<Tracee, Thread>,
     pub(crate) processes: BTreeMap<Tracee, Process>,
     pub(crate) clock: Clock,
-    /// When the running thread was due. The clock may be later, by the readings of other threads.
+    /// The virtual time at which the running thread was scheduled. The clock may be later, because
+    /// each reading advances it.
     pub(crate) moment: u64,
     pub(crate) scheduler: Scheduler,
     pub(crate) journal: Journal,
     /// See [`Order::lean`].
     pub(crate) is_lean: bool,
-    /// Whether a disk has got a size, so that it can be full.
+    /// Whether a disk's size has been limited, so that it can become full.
     pub(crate) has_small_disks: bool,
-    /// The process of the order's command.
+    /// The process of the command that the box runs.
     pub(crate) first_process: Tracee,
-    /// The exit code of the order's command, once it has ended.
+    /// The exit code of the command that the box runs, once it has ended.
     pub(crate) exit_code: Option<i32>,
     /// The threads in the order in which they are due. An entry may outlast its thread.
     agenda: BTreeSet<DueThread>,
     chance: Moments,
-    /// The stops that came while another thread was waited for.
+    /// The ptrace stops that arrived while the supervisor waited for another thread.
     early_stops: BTreeMap<Tracee, Stop>,
 }
 
-/// A scheduled turn of a thread. Turns are ordered by time, and then by the thread's place.
+/// A scheduled turn of a thread. Turns are ordered by time, and then by a key of the thread that is
+/// the same in every run.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct DueThread {
     pub(crate) due: u64,
@@ -60,7 +62,7 @@ pub(crate) struct DueThread {
 }
 
 impl Machine {
-    /// A machine whose only process stands still.
+    /// The initial state, with one process that is stopped under ptrace and scheduled to run first.
     pub(crate) fn new(order: &Order, clock: Clock, first: Tracee) -> std::io::Result<Self> {
         let place = Place::default().child(0, true);
         let mut machine = Machine {
@@ -214,7 +216,8 @@ impl Machine {
         if self.threads.contains_key(&call.process) {
             return pidfd_getfd(&self.process(call.process)?.handle, number, flags);
         }
-        // A first thread that has ended holds no files. Linux 6.9 has handles of other threads.
+        // The main thread has ended, so the process's pidfd gives no files. Use a pidfd of the
+        // calling thread, which needs Linux 6.9.
         let thread = Pid::from_raw(call.thread.0).ok_or(Errno::SRCH)?;
         let of_thread = PidfdFlags::from_bits_retain(libc::O_EXCL.cast_unsigned());
         pidfd_getfd(pidfd_open(thread, of_thread)?, number, flags)

@@ -53,7 +53,7 @@ pub(crate) struct Network {
     hosts: Hosts,
     pub(crate) links: Links,
     relay: Relay,
-    /// The mailboxes of the UDP sockets that may still be open, by the socket's index.
+    /// The receiving state of each UDP socket that may still be open, by the socket's index.
     mailboxes: BTreeMap<usize, Mailbox>,
     /// The datagrams that are on a link, the oldest first.
     datagrams: Vec<Datagram>,
@@ -93,7 +93,7 @@ impl Network {
             _ if !is_v6 && call.int(0) != libc::AF_INET => return Ok(Reply::Kernel),
             (libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => false,
             (libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => true,
-            // Go asks for multipath TCP first, which not every kernel has.
+            // Refuse other protocols. Go asks for multipath TCP first, which not every kernel has.
             _ => return Err(Errno::PROTONOSUPPORT),
         };
         let args = [register(libc::AF_UNIX), call.args[1], 0];

@@ -15,7 +15,7 @@ use crate::terms::landmarks::Breakpoint;
 use crate::terms::{Account, Note, Order};
 use stopped::Stopped;
 
-/// Follows a run from outside.
+/// Receives the progress of a run in the box, and may interrupt it.
 pub trait Caller {
     /// Is told, several times in a real second, how much virtual time has passed. Returns how many
     /// interrupts have been asked for: the first sends `SIGINT` to the command, the second ends the
@@ -30,7 +30,8 @@ impl Caller for () {
     }
 }
 
-/// Carries the order out. `supervisor` must start a program that calls [`supervise`].
+/// Runs the order's command deterministically in the box. `supervisor` must start a program that
+/// calls [`supervise`].
 ///
 /// # Errors
 /// If this machine cannot run the box, in one line that says why, or if the caller ended it.
@@ -62,7 +63,8 @@ pub fn run_to(
 
 fn start(mut supervisor: Command, order: &Order) -> io::Result<(Child, ChildStdin, ChildStdout)> {
     let line = serde_json::to_string(order)?;
-    // A group of its own: Ctrl-C in the terminal is for the caller, which passes it on.
+    // The supervisor gets its own process group, so that Ctrl-C reaches only the caller, which
+    // passes it on.
     let supervisor = supervisor.process_group(0);
     let mut child = supervisor
         .stdin(Stdio::piped())
@@ -71,7 +73,7 @@ fn start(mut supervisor: Command, order: &Order) -> io::Result<(Child, ChildStdi
     let pipes = child.stdin.take().zip(child.stdout.take());
     let (mut input, output) =
         pipes.ok_or_else(|| io::Error::other("the virtual lab's supervisor has no pipes"))?;
-    // A supervisor that refuses may do so before it reads.
+    // Ignore a failed write: the supervisor may refuse the run and exit before it reads the order.
     let _ = writeln!(input, "{line}");
     Ok((child, input, output))
 }
@@ -91,7 +93,8 @@ fn finish(
     }
 }
 
-/// Returns the supervisor's last note.
+/// Passes the supervisor's progress to `caller`, and forwards interrupts. Returns the final
+/// message: the run has ended, or has stopped at its breakpoint.
 fn follow(
     input: &mut ChildStdin,
     output: ChildStdout,

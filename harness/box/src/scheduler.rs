@@ -1,8 +1,8 @@
 //! Decides how long each call is delayed, and so the order of threads.
 //!
-//! Every thread has a time of its own at which it is due, and the earliest runs next. A delay
-//! depends only on the seed, the interleaving, the thread's place and its moment. So one call less
-//! in one thread leaves the others as they were, until they hear from it.
+//! Every thread is due at a virtual time of its own, and the earliest runs next. A delay depends
+//! only on the seed, the interleaving, the thread's ancestry and its time. So one call less in one
+//! thread does not change the others, until they interact with it.
 //!
 //! The width of a race is unknown, so delays have no typical length: one that is twice as long is
 //! half as likely. Each length thus takes the same share of a thread's time.
@@ -14,13 +14,16 @@ use crate::clocks::{MICROSECOND, MILLISECOND};
 
 /// How often a delay can double.
 const DOUBLINGS: u32 = 12;
-/// A shorter delay after a call is not worth the second stop that it needs.
+/// The shortest delay after a system call. A shorter one is not worth the extra ptrace stop that it
+/// needs.
 const HOLD_MIN: u64 = 100 * MICROSECOND;
-/// The duration of a sync, from a fast disk to an ordinary one.
+/// The shortest virtual duration of a sync, as on a fast disk. The longest is that of an ordinary
+/// disk.
 const SYNC_MIN: u64 = 200 * MICROSECOND;
 const SYNC_MAX: u64 = 2 * MILLISECOND;
 
-/// Names a thread by its descent. Its number would change with every other thread that is made.
+/// Identifies a thread by a hash of its ancestry. Its thread id would change whenever an unrelated
+/// thread is created first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Place {
     pub(crate) key: u64,
@@ -30,7 +33,7 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// The place of the thread that this one makes after `earlier` others.
+    /// The identity of the child that this thread creates after `earlier` other children.
     pub(crate) fn child(self, earlier: u64, has_short_delays: bool) -> Place {
         let key = xxhash_rust::xxh64::xxh64(&earlier.to_le_bytes(), self.key);
         Place {
@@ -40,7 +43,7 @@ impl Place {
     }
 }
 
-/// The delays of one run.
+/// Draws the delays and random choices of threads from the run's seed.
 pub(crate) struct Scheduler {
     before: Moments,
     after: Moments,

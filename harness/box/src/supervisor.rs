@@ -36,7 +36,7 @@ struct Supervisor {
     watchdog: Arc<Watchdog>,
 }
 
-/// Reads the order, carries it out, and sends the account.
+/// Reads a run's specification from stdin, runs it in the sandbox, and writes the result to stdout.
 pub(crate) fn serve() -> io::Result<()> {
     let order: Order = serde_json::from_slice(&first_line()?)?;
     if !sandbox::enter(&order)? {
@@ -61,7 +61,7 @@ pub(crate) fn serve() -> io::Result<()> {
     supervisor.watchdog.rest();
     if supervisor.survey.reached_by.is_some() {
         Note::Stopped(supervisor.hand_over()?).send();
-        // The watchdog ends the box when the caller is done with it.
+        // Sleep forever. The watchdog thread ends this process when the caller closes stdin.
         loop {
             std::thread::park();
         }

@@ -1,4 +1,4 @@
-//! The order that the box is given, and the account that it returns.
+//! The specification of a run in the box (`Order`), and its result (`Account`).
 
 pub(crate) mod landmarks;
 pub(crate) mod requests;
@@ -13,34 +13,36 @@ use landmarks::{Breakpoint, Landmark, Standstill};
 
 /// Where things are inside the box, wherever they are outside.
 pub mod paths {
-    /// [`Order::program`](super::Order::program).
+    /// Where the box mounts the executable [`Order::program`](super::Order::program).
     pub const PROGRAM: &str = "/box/testimony";
-    /// [`Order::folder`](super::Order::folder).
+    /// Where the box mounts the run's folder, [`Order::folder`](super::Order::folder).
     pub const FOLDER: &str = "/box/run";
-    /// The top of the [`Project`](super::Project).
+    /// The folder below which the box mounts the user's [`Project`](super::Project).
     pub const PROJECT: &str = "/box/work";
     /// An empty home folder.
     pub const HOME: &str = "/box/home";
-    /// In the folder: the standard output and error of the command.
+    /// The file in the run's folder with the command's standard output and error.
     pub const OUTPUT: &str = "harness.log";
-    /// In the folder: every call in order, if the order asks for a trace.
+    /// The file in the run's folder that lists every scheduled system call, if a trace was
+    /// requested.
     pub const TRACE: &str = "calls.log";
 }
 
-/// Set in the environment of the command.
+/// The environment variable that tells the command that it runs in the box.
 pub(crate) const INSIDE: &str = "TESTIMONY_BOX";
 
 /// The system call by which a program makes a request of the supervisor. Linux has none near it.
 pub(crate) const REQUEST_CALL: i64 = 0x7e57;
-/// The call by which the command starts its clock. Unlike a request it takes no turn, so it changes
-/// no run.
+/// The number of the pseudo system call by which the command marks its time zero. It takes no
+/// virtual time, so it changes no run.
 pub(crate) const CLOCK_CALL: i64 = 0x7e58;
 
 /// The specification of a run. Equal orders give equal runs, wherever their files and folders lie.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Order {
-    /// The first program and its arguments. The run ends with it, and it is never held for long.
+    /// The first program and its arguments. The run ends when it exits, and the scheduler gives it
+    /// only short delays.
     pub command: Vec<String>,
     /// The command's whole environment.
     pub environment: BTreeMap<String, String>,
@@ -55,18 +57,19 @@ pub struct Order {
     pub in_memory: Vec<PathBuf>,
     /// Whether each [host](crate::inside::Host) has an address and a loopback of its own.
     pub has_addresses: bool,
-    /// A program to show at [`paths::PROGRAM`].
+    /// An executable to mount read-only at [`paths::PROGRAM`] in the box.
     pub program: Option<PathBuf>,
-    /// The files among which the command starts.
+    /// The user's project folder, which the box mounts and in which the command starts.
     pub project: Option<Project>,
     /// The machine's paths that the box's own `/tmp` must not hide.
     pub shown: Vec<PathBuf>,
-    /// How long virtual time may stand still, and how far a spinning thread may put it behind.
+    /// The real time after which the run is aborted, if virtual time stands still or a busy thread
+    /// makes it lag that much.
     pub patience: Duration,
     /// Whether to write [`paths::TRACE`].
     pub trace: bool,
-    /// Whether answers and lines of logs are [landmarks](Account::landmarks) too. Such a run leaves
-    /// nothing of the folders that it keeps in memory.
+    /// Whether the run also records its programs' answers and log lines as [points to stop
+    /// at](Account::landmarks). Its in-memory folders are then not saved.
     #[serde(default)]
     pub survey: bool,
     /// Whether the box skips work that tests nothing, such as Go's idle polls and the memory of
@@ -128,12 +131,14 @@ pub struct Account {
     /// The ways in which the box behaved otherwise than Linux may, each as a sentence.
     #[serde(default)]
     pub differences: BTreeSet<String>,
-    /// The threads that were interrupted by their processor time. Such a run is not repeatable.
+    /// The threads that were interrupted because they computed for too long. A run with any is not
+    /// repeatable.
     pub preempted: BTreeSet<String>,
     /// The programs, libraries and other files from outside that were opened, by their paths
     /// inside. Some of those in the project may exist only in the box.
     pub files: BTreeSet<PathBuf>,
-    /// The exits of the programs on the hosts, and what a [survey](Order::survey) adds.
+    /// The points at which programs on the hosts exited, and with [`Order::survey`] those at which
+    /// they answered or logged.
     #[serde(default)]
     pub landmarks: Vec<Landmark>,
     /// The time of the run's last [point](crate::Point).
@@ -151,11 +156,12 @@ pub enum Ending {
     Stalled(String),
     /// The caller interrupted the command, and it did not end within a second of real time.
     Interrupted,
-    /// A thread made calls without a pause, until the run was behind by more than its patience.
+    /// A thread made system calls without a pause, until virtual time lagged real time by more than
+    /// [`Order::patience`].
     Overrun {
-        /// Where the thread ran.
+        /// The host of the thread that made the run lag.
         host: requests::Host,
-        /// The thread, in words.
+        /// The id, name and command line of the thread that made the run lag.
         thread: String,
     },
 }
@@ -163,7 +169,7 @@ pub enum Ending {
 /// A line from the supervisor to its caller.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Note {
-    /// So much virtual time has passed.
+    /// A progress report: the virtual time since the run's start.
     Elapsed(Duration),
     Ended(Account),
     Stopped(Standstill),

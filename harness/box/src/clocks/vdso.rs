@@ -1,7 +1,7 @@
 //! Builds the library from which programs read the time: the smallest ELF file that loaders accept.
 //!
-//! It takes the place of the kernel's vDSO, whose functions differ from one kernel to the next.
-//! Go crashes on one without a table of versions.
+//! This library replaces the kernel's vDSO, whose functions differ from one kernel to the next. Go
+//! crashes on a vDSO without a table of symbol versions.
 
 use object::elf::{self, Dyn64, FileHeader64, ProgramHeader64, Sym64, Verdaux, Verdef};
 use object::{LittleEndian as Le, Pod, U32, bytes_of_slice};

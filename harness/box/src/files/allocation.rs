@@ -16,7 +16,7 @@ pub(crate) fn fallocate(machine: &Machine, call: &Call, file: &Descriptor) -> An
         && is_plain
         && fstat(file)?.st_size.cast_unsigned() <= end
         && ftruncate(file, end).is_ok();
-    // The kernel knows the right error for a bad call.
+    // Leave every other case to the kernel, which also returns the right error for a bad call.
     if has_grown {
         Reply::DONE
     } else {

@@ -1,4 +1,4 @@
-//! Lists a folder by name. Each file system has an order of its own.
+//! Lists a folder's entries sorted by name, because each file system has an order of its own.
 
 use std::collections::BTreeMap;
 use std::mem::MaybeUninit;

@@ -21,7 +21,7 @@ const REAL: &str = "auxv children cmdline comm cwd environ exe fd limits maps me
 
 pub(super) fn content(machine: &mut Machine, call: &Call, path: &Path) -> Content {
     let Some(parts) = path.to_str().and_then(|path| path.strip_prefix("/proc/")) else {
-        // The box has a `/sys` of its own.
+        // This path is in `/sys`, which the sandbox has already replaced with fixed files.
         return Content::Real;
     };
     let parts: Vec<&str> = parts.split('/').collect();

@@ -92,7 +92,8 @@ impl Files {
             None => START,
         };
         let time = match origin {
-            // Python and Java check their caches by these times, which packages fix.
+            // System files keep their real mtime, which their package sets. Python and Java
+            // validate their caches by it.
             Origin::System if !is_folder => [seconds, nanos],
             _ => span_words(Day::default().reading(libc::CLOCK_REALTIME, modified), 1),
         };

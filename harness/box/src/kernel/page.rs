@@ -11,7 +11,8 @@ use super::{checked, int, register};
 pub(crate) const ADDRESS: u64 = 0x7fff_f810_0000;
 const WORDS: usize = 1024;
 
-/// The words that the code below uses, by their index. The vDSO's image lies before them.
+/// The index of the word with the monotonic time in the shared page. The vDSO's image lies before
+/// it.
 pub(crate) const NOW: usize = 512;
 pub(crate) const READS_LEFT: usize = 513;
 pub(crate) const DAY_OFFSET: usize = 514;
@@ -117,7 +118,8 @@ pub(crate) const DAY_CLOCKS: u32 = 1 << libc::CLOCK_REALTIME
 const CODE_BYTES: usize = 320;
 
 unsafe extern "C" {
-    /// The assembler has padded the code above to this length.
+    /// The machine code of the vDSO's clock functions, which the assembler has padded to this
+    /// length.
     #[link_name = "testimony_vdso"]
     pub(crate) safe static CODE: [u8; CODE_BYTES];
 }
@@ -132,8 +134,8 @@ pub(crate) const FUNCTIONS: [(&str, u64); 3] = [
     ("__vdso_time", 2 * FUNCTION_BYTES),
 ];
 
-/// A System V segment: a process attaches one with a single call, and needs no descriptor for it.
-/// It ends with the box's IPC namespace.
+/// The memory shared with all traced processes. It is a System V segment, which a process attaches
+/// with one call and no descriptor. It ends with the box's IPC namespace.
 pub(crate) struct Page {
     pub(crate) id: i32,
     words: &'static [AtomicU64; WORDS],

@@ -62,7 +62,7 @@ pub(crate) fn never_preempt() -> Result<()> {
     // `struct sched_param` has only a priority.
     let policy = libc::SCHED_BATCH;
     let priority = 0_i32;
-    // SAFETY: the kernel reads one such structure.
+    // SAFETY: the kernel reads one `sched_param`, which is a single int.
     let done =
         unsafe { libc::syscall(libc::SYS_sched_setscheduler, 0, policy, &raw const priority) };
     checked(done).map(drop)
@@ -73,7 +73,8 @@ pub(crate) fn never_preempt() -> Result<()> {
 pub(crate) fn reset_inherited_state() -> Result<()> {
     // `struct sigaction` with the default handler, and an empty set of signals.
     let zeros = [0_u64; 4];
-    // SAFETY: the kernel reads at most these four words. Descriptors stay open until the exec.
+    // SAFETY: the kernel reads at most the four words of `zeros`. Descriptors stay open until the
+    // exec.
     unsafe {
         for signal in 1..=LAST_SIGNAL {
             libc::syscall(
@@ -132,7 +133,7 @@ pub(crate) fn test_lock(file: &OwnedFd, command: i32, lock: &mut [u64; 4]) -> Re
     if !matches!(command, libc::F_GETLK | libc::F_OFD_GETLK) {
         return Err(Errno::INVAL);
     }
-    // SAFETY: both commands read and write one such structure.
+    // SAFETY: both commands read and write one `struct flock`, and `lock` has that size.
     checked(unsafe { libc::fcntl(file.as_raw_fd(), command, lock.as_mut_ptr()) }).map(drop)
 }
 

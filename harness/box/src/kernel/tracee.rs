@@ -19,7 +19,7 @@ const EVENT_SHIFT: u32 = 16;
 /// A path is read in parts of this size, because most paths are short.
 const PATH_PART_BYTES: u64 = 256;
 
-/// A thread by its number. The first thread of a process has the number of the process.
+/// A traced thread, by its id. The main thread's id is that of its process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Tracee(pub(crate) i32);
 
@@ -28,15 +28,15 @@ pub(crate) struct Tracee(pub(crate) i32);
 pub(crate) enum Stop {
     /// The thread is about to make a call that the filter stops.
     Call,
-    /// The thread enters or leaves a call that it was stepped through.
+    /// The thread enters or leaves a system call under `PTRACE_SYSCALL`.
     Step,
     /// The thread has made a thread or a process.
     Spawn,
-    /// The thread has become another program.
+    /// The thread has executed another program with `execve`.
     Exec,
     /// The thread is about to receive this signal.
     Signal(i32),
-    /// The thread is new, or ptrace has something else to say that needs no answer.
+    /// A ptrace stop that needs no handling, such as the first stop of a new thread.
     Notice,
     /// The thread has ended with this exit code; 128 and its number for a signal.
     Gone(i32),
@@ -117,7 +117,8 @@ impl Tracee {
     }
 
     fn request(self, request: impl Into<i64>, address: u64, data: u64) -> Result<()> {
-        // SAFETY: the requests above take numbers, and touch no memory of this process.
+        // SAFETY: callers pass only ptrace requests that take numbers, and touch no memory of this
+        // process.
         checked(unsafe {
             libc::syscall(
                 libc::SYS_ptrace,
@@ -140,23 +141,23 @@ impl Tracee {
     }
 
     pub(crate) fn registers(self) -> Result<Registers> {
-        // SAFETY: all its fields are numbers.
+        // SAFETY: all fields of `Registers` are integers, so zeros are valid.
         let mut registers: Registers = unsafe { std::mem::zeroed() };
-        // SAFETY: the kernel writes one such structure.
+        // SAFETY: the kernel writes one `user_regs_struct`, which `registers` is.
         checked(unsafe { libc::ptrace(libc::PTRACE_GETREGS, self.0, 0, &raw mut registers) })?;
         Ok(registers)
     }
 
     pub(crate) fn set_registers(self, registers: &Registers) -> Result<()> {
         let registers = std::ptr::from_ref(registers);
-        // SAFETY: the kernel reads one such structure.
+        // SAFETY: the kernel reads one `user_regs_struct`, which `registers` points to.
         checked(unsafe { libc::ptrace(libc::PTRACE_SETREGS, self.0, 0, registers) }).map(drop)
     }
 
     /// Reads the registers that hold a system call, and leaves the others zero. The kernel copies
     /// registers one by one, so this is faster than reading all.
     pub(crate) fn call_registers(self) -> Result<Registers> {
-        // SAFETY: all its fields are numbers.
+        // SAFETY: all fields of `Registers` are integers, so zeros are valid.
         let mut registers: Registers = unsafe { std::mem::zeroed() };
         self.copy_call_registers(libc::PTRACE_GETREGSET, &mut registers)?;
         Ok(registers)
@@ -207,7 +208,7 @@ impl Tracee {
         info[3] = value;
         let process = self.0;
         let info = info.as_ptr();
-        // SAFETY: the kernel reads one such structure.
+        // SAFETY: the kernel reads one `siginfo_t`, and `info` points to a buffer of that size.
         let sent = unsafe {
             match thread {
                 Some(thread) => {
@@ -228,7 +229,7 @@ impl Tracee {
     }
 
     pub(crate) fn write(self, address: u64, bytes: &[u8]) -> Result<()> {
-        // Most polls have no event to write.
+        // Skip the system call for an empty write, which is common: most polls return no event.
         if bytes.is_empty() {
             return Ok(());
         }

@@ -10,7 +10,8 @@ use crate::clocks::NEVER;
 use crate::kernel::tracee::{Registers, Tracee};
 use crate::kernel::{int, register};
 
-/// A call. One that has to wait is tried again from its start, and keeps its progress here.
+/// An intercepted system call. A call that has to wait is retried from its start, and keeps its
+/// progress here.
 #[derive(Clone)]
 pub(crate) struct Call {
     pub(crate) thread: Tracee,
@@ -29,7 +30,8 @@ pub(crate) struct Call {
     pub(crate) decision: Decision,
 }
 
-/// The interceptor's decision on a call.
+/// Whether the program that intercepts a system call, such as the lab for a sync, lets it proceed
+/// or fail.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Decision {
     NotAsked,
@@ -169,11 +171,11 @@ pub(crate) enum Cause {
     },
     /// A child that ends, stops or continues.
     Children,
-    /// One of these signals, which the thread takes itself.
+    /// The call waits to accept one of the signals in this set, as `sigtimedwait` does.
     Signals(u64),
-    /// The exec or the end of a child that borrows the thread's memory.
+    /// The parent of a `vfork` waits until this child execs or exits.
     Vfork(Tracee),
-    /// The decision on the intercepted call with this id.
+    /// The call with this id waits until the program that intercepts it lets it proceed or fail.
     Decision(u64),
 }
 
@@ -187,7 +189,8 @@ pub(crate) enum FutexKey {
 /// How a signal ends a wait.
 #[derive(Clone, Copy)]
 pub(crate) enum OnSignal {
-    /// The kernel gets the call. It returns at once, and restarts it if the handler asks for that.
+    /// The kernel executes the call, which the pending signal interrupts at once. It restarts the
+    /// call if the handler asks for that.
     Kernel,
     /// The call fails with `EINTR`.
     Fail,

@@ -9,7 +9,8 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{FileType, OFlags, Stat, fcntl_getfl, fstat};
 use rustix::io::{Result, retry_on_intr};
 
-/// Room for the list of an epoll with some two hundred descriptors.
+/// The initial buffer size for an `fdinfo` file, enough for an epoll with some two hundred
+/// descriptors.
 const INFO_BYTES: usize = 1 << 14;
 
 /// The device numbers of `/dev/random` and `/dev/urandom`; see random(4).

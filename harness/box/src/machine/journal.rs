@@ -17,7 +17,8 @@ use crate::terms::{Account, Ending, paths};
 /// How much of what a call writes is shown in a trace.
 const TRACED_BYTES: usize = 80;
 
-/// A known way in which the box is not Linux. The account names those that the run has met.
+/// A known way in which the box behaves unlike Linux. A run's result lists the differences that it
+/// has met.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Difference {
     EarlyBrokenPipe,
@@ -145,7 +146,7 @@ impl Journal {
             unknown_calls: self.unknown_calls,
             differences: differences.map(str::to_owned).collect(),
             preempted: self.preempted,
-            // The account is sent as JSON, which can only hold paths in UTF-8.
+            // Drop paths that are not UTF-8, because the run's result is sent as JSON.
             files: BTreeSet::from_iter(
                 self.files
                     .into_iter()

@@ -167,7 +167,8 @@ impl Machine {
             Cause::Vfork(child) => *child == process,
             cause => matches!(cause, Cause::Children),
         });
-        // A child that its parent need not wait for is gone from `/proc`, and sends no signal.
+        // Have the parent take its `SIGCHLD`. A child that was reaped automatically is gone from
+        // `/proc`, and sends none.
         let parent = process.stat_field(4).and_then(|field| field.parse().ok());
         if let Some(parent) = parent {
             self.signalled(Tracee(parent));

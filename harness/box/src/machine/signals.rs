@@ -14,7 +14,7 @@ pub(crate) const fn set_of(signal: i32) -> u64 {
 const HARMLESS: u64 =
     set_of(libc::SIGCHLD) | set_of(libc::SIGCONT) | set_of(libc::SIGURG) | set_of(libc::SIGWINCH);
 
-/// The sets of signals of one thread.
+/// A thread's pending, blocked, ignored and caught signals, as bit sets.
 pub(crate) struct Signals {
     own: u64,
     shared: u64,

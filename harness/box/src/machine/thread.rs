@@ -78,7 +78,7 @@ pub(crate) struct Process {
     pub(crate) signal_files: BTreeMap<i32, SignalFile>,
     /// All copies of a timerfd share one timer, also between processes.
     pub(crate) timers: BTreeMap<TimerId, Rc<Cell<Timer>>>,
-    /// The processor time of all its threads before the present turn.
+    /// The processor time of all the process's threads before the present turn.
     pub(crate) busy: u64,
     /// The process's last stop or continuation, until its parent has waited for that.
     pub(crate) change: Option<Change>,
@@ -91,13 +91,14 @@ pub(crate) struct Process {
 /// An emulated signalfd.
 #[derive(Clone)]
 pub(crate) struct SignalFile {
-    /// The signals that can be read from it.
+    /// The set of signals that the signalfd accepts.
     pub(crate) set: u64,
-    /// The eventfd that is readable while one of those signals is pending.
+    /// The eventfd that replaces the signalfd. It is readable while a signal of `set` is pending.
     pub(crate) file: Rc<Descriptor>,
 }
 
-/// The calls of some processes that wait for a decision, and the socket on which they are reported.
+/// Which system calls of a process must wait for another program's decision, and the socket on
+/// which they are reported.
 pub(crate) struct Interceptor {
     pub(crate) socket: Rc<Descriptor>,
     pub(crate) calls: Vec<Interception>,

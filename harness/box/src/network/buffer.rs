@@ -21,12 +21,12 @@ const BURST_SENDS: usize = 32;
 /// The kernel charges a send less than twice its bytes plus this overhead.
 const SEND_OVERHEAD: usize = 1024;
 
-/// The latest sends of a socket.
+/// Counts a socket's recent sends, to tell whether the next one surely fits into its buffer.
 #[derive(Default)]
 pub(super) struct Burst {
     sends: usize,
     bytes: usize,
-    /// Whether the socket may hold much more than these sends.
+    /// Whether the socket's buffer may hold much more than the counted sends.
     pub(super) is_crowded: bool,
 }
 
@@ -43,11 +43,13 @@ impl Burst {
         self.sends >= BURST_SENDS
     }
 
-    /// Begins the next burst. If this one is unread, joins it with all else that waits at `to`.
-    /// Returns whether the sender is about to be told that it has no room.
+    /// Resets the count of recent sends. If they are unread, takes all waiting bytes out of `to`
+    /// and resends them as one, which uses less buffer. Returns whether the sender's buffer is full
+    /// or nearly so.
     pub(super) fn renew(&mut self, from: &Descriptor, to: Option<&Descriptor>) -> Result<bool> {
         let unread = to.map_or(Ok(0), ioctl_fionread).map(size)?;
-        // The bytes taken out must fit in again, with the overhead of a few large sends.
+        // Merge the unread sends only if they will fit into the buffer again, with the overhead of
+        // a few large sends.
         if let Some(to) = to
             && unread >= self.bytes.max(1)
             && unread <= sockopt::socket_send_buffer_size(from)? / 8 * 7

@@ -47,7 +47,8 @@ impl Network {
         let is_shut =
             (socket.shut_read || peer.shut_write) && (socket.shut_write || peer.shut_read);
         if found.contains(PollFlags::ERR) || peer.options.aborts() && !is_shut {
-            // After the peer's FIN the error is another one: `tcp_reset` in net/ipv4/tcp_input.c.
+            // A reset after the peer's FIN gives `EPIPE`, not `ECONNRESET`: see `tcp_reset` in
+            // net/ipv4/tcp_input.c.
             let error = if peer.shut_write && !socket.shut_write {
                 Errno::PIPE
             } else {
@@ -64,7 +65,8 @@ impl Network {
         let socket = &mut self.sockets[index];
         socket.is_reset = true;
         socket.error = Some(Errno::PIPE);
-        // This changes nothing, but gives an edge-triggered epoll a new event.
+        // The socket is hung up already, but the shutdown gives an edge-triggered epoll a new
+        // event.
         net::shutdown(on, Shutdown::Both)
     }
 

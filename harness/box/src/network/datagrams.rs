@@ -37,13 +37,14 @@ const QUEUE_TIME: u64 = SECOND;
 /// The state of a UDP socket, besides its address.
 pub(super) struct Mailbox {
     feed: OwnedFd,
-    /// The senders of its unread datagrams. `None` stands for the error of a refused datagram.
+    /// The sender of each unread datagram, oldest first. `None` stands for a pending
+    /// `ECONNREFUSED`.
     senders: VecDeque<Option<SocketAddr>>,
     /// The only address that the socket talks to, if it is connected.
     pub(super) partner: Option<SocketAddr>,
 }
 
-/// A datagram on its link.
+/// A datagram in flight between two hosts.
 pub(super) struct Datagram {
     departure: Departure,
     lateness: u64,
@@ -68,8 +69,9 @@ struct Addressing {
 }
 
 impl Mailbox {
-    /// Connects a new feed and the named socket with this index to each other. Linux then limits
-    /// the unread datagrams by the feed's buffer, and not by a setting of the machine.
+    /// Creates the supervisor's socket that delivers datagrams to a program's socket, and connects
+    /// the two to each other. Its buffer then limits the unread datagrams, and no setting of the
+    /// machine does.
     fn of(file: &Descriptor, index: usize) -> Result<Self> {
         let feed = net::socket(AddressFamily::UNIX, SocketType::DGRAM, None)?;
         let feed_name = SocketAddrUnix::new_abstract_name(format!("feed {index}").as_bytes())?;
@@ -99,7 +101,8 @@ impl Network {
             .filter(|index| self.sockets[*index].is_udp)
     }
 
-    /// Prepares a new UDP socket. Each feed takes a descriptor, so those of closed sockets go.
+    /// Sets up the delivery to a new UDP socket. First drops that of closed sockets, since each
+    /// holds a descriptor.
     pub(super) fn open_mailbox(&mut self, file: &Descriptor, index: usize) -> Result<()> {
         let is_open = |index: usize| is_closed(index, &self.sockets[index]) != Ok(true);
         self.mailboxes.retain(|index, _| is_open(*index));
@@ -194,7 +197,7 @@ impl Network {
             }
             _ => machine.execute(call),
         };
-        // A bad buffer loses the datagram too.
+        // The kernel also consumes the datagram if the read fails with `EFAULT`.
         if flags(call) & libc::MSG_PEEK == 0 && matches!(received, Ok(_) | Err(Errno::FAULT)) {
             self.mailbox(index)?.senders.pop_front();
         }
@@ -278,7 +281,8 @@ impl Network {
                 self.deliver_packet(&datagram.packet, receiver)?;
                 continue;
             }
-            // Only a late datagram is overtaken.
+            // A waiting datagram holds up the later ones on its link, unless a fault has chosen it
+            // to be reordered.
             if !held_up.contains(&departure.route) {
                 next = next.min(due);
                 if datagram.lateness == 0 {
@@ -333,7 +337,8 @@ impl Network {
     }
 }
 
-/// Answers a call that has passed one message of so many bytes.
+/// Answers a call that has moved one datagram of length `bytes`. `sendmmsg` and `recvmmsg` return
+/// 1, and get the length in `msg_len`.
 fn count_message(call: &Call, bytes: i64) -> Answer {
     if !matches!(call.number, SYS_recvmmsg | SYS_sendmmsg) {
         return Ok(Reply::Value(bytes));

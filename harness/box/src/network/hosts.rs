@@ -11,7 +11,8 @@ use rustix::io::{Errno, Result};
 use super::address::localhost;
 use crate::terms::requests::Host;
 
-/// Servers and clients have ranges of their own, so that no client wraps round into a server's.
+/// The start of the ports that are assigned to servers. Clients have a separate range, so that they
+/// never take a server's port.
 const SERVERS: u16 = 20_000;
 const CLIENTS: u16 = 40_000;
 pub(super) const RANGE: u16 = 20_000;
@@ -28,7 +29,8 @@ pub(super) struct Port {
 pub(super) struct Hosts {
     has_addresses: bool,
     owners: BTreeMap<Port, Host>,
-    /// The last ports that were assigned. The kernel would draw them at random.
+    /// The offset of the port that was last assigned to a server. Ports go in order, where the
+    /// kernel would draw them at random.
     servers: u16,
     clients: u16,
 }

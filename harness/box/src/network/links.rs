@@ -15,11 +15,12 @@ use watcher::Watcher;
 /// (`TCP_RTO_MIN`), and twice as long after each further loss.
 const RESEND: u64 = 200 * MILLISECOND;
 const RESENDS_MAX: i32 = 5;
-/// A throttled link passes so many pieces in a second, each with at least so many bytes.
+/// How many chunks a throttled link passes in a second, unless they would be smaller than
+/// `PIECE_BYTES_MIN`.
 const PIECES_PER_SECOND: u64 = 50;
 const PIECE_BYTES_MIN: u64 = 64;
 
-/// Bytes that have reached a link.
+/// The link and the time at which bytes were sent, with their random draws for jitter and loss.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Departure {
     pub(super) route: Route,

@@ -40,7 +40,8 @@ impl Options {
     }
 }
 
-/// Whether the Unix socket has the option, and it means the same there.
+/// Whether the kernel can handle the call's socket option, because it means the same on a Unix
+/// socket.
 fn is_passed_on(call: &Call) -> bool {
     let kept = [
         SO_DOMAIN,

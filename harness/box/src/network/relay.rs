@@ -1,9 +1,9 @@
 //! Carries the connections between two hosts over their links.
 //!
-//! Such a connection is two: each program's socket is connected to an *end* that the supervisor
-//! holds. What an end reads waits in a queue until its link lets it cross, and the other end then
-//! writes it. A shutdown, a close and a reset travel the same way. Most sends skip the first
-//! socket and go straight into the queue.
+//! A relayed connection has two halves: each program's socket is connected to an *end* that the
+//! supervisor holds. The bytes that an end reads wait in a queue until its link lets them cross,
+//! and the other end then writes them. A shutdown, a close and a reset travel the same way. Most
+//! sends skip the first socket and go straight into the queue.
 //!
 //! A connection that is open when a cut comes stays open, and delivers after the heal. One that is
 //! attempted during a cut reaches no listener. It is reset at the heal, so that its owner tries
@@ -27,7 +27,8 @@ use crate::kernel::size;
 use crate::machine::descriptor::Descriptor;
 use crate::terms::requests::{Host, Route};
 
-/// A link holds so many bytes of a connection. Then the sender has to wait, as for a full socket.
+/// The most bytes of one connection that a link queues. The sender then has to wait, as for a full
+/// socket.
 const QUEUE_BYTES: usize = 256 * 1024;
 const READ_BYTES: usize = 16 * 1024;
 const EVENTS_MAX: usize = 256;
@@ -37,11 +38,12 @@ const RETRY: u64 = MILLISECOND;
 pub(super) struct Relay {
     /// Programs connect to this in place of a listener on another host.
     entrance: OwnedFd,
-    /// Tells which ends have something new to read.
+    /// Tells which of the relay's sockets have something new to read.
     epoll: OwnedFd,
-    /// The ends, by the indexes of their sockets.
+    /// The supervisor's ends of the relayed connections, by socket index.
     ends: BTreeMap<usize, End>,
-    /// The ends with a queue, or with bytes that they had no room for.
+    /// The indexes of the relay's sockets that have queued data, or unread bytes that did not fit
+    /// into the queue.
     busy: BTreeSet<usize>,
     buffer: Vec<u8>,
 }
@@ -189,10 +191,11 @@ impl Network {
         }
     }
 
-    /// Queues a send to the end with this index, if it is one that has room and nothing unread.
-    /// Otherwise returns false, and the bytes have to go through the socket.
+    /// Puts a send straight into the relay's queue, if `index` is a socket of the relay with room
+    /// and nothing unread. Otherwise returns false, and the bytes have to go through the socket.
     ///
-    /// Unlike TCP, a Unix socket wakes its sender's edge-triggered epoll whenever its peer reads.
+    /// Bypassing the socket avoids wake-ups: unlike TCP, a Unix socket wakes its sender's
+    /// edge-triggered epoll whenever its peer reads.
     pub(super) fn queue_at_once(&mut self, index: usize, bytes: &[u8], now: u64) -> bool {
         let has_room = |end: &End| end.queued_bytes + bytes.len() <= QUEUE_BYTES;
         let takes = |end: &End| end.other.is_some() && !end.has_unread && has_room(end);
@@ -224,7 +227,8 @@ impl Network {
         for (index, has_stopped) in self.relay.readable_ends()? {
             self.read_into_queue(index, has_stopped, now)?;
         }
-        // The oldest go first, so that connections share a throttled link.
+        // Serve the connection with the oldest queued bytes first, so that connections share a
+        // throttled link.
         let first = |index: &usize| {
             let (departure, _) = self.relay.ends.get(index)?.queue.front()?;
             Some((departure.at, *index))

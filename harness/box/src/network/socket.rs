@@ -17,7 +17,7 @@ pub(super) struct Socket {
     pub(super) is_v6: bool,
     pub(super) is_udp: bool,
     pub(super) local: Option<SocketAddr>,
-    /// The index of the other end of its connection.
+    /// The index of the socket at the other end of the connection.
     pub(super) peer: Option<usize>,
     pub(super) options: Options,
     pub(super) is_listening: bool,
@@ -29,9 +29,9 @@ pub(super) struct Socket {
     pub(super) shut_write: bool,
     /// Whether the connection is known to be reset.
     pub(super) is_reset: bool,
-    /// The error of that reset, until a call has returned it.
+    /// The pending error of a connection reset, until a system call has returned it.
     pub(super) error: Option<Errno>,
-    /// The supervisor's copy. While that exists, the socket is open.
+    /// The supervisor's copy of the socket's descriptor. While that exists, the socket is open.
     pub(super) file: Weak<Descriptor>,
     pub(super) burst: Burst,
 }
@@ -78,7 +78,8 @@ pub(super) fn is_closed(index: usize, socket: &Socket) -> Result<bool> {
     if socket.file.strong_count() > 0 {
         return Ok(false);
     }
-    // Each type of socket has names of its own.
+    // Stream and datagram sockets have separate abstract names, so the probe must be of the same
+    // type.
     let kind = if socket.is_udp {
         SocketType::DGRAM
     } else {

@@ -40,7 +40,8 @@ impl Network {
         }
         let reply = streams::read(machine, call, from)?;
         match (reply, sender_length(call)?) {
-            // The kernel would tell the name of the Unix socket. TCP tells no sender.
+            // Set the length of the sender's address to 0, as TCP does. The kernel would return the
+            // Unix socket's name.
             (Reply::Kernel, Some(length)) => {
                 let received = machine.execute(call)?;
                 call.thread.write(length, &[0; 4])?;
@@ -88,7 +89,8 @@ impl Network {
             sent => sent?,
         };
         call.progress += sent;
-        // The rest goes out later, perhaps in the middle of another burst.
+        // A partial or retried send goes out later than it was counted, so the count no longer
+        // shows how full the buffer is.
         if call.progress < total || call.has_waited {
             self.sockets[index].burst.is_crowded = true;
         }

@@ -1,4 +1,5 @@
-//! A box that stands at its breakpoint, as the machine around it sees it.
+//! A run that is stopped at its breakpoint, with process ids and paths that are valid outside the
+//! box.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -17,9 +18,10 @@ const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(5);
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Stopped {
-    /// Where the run stands.
+    /// The point at which the run has stopped, and its stopped processes.
     pub standstill: Standstill,
-    /// The order's folder as the programs see it, with the parts that are kept in memory.
+    /// A path to the run's folder as the programs in the box see it, including the parts that are
+    /// kept in memory.
     pub folder: PathBuf,
     supervisor: Child,
     input: Option<ChildStdin>,
@@ -54,7 +56,8 @@ impl Stopped {
 impl Drop for Stopped {
     fn drop(&mut self) {
         self.input = None;
-        // A debugger that is still attached keeps its dead process, and so the box, from ending.
+        // Wait only for a limited time: a debugger that is still attached keeps its dead process,
+        // and so the supervisor, from ending.
         for _ in 0..EXIT_POLLS {
             if !matches!(self.supervisor.try_wait(), Ok(None)) {
                 return;
@@ -66,7 +69,8 @@ impl Drop for Stopped {
     }
 }
 
-/// The number on this machine of each thread below a process, by its number in the box.
+/// Maps the id that each thread below `ancestor` has in the box's PID namespace to its id on this
+/// machine.
 fn numbers_below(ancestor: u32) -> BTreeMap<i32, i32> {
     let mut numbers = BTreeMap::new();
     let mut processes = vec![ancestor.to_string()];

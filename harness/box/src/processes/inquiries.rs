@@ -86,7 +86,7 @@ pub(crate) fn count_cycles(machine: &Machine, thread: Tracee) -> Result<bool> {
         registers.rip += RDTSC.len() as u64;
     } else if code == RDTSCP {
         registers.rip += RDTSCP.len() as u64;
-        // The number of the processor.
+        // `rdtscp` also returns the processor's number, which is always 0 here.
         registers.rcx = 0;
     } else {
         return Ok(false);
@@ -131,7 +131,8 @@ pub(crate) fn uname(call: &Call) -> Answer {
 }
 
 pub(crate) fn sysinfo(machine: &Machine, call: &Call) -> Answer {
-    // The uptime, three loads, all and free memory; at the end one process and the unit, a byte.
+    // The fields of `struct sysinfo`: uptime, three load averages, total and free memory, and near
+    // the end a process count of 1 and a memory unit of 1 byte.
     let uptime = machine.clock.now() / SECOND;
     let memory = MEMORY_BYTES;
     let info = [uptime, 0, 0, 0, memory, memory, 0, 0, 0, 0, 1, 0, 0, 1];

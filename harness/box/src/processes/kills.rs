@@ -1,4 +1,5 @@
-//! Sending signals. A stop is only noted: a stopped process is one that the scheduler passes over.
+//! Handles the calls that send signals. `SIGSTOP` is emulated: the scheduler skips the stopped
+//! process.
 
 use libc::{SIGCONT, SIGKILL, SIGSTOP};
 use rustix::io::Result;

@@ -3,7 +3,8 @@
 pub(crate) const HOST: &str = "box";
 /// The kernel release that programs see. They choose their system calls by it.
 pub(crate) const RELEASE: &str = "5.15.0";
-/// With one processor, runtimes would start fewer threads and skip locks.
+/// How many processors programs see. With only one, runtimes would start fewer threads and skip
+/// locks.
 pub(crate) const PROCESSORS: u32 = 2;
 pub(crate) const MEMORY_BYTES: u64 = 4 << 30;
 pub(crate) const DISK_BYTES: u64 = 64 << 30;

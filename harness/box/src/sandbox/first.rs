@@ -75,7 +75,8 @@ pub(crate) fn start(order: &Order, free: &[i64]) -> io::Result<Tracee> {
     }
     next_stop(None)?;
     opener.write_all(b"!")?;
-    // The supervisor holds a copy of every descriptor that a thread waits for.
+    // Raise the limit of open files, because the supervisor holds a copy of every descriptor that a
+    // thread waits for.
     let most = getrlimit(Resource::Nofile).maximum;
     setrlimit(
         Resource::Nofile,

@@ -48,12 +48,13 @@ pub(crate) fn enter(order: &Order) -> io::Result<bool> {
     mounts::build(order)?;
     rustix::system::sethostname(HOST.as_bytes())?;
     setup::raise_loopback(&socket(AddressFamily::INET, SocketType::DGRAM, None)?)?;
-    // The supervisor and the programs take turns. Across two cores a turn takes thrice as long.
+    // Pin everything to one core. The supervisor and the programs take turns, and a switch across
+    // cores takes three times as long.
     let mut core = CpuSet::new();
     core.set(sched_getcpu());
     sched_setaffinity(None, &core)?;
-    // Each side waits right after it wakes the other, so a preemption is one switch too many.
-    // Where this is refused, the box is only slower.
+    // The supervisor and a program each block right after waking the other, so a preemption only
+    // adds a context switch. If the kernel refuses this policy, the box is only slower.
     let _ = setup::never_preempt();
     Ok(true)
 }

@@ -17,13 +17,13 @@ use super::refusal;
 use crate::kernel::setup::make_read_only;
 use crate::terms::{Order, Project, paths};
 
-/// The folders whose content is the run's own.
+/// The folders that the sandbox creates for each run, in place of the host's.
 pub(crate) const OWN_FOLDERS: [&str; 5] = ["/box", "/dev", "/run", "/tmp", "/var/tmp"];
 /// The folder of the supervisor's own files.
 pub(crate) const SUPERVISOR_FOLDER: &str = "/box/.supervisor";
 /// The parent of the folders that are kept in memory.
 const KEPT: &str = "/box/.supervisor/kept";
-/// The machine's root while the box is built.
+/// Where the host's root folder is mounted while the sandbox is set up.
 const OLD: &str = "/.outside";
 const DEVICES: [&str; 5] = ["full", "null", "random", "urandom", "zero"];
 
@@ -161,7 +161,8 @@ fn change_root() -> io::Result<()> {
         "/",
         MountPropagationFlags::REC | MountPropagationFlags::PRIVATE,
     )?;
-    // Any folder will do: the change of root uncovers it again.
+    // Mount the new root on `/dev`. Any folder would do, because `pivot_root` moves the mount away
+    // again.
     in_memory(Path::new("/dev"))?;
     let old = format!("/dev{OLD}");
     fs::create_dir(&old)?;
@@ -182,7 +183,8 @@ fn change_root() -> io::Result<()> {
         }
         match entry.file_type()? {
             kind if kind.is_symlink() => symlink(fs::read_link(entry.path())?, path)?,
-            // A stale network mount is left out, and does not cost the whole lab.
+            // Skip a folder that cannot be bound, such as a stale network mount, so that the
+            // sandbox still starts.
             kind if kind.is_dir() && bind(&entry.path(), &path).is_ok() => make_read_only(&path)?,
             _ => {}
         }
@@ -194,7 +196,7 @@ fn change_root() -> io::Result<()> {
 /// the kernel refuses that, as for a folder with mounts in it, the project is read-only.
 fn mount_project(project: &Project, source: &Path) -> io::Result<()> {
     let place = Path::new(paths::PROJECT).join(&project.place);
-    // Mount options cannot express every path, so the layers get fixed ones.
+    // Mount options cannot express every path, so the overlay's layers get fixed paths.
     let [lower, upper, work] =
         ["lower", "upper", "work"].map(|name| format!("{SUPERVISOR_FOLDER}/{name}"));
     bind_read_only(source, Path::new(&lower))?;
@@ -218,7 +220,8 @@ fn mount_project(project: &Project, source: &Path) -> io::Result<()> {
     fs::create_dir_all(Path::new(paths::PROJECT).join(&project.start))
 }
 
-/// Covers a file of the machine, or makes one in the box's own folders.
+/// Makes the file at `path` show `text` in the sandbox: creates it in `/sys`, and elsewhere mounts
+/// over the host's file.
 fn replace(path: &Path, text: &str) -> io::Result<()> {
     if path.starts_with("/sys") {
         fs::create_dir_all(path.parent().unwrap_or(path))?;

@@ -76,7 +76,8 @@ const PLAIN: &[i64] = &[
     SYS_sched_get_priority_min,
 ];
 
-/// Extended attributes, which not every file system has.
+/// The system calls for extended attributes. They are refused, because not every file system has
+/// them.
 const ATTRIBUTES: std::ops::RangeInclusive<i64> = SYS_setxattr..=SYS_fremovexattr;
 
 impl Supervisor {
@@ -237,7 +238,8 @@ impl Supervisor {
                 Reply::DONE
             }
             SYS_getpriority => Ok(Reply::Value(NICE_ZERO)),
-            // As for a file that does not support it; Go and Rust then read and write.
+            // Fail `splice` as for a file that does not support it. Go and Rust then fall back to
+            // `read` and `write`.
             SYS_splice => Err(Errno::INVAL),
             SYS_clone if escapes(call.int(0)) => Ok(Reply::Unknown(
                 "clone out of the supervisor's sight".to_owned(),

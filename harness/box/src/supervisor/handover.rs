@@ -65,7 +65,8 @@ fn can_stop(thread: &Thread) -> bool {
 
 /// Detaches from a thread, which then stops before its next instruction.
 fn release(thread: Tracee, has_stopped_sibling: bool) -> Result<()> {
-    // The kernel would carry out the call that the thread stands before, and deliver its signals.
+    // Cancel the thread's pending system call and block its signals. The kernel would otherwise
+    // carry out both at the detach.
     let mut registers = thread.call_registers()?;
     registers.orig_rax = u64::MAX;
     thread.set_call_registers(registers)?;

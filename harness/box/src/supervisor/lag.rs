@@ -7,9 +7,11 @@ use std::time::Duration;
 use crate::kernel::tracee::Tracee;
 use crate::terms::requests::Host;
 
-/// Virtual time may be so many times slower than real time without falling behind.
+/// A run counts as lagging only if virtual time passes slower than real time by more than this
+/// factor.
 const SLOWDOWN: u32 = 3;
-/// A run that lags with fewer stops than this is slow because of the machine's load.
+/// A run that lags with fewer ptrace stops than this is slow because of the machine's load, so no
+/// thread is blamed.
 const STOPS_MIN: u64 = 1_000_000;
 /// A thread is blamed for the lag only if it runs in at least one of this many samples.
 const SHARE: u64 = 3;
@@ -23,12 +25,12 @@ pub(super) struct Progress {
     pub(super) stops: u64,
 }
 
-/// How far a run has fallen behind since it last kept up.
+/// Tracks how far virtual time has fallen behind real time, and which threads ran meanwhile.
 #[derive(Default)]
 pub(super) struct Lag {
-    /// The run's progress when it last kept up.
+    /// The run's progress when virtual time last kept up with real time.
     since: Progress,
-    /// How often each thread was seen to run since then.
+    /// How often each thread was seen running since the run began to lag.
     samples: BTreeMap<(Tracee, Host), u64>,
 }
 

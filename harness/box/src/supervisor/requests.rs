@@ -14,7 +14,7 @@ use crate::sandbox::mounts;
 use crate::terms::requests::Request;
 use crate::waiting::interceptions;
 
-/// Room for the conditions of every link among 250 hosts.
+/// The largest request that the supervisor reads. It fits the faults of every link among 250 hosts.
 const REQUEST_BYTES_MAX: usize = 32 << 20;
 
 impl Supervisor {

@@ -1,15 +1,16 @@
 //! Finds out whether a thread only waits in a loop for another thread's write to memory.
 //!
-//! Such a thread makes no call, so it has to be interrupted in real time. But every round of its
-//! loop is the same, so it can be brought to the same instruction in every run. Go's sweeper waits
-//! like that, several times in a run of etcd.
+//! A spinning thread makes no system call, so it has to be interrupted in real time. But every
+//! round of its loop is the same, so it can be brought to the same instruction in every run. Go's
+//! sweeper spins like that, several times in a run of etcd.
 
 use rustix::io::Result;
 
 use crate::kernel::tracee::{Registers, Stop, Tracee};
 use crate::machine::Machine;
 
-/// Room for two rounds of a loop. A step takes as long as a system call does.
+/// How many instructions are single-stepped to find two rounds of a spin loop. A step takes as long
+/// as a system call does.
 const STEPS_MAX: usize = 2_000;
 
 /// The observed activity of a thread.
@@ -17,7 +18,7 @@ pub(super) enum Activity {
     /// The thread waits in a loop, and is now at the instruction that is chosen in every run.
     Spins,
     Computes,
-    /// The thread has stopped for another reason meanwhile.
+    /// The thread has stopped for another reason while it was single-stepped.
     Stopped(Stop),
 }
 
@@ -35,7 +36,8 @@ pub(super) fn examine(machine: &mut Machine, thread: Tracee) -> Result<Activity>
             stop => return Ok(Activity::Stopped(stop)),
         }
         let state = state_of(&thread.registers()?);
-        // The least state of the loop does not depend on where the thread was interrupted.
+        // Aim for the loop's smallest register state, which does not depend on where the thread was
+        // interrupted.
         if goal.is_none() && states.first() == Some(&state) {
             goal = round_of(&states).and_then(|round| round.iter().min().copied());
         }

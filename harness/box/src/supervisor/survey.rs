@@ -1,5 +1,5 @@
-//! Notes the landmarks of a run, and tells when the run has reached its breakpoint. It only reads,
-//! so a run is the same with and without a survey.
+//! Records the points at which programs answer, log or exit, and tells when the run has reached its
+//! breakpoint. It only observes, so it does not change the run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -23,7 +23,7 @@ use crate::waiting::streams;
 /// How much of a log's line is kept.
 const LINE_BYTES: usize = 4096;
 
-/// Where and on which host some bytes were sent.
+/// The point of the run at which some bytes were sent, and the sender's host.
 #[derive(Clone, Copy)]
 struct Source {
     point: Point,
@@ -32,7 +32,7 @@ struct Source {
 
 #[derive(Default)]
 pub(super) struct Survey {
-    /// Whether answers and logs are noted. Exits cost nothing, and always are.
+    /// Whether the nodes' answers and log lines are recorded. Exits cost nothing, and always are.
     is_full: bool,
     pub(super) breakpoint: Option<Breakpoint>,
     /// The thread that has reached the breakpoint.
@@ -47,9 +47,11 @@ pub(super) struct Survey {
     logs: BTreeMap<FileId, Vec<u8>>,
     /// The latest send from one address to another.
     sent: BTreeMap<[SocketAddr; 2], Source>,
-    /// The send that each thread has read last, until the thread writes to a pipe.
+    /// Where the bytes that each thread read last were sent. It is kept until the thread writes to
+    /// a pipe, to follow an answer through a client program.
     received: BTreeMap<Tracee, Source>,
-    /// The sends that threads have passed on to each pipe, until the pipe is read.
+    /// For each pipe, where the answers were first sent that threads have forwarded into it.
+    /// Reading the pipe clears them.
     piped: BTreeMap<FileId, Vec<Source>>,
 }
 

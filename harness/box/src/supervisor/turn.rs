@@ -15,10 +15,12 @@ use crate::machine::thread::describe;
 use crate::processes::{exec, inquiries};
 use crate::waiting::futex;
 
-/// After so many calls that take no time, the next one does: the thread may be waiting in a loop.
+/// After this many system calls in a row that take no virtual time, the next one does: the thread
+/// may be waiting in a loop.
 const TIMELESS_MAX: u32 = 100_000;
 
-/// The processor time of a turn, beside its readings of the clock.
+/// The processor time that a thread is charged for each turn, in addition to its readings of the
+/// clock.
 const TURN_NANOS: u64 = MICROSECOND;
 
 /// Whether a thread keeps its turn.

@@ -35,9 +35,9 @@ const INTERVAL: Timespec = Timespec {
 
 #[derive(Default)]
 pub(super) struct Watchdog {
-    /// Counts the turns.
+    /// How many times the scheduler has let a thread run.
     turn: AtomicU64,
-    /// Counts the stops of running threads. One turn may have many.
+    /// How many ptrace stops the running threads have had. One turn of a thread may have many.
     stops: AtomicU64,
     thread: AtomicI32,
     host: AtomicU8,
@@ -50,13 +50,14 @@ pub(super) struct Watchdog {
     ending: OnceLock<Ending>,
 }
 
-/// The time since the running thread has last stopped.
+/// How much processor time the running thread has used since its last ptrace stop.
 #[derive(Default)]
 struct Quiet {
     stops: u64,
-    /// The thread's ticks in user mode when it was first seen without a new stop.
+    /// The thread's user time, in ticks, when the watchdog first saw it without a new ptrace stop.
     first_ticks: Option<u64>,
-    /// The ticks since `first_ticks` at which the thread was last examined for a loop.
+    /// How many ticks the thread had run without a ptrace stop when it was last checked for a spin
+    /// loop.
     examined_after: u64,
 }
 
@@ -193,8 +194,8 @@ impl Watchdog {
         }
         let ticks = ticks(thread, USER_TIME);
         let spent = ticks.saturating_sub(*quiet.first_ticks.get_or_insert(ticks));
-        // A signal that reached a thread at a call would change the run. The thread may have
-        // stopped before the supervisor has had the processor to count that.
+        // Signal the thread only if it really runs: a signal at a system call would change the run.
+        // The thread may have stopped before the supervisor could count that stop.
         let runs = || thread.stat_field(STATE).is_some_and(|state| state == "R");
         if spent > 2 * quiet.examined_after + 1 && runs() && self.stops.load(Relaxed) == stops {
             quiet.examined_after = spent;

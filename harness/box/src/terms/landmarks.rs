@@ -18,11 +18,12 @@ pub struct Point {
     pub(crate) digest: u64,
 }
 
-/// Something that a program on a host did right after a point.
+/// An exit, a log line or an answer of a program, with the point at which a replay can stop just
+/// before it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Landmark {
-    /// The point.
+    /// The point of the run just before the program's action.
     pub point: Point,
     /// The program's host.
     pub host: Host,
@@ -30,7 +31,7 @@ pub struct Landmark {
     pub act: Act,
 }
 
-/// What a program did at a landmark.
+/// An action of a program before which a replay can stop.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Act {
@@ -47,9 +48,9 @@ pub enum Act {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Breakpoint {
-    /// At the first point with this time or a later one.
+    /// Stop before the first system call or signal at or after this virtual time.
     Time(Duration),
-    /// At this point of an earlier run of the same order.
+    /// Stop at this exact point, which an earlier, identical run has recorded.
     Point(Point),
 }
 
@@ -59,7 +60,7 @@ pub enum Breakpoint {
 pub struct Standstill {
     /// The point at which the run has stopped.
     pub point: Point,
-    /// The landmarks that the run has passed.
+    /// The exits, log lines and answers that were recorded before the breakpoint.
     pub landmarks: Vec<Landmark>,
     /// The processes on the hosts. The one at a [`Breakpoint::Point`] comes first, and then those
     /// that have listened for connections.
@@ -74,7 +75,7 @@ pub struct StoppedProcess {
     pub host: Host,
     /// The process's number outside the box.
     pub process: i32,
-    /// The number of its thread at the breakpoint, or else of its first living one.
+    /// The id of the process's thread at the breakpoint, or else of its first living thread.
     pub thread: i32,
     /// The process's command line.
     pub command: String,

@@ -13,7 +13,8 @@ use testimony_engine::trigger::Form;
 pub struct Host(pub u8);
 
 impl Host {
-    /// The host of the order's command. No link leads to it, so it reaches every other one.
+    /// The host of the box's first process. No link fault applies to it, so it always reaches every
+    /// other host.
     pub const FIRST: Host = Host(254);
 
     /// The host's address, if the order gives hosts [addresses](super::Order::has_addresses).
@@ -35,13 +36,13 @@ pub type Route = (Host, Host);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Conditions {
-    /// Nothing crosses. The bytes of connections wait, and datagrams are lost.
+    /// Whether the link is cut. The bytes of connections then wait, and datagrams are lost.
     pub cut: bool,
-    /// Everything arrives at least so much later.
+    /// The fixed delay of all traffic on the link.
     pub delay: Duration,
-    /// Up to so much is added to the delay. The order is kept.
+    /// The largest random delay on top of `delay`. It does not reorder traffic.
     pub jitter: Duration,
-    /// No more than so many bytes cross in a second.
+    /// The link's bandwidth, if it is throttled.
     pub bytes_per_second: Option<u64>,
     /// Which datagrams are lost, doubled or late. A lost or late packet holds up a connection.
     pub flaws: Flaws,
@@ -53,9 +54,9 @@ pub struct Conditions {
 pub enum Count {
     /// The connections that were attempted, and the datagrams that were sent.
     Uses,
-    /// The bytes that have reached the links.
+    /// The bytes that were sent into the links, whether or not they have arrived.
     Sent,
-    /// The bytes that have crossed them.
+    /// The bytes that the links have delivered.
     Crossed,
 }
 
@@ -69,7 +70,7 @@ pub enum Traffic {
         route: Route,
         /// The number of bytes.
         bytes: usize,
-        /// The form of the bytes.
+        /// A summary of the bytes, by which triggers tell kinds of messages apart.
         form: Form,
     },
     /// Bytes have crossed the link.
@@ -83,7 +84,7 @@ pub enum Traffic {
     },
 }
 
-/// A system call that is to wait for a decision.
+/// Selects the system calls that must wait until another program lets them proceed or fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Interception {
     /// The system call's number.
@@ -92,7 +93,7 @@ pub struct Interception {
     pub only_with: Option<(usize, u64)>,
 }
 
-/// A system call that waits for a decision.
+/// A system call that is blocked until the intercepting program lets it proceed or fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Intercepted {

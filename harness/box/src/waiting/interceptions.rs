@@ -1,6 +1,6 @@
 //! Calls that wait until another program in the box has decided on them.
 //!
-//! This stands for seccomp's user notifications, with which a call would block in the kernel.
+//! This module replaces seccomp's user notifications, with which a call would block in the kernel.
 
 use rustix::io::{Errno, Result};
 use rustix::net::{SendFlags, send};
@@ -38,7 +38,8 @@ fn ask(machine: &mut Machine, call: &mut Call) -> Result<Option<Reply>> {
     match send(&interceptor.socket, &packet, flags) {
         Ok(_) => call.decision = Decision::Awaited(intercepted.id),
         Err(Errno::AGAIN) => return retry_soon(machine).map(Some),
-        // As with a listener that is closed; see seccomp_unotify(2).
+        // The intercepting program is gone. Fail as Linux does if a seccomp listener is closed; see
+        // seccomp_unotify(2).
         Err(_) => return Err(Errno::NOSYS),
     }
     hold(machine, call)

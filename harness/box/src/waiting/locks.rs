@@ -35,7 +35,8 @@ pub(crate) fn flock(machine: &mut Machine, call: &Call) -> Answer {
         libc::LOCK_EX => FlockOperation::NonBlockingLockExclusive,
         _ => return Ok(Reply::Kernel),
     };
-    // Such a lock belongs to the open file, which the copy shares.
+    // An `flock` lock belongs to the open file, so the supervisor can take it through its copy of
+    // the descriptor.
     match try_flock(machine.descriptor(call, call.int(0))?, operation) {
         Err(Errno::AGAIN) => retry_soon(machine),
         taken => taken.and(Reply::DONE),
@@ -98,8 +99,8 @@ fn holder(machine: &mut Machine, call: &Call) -> Result<Option<Tracee>> {
     if question == libc::F_OFD_GETLK || owner != call.process {
         return Ok(Some(owner));
     }
-    // To the supervisor, the caller's own lock is in the way too. It may hide that of another
-    // process, as when two readers both want to write.
+    // The lock that the supervisor found is the caller's own. It may hide another process's lock,
+    // as when two readers both want to write, so search `/proc`.
     let (first, last) = range(&file, &wanted)?;
     let locks = machine
         .processes

@@ -16,10 +16,10 @@ use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, OnSignal, Reply, Wait};
 use crate::machine::descriptor::{Descriptor, FileId, poll_now};
 
-/// More than a process in the box can have open.
+/// The most descriptors that `poll` and `select` handle. No process in the box can have more open.
 const DESCRIPTORS_MAX: usize = 4096;
 
-/// A call may return fewer events than it has room for.
+/// The most events that one `epoll_wait` returns, even if the caller has room for more.
 const EVENTS_MAX: usize = 256;
 /// The size of a `struct epoll_event`.
 const EVENT_BYTES: usize = 12;
@@ -50,7 +50,8 @@ pub(crate) fn epoll_wait(
         let hidden_before = hidden.len();
         for epoll::Event { flags, data } in events.iter().copied() {
             let mut flags = PollFlags::from_bits_retain(u16::try_from(flags.bits()).unwrap_or(0));
-            // A hang-up with an error is a reset, which needs no translation.
+            // A Unix socket hangs up earlier than TCP, so translate a plain hang-up. One with an
+            // error is a reset, which TCP reports alike.
             if flags & (PollFlags::HUP | PollFlags::ERR) == PollFlags::HUP {
                 let info = info.get_or_insert_with(|| file.info());
                 let files = hung_up(machine, call, interests::with_data(info, data.u64()));
@@ -64,7 +65,8 @@ pub(crate) fn epoll_wait(
                 bytes.extend(data.u64().to_ne_bytes());
             }
         }
-        // Hidden events may have taken all the room. The kernel gives the others next.
+        // Poll again if suppressed hang-ups have filled the whole buffer. The kernel then returns
+        // the other events.
         if !bytes.is_empty() || events.len() < room || hidden.len() == hidden_before {
             break;
         }
@@ -84,7 +86,8 @@ pub(crate) fn epoll_wait(
     Reply::count(bytes.len() / EVENT_BYTES)
 }
 
-/// Which of the files that share the word of an event may have caused its hang-up.
+/// Which of the files that are registered with an epoll event's user data may have caused its
+/// hang-up.
 fn hung_up(machine: &mut Machine, call: &Call, mut files: Vec<(i32, FileId)>) -> Vec<FileId> {
     if files.len() > 1 {
         files.retain(|(number, _)| {
@@ -136,7 +139,8 @@ pub(crate) fn poll(machine: &mut Machine, call: &mut Call, translate: Translate<
     }
     let ready = entries.iter().filter(|entry| entry[6..] != [0, 0]).count();
     if ready == 0 && machine.clock.now() < until {
-        // A hidden hang-up would end the wait again and again.
+        // A hang-up that is hidden from the program would wake it again and again, so in that case
+        // retry on a timer.
         return if found.iter().all(PollFlags::is_empty) {
             wait(watched, until, mask)
         } else {
@@ -185,7 +189,8 @@ pub(crate) fn select(machine: &mut Machine, call: &mut Call) -> Answer {
                 found if found.intersects(asked | besides) => ready += 1,
                 found => {
                     *byte &= !bit;
-                    // A hang-up that does not count would end the wait again and again.
+                    // Do not wait on a descriptor with a hang-up that `select` does not report
+                    // here, since it would wake the thread again and again.
                     if found.is_empty() {
                         watched.extend(polled);
                     }
@@ -226,7 +231,8 @@ fn wait(watched: Watched, until: u64, mask: u64) -> Answer {
 /// The deadline of a call whose argument `index` is a timeout in milliseconds, or negative for
 /// none.
 fn after_milliseconds(machine: &Machine, call: &mut Call, index: usize) -> Result<u64> {
-    // Go rounds a timeout down to milliseconds, wakes too early, and waits again for the rest.
+    // Go rounds a timeout down to milliseconds, wakes too early, and waits again. With `is_lean`,
+    // an extra millisecond saves that second wait.
     let is_late = |span| machine.is_lean && call.number == libc::SYS_epoll_pwait && span > 1;
     let slack = u64::from(is_late(call.int(index)));
     let after = |span: u64| machine.clock.now() + (span + slack) * MILLISECOND;

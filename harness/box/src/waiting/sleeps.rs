@@ -8,12 +8,13 @@ use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, OnSignal, Reply, Wait};
 use crate::machine::signals::Signals;
 
-/// Any sleep may take longer than asked. Go's watchdog thread naps for 20 µs, which would be a
-/// third of all calls.
+/// Every sleep lasts at least this long, as Linux allows. Go's sysmon thread sleeps for 20 µs,
+/// which would otherwise be a third of all calls.
 const SLEEP_MIN: u64 = 500 * MICROSECOND;
 /// The sleep that Go's watchdog thread asks for.
 const GO_NAP: u64 = 20 * MICROSECOND;
-/// How long a [`GO_NAP`] lasts in a lean run. Go itself lets it grow to 10 ms.
+/// How long the 20 µs sleep of Go's sysmon thread lasts in a run that skips idle work. Go itself
+/// lets it grow to 10 ms.
 const LEAN_GO_NAP: u64 = 5_000 * MICROSECOND;
 
 /// `nanosleep` and `clock_nanosleep`.
@@ -50,7 +51,7 @@ pub(crate) fn sched_yield(machine: &mut Machine, call: &mut Call) -> Answer {
     thread.yields = thread.yields.saturating_add(u32::from(!call.has_waited));
     let span = MICROSECOND << (thread.yields / 2).min(9);
     let until = call.deadline(|_| Ok(now + span))?;
-    // On Linux the thread would have spun for that time.
+    // Count the yield's delay as processor time, because on Linux the thread would have spun.
     if !call.has_waited {
         machine.charge(call.thread, span)?;
     }

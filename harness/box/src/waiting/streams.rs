@@ -70,7 +70,8 @@ fn read_all(machine: &mut Machine, call: &mut Call, from: &Descriptor) -> Answer
     let available = size(rustix::io::ioctl_fionread(&from.file)?);
     match available {
         _ if available >= wanted => Ok(Reply::Kernel),
-        // The sender may be waiting for room. Linux also returns less, after a signal.
+        // While more bytes keep arriving, try again soon. Once they stop, the sender may be waiting
+        // for room, so a short read is allowed, as on Linux after a signal.
         _ if available > call.progress => {
             call.progress = available;
             retry_soon(machine)

@@ -11,7 +11,8 @@ use crate::machine::descriptor::Descriptor;
 use crate::network::{buffer, is_link};
 use crate::terms::requests::{Route, Traffic};
 
-/// How long bytes wait on a link whose sends are announced.
+/// How long bytes wait on a link while sends are reported, so that the watching program can cut the
+/// link first.
 const HOLD: u64 = MILLISECOND;
 /// A send is reported after this part of [`HOLD`]. The watcher has the rest to cut the link.
 const SEND_DELAY: u64 = 600 * MICROSECOND;
@@ -35,6 +36,8 @@ impl Watcher {
         self.since = now;
     }
 
+    /// How long bytes wait on this route, so that the program that watches sends can cut the link
+    /// first.
     pub(super) fn hold(&self, route: Route) -> u64 {
         HOLD * u64::from(self.reports_sends && is_link(route))
     }
