@@ -28,12 +28,12 @@ pub(crate) trait Lab: Send + Sync {
     /// Starts every node. A lab whose cluster already runs does nothing.
     fn start(&self) -> BoxFuture<'_, Result<(), LabError>>;
 
-    /// Makes what clients need before their first call, once the nodes serve.
+    /// Prepares the system for the clients' first call, once the nodes serve.
     fn set_up(&self) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async { Ok(()) })
     }
 
-    /// The target and its nodes, in a lab that has one.
+    /// The system under test and its nodes, or `None` if the lab runs without a [`Target`].
     fn target(&self) -> Option<(&dyn Target, &Cluster)> {
         None
     }
@@ -49,7 +49,8 @@ pub(crate) trait Lab: Send + Sync {
         false
     }
 
-    /// A thread in each node's network, if the plan puts clients beside nodes. Otherwise empty.
+    /// Starts a thread for clients in each node's network, if the plan puts clients beside nodes.
+    /// Otherwise the map is empty.
     ///
     /// # Errors
     /// If the threads cannot be started.
@@ -76,13 +77,13 @@ pub(crate) trait Lab: Send + Sync {
     /// From now on reports the nodes' sends and syncs, as far as this lab sees them.
     fn report_events(&self, _sink: &EventSink) {}
 
-    /// From now on holds and reports the calls that triggers on `before` wait for.
+    /// From now on blocks and reports each system call of a node that a `before` trigger waits for.
     fn hold_calls(&self, _sink: &EventSink) {}
 
     /// Releases a held system call of the node with this index.
     fn release_call(&self, _node: usize, _id: u64) {}
 
-    /// Lets all held calls go on, and holds no more.
+    /// Releases all system calls that are blocked for triggers, and blocks no further calls.
     fn stop_holding(&self) {}
 
     /// An observation that may explain why the cluster does not serve, or completes nothing.

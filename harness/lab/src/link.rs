@@ -28,7 +28,7 @@ pub struct Links {
     _listeners: JoinSet<()>,
 }
 
-// Released programs may hold it across `catch_unwind`.
+// Assert that `Links` stays unwind safe, because users' code may hold it across `catch_unwind`.
 const _: fn(&Links) -> &(dyn UnwindSafe + RefUnwindSafe) = |links| links;
 
 /// A link was named that joins no two nodes of this cluster.
@@ -64,8 +64,8 @@ impl Links {
         for (number, link) in names.iter().enumerate() {
             let (listener, address) = proxy::listen().await?;
             let back = &ways[&Link::new(&link.to, &link.from)];
-            // The proxies' seeds are far apart, because each gives the following ones to its
-            // connections.
+            // The proxies' seeds are far apart, because each proxy seeds its connections with the
+            // numbers that follow its own seed.
             let seed = seed.wrapping_add((number as u64) << 32);
             let proxy = Proxy::new(Arc::clone(&ways[link]), Arc::clone(back), seed);
             links
@@ -77,7 +77,7 @@ impl Links {
         Ok(links)
     }
 
-    /// Where `from` reaches every other node: the entrances of its links.
+    /// For each other node, the address of the proxy through which `from` reaches it.
     pub fn routes(&self, from: &NodeName) -> BTreeMap<NodeName, SocketAddr> {
         let own = self.addresses.iter().filter(|(link, _)| link.from == *from);
         own.map(|(link, address)| (link.to.clone(), *address))
@@ -98,8 +98,8 @@ impl Links {
         Ok(())
     }
 
-    /// From now on tells every piece that a node sends, also into a cut link. Each then waits a
-    /// moment, so that the watcher can cut its link first.
+    /// From now on calls `watcher` with each chunk of bytes that a node sends, also into a cut
+    /// link. The chunk then waits a moment, so that the watcher can cut its link first.
     pub(crate) fn watch_sends(
         &self,
         watcher: impl Fn(&Link, &[u8]) + Clone + Send + Sync + 'static,

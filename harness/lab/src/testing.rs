@@ -1,7 +1,7 @@
 //! A fake system for the tests of this crate.
 //!
-//! Its nodes are real processes that send each other bytes and answer clients with `ok`. Its data
-//! live in the test itself, so it is linearizable; the test names its leader.
+//! The fake's nodes are real processes that send each other bytes and answer clients with `ok`. Its
+//! data live in the test itself, so it is linearizable; the test names its leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -26,7 +26,8 @@ use crate::os::process::{EXEC_SUBCOMMAND, Entrance, Launcher};
 /// A timeout that no test reaches on any machine, unless it hangs.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(30);
 
-/// The test that plays a role when it finds itself called for it. See [`play_role`].
+/// The test through which the test executable starts itself as a launcher, a node or a harness. See
+/// [`play_role`].
 const ROLE: &str = "os::process::tests::a_node_dies_with_the_thread_that_started_it";
 const NODE: &str = "fake-node";
 const HARNESS: &str = "fake-harness";
@@ -55,8 +56,8 @@ pub(crate) fn launcher() -> Launcher {
     }
 }
 
-/// If this process was started as a launcher, a node or a harness, it is that, and this does not
-/// return.
+/// If this test executable was started as a launcher, a fake node or a harness, acts as that and
+/// never returns.
 pub(crate) async fn play_role() {
     let args: Vec<OsString> = std::env::args_os().collect();
     let after = |word: &str| {
@@ -147,7 +148,7 @@ async fn ping(cluster: &Cluster, node: &NodeName) -> io::Result<()> {
 #[derive(Default)]
 pub(crate) struct Fake {
     pub(crate) state: Arc<Mutex<State>>,
-    /// The program that its nodes run instead of the fake node.
+    /// A program and its arguments, which the nodes run instead of the fake node.
     pub(crate) program: Option<(&'static str, &'static [&'static str])>,
     /// Whether the system confirms admin requests without carrying them out.
     pub(crate) lies: bool,
@@ -389,7 +390,7 @@ pub(crate) async fn eventually(reached: impl Fn() -> bool) {
     }
 }
 
-/// Whether there is a process of that number, be it a zombie.
+/// Whether a process with this pid exists, even as a zombie.
 pub(crate) fn is_there(pid: u32) -> bool {
     Path::new(&format!("/proc/{pid}")).exists()
 }

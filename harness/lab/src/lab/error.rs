@@ -24,7 +24,7 @@ pub enum LabError {
     /// The lab could not get the ports, sockets or threads that it needs.
     #[error("cannot set up the nodes' network: {0}")]
     Network(#[source] io::Error),
-    /// Something that the plan's faults need is not there.
+    /// The lab could not set up the disks or sync supervisors that the plan's faults need.
     #[error("cannot prepare the plan's faults: {0}")]
     Equipment(#[source] io::Error),
     /// The plan does not say where the cluster is that already runs.
@@ -50,7 +50,7 @@ pub enum LabError {
     NotServing {
         /// How long the lab waited.
         waited: Duration,
-        /// The nodes' last answers.
+        /// The nodes' last answers to status requests.
         seen: String,
         /// The folder with the nodes' output.
         nodes: PathBuf,
@@ -64,7 +64,7 @@ pub enum LabError {
     OutOfReach {
         /// How long the lab waited.
         waited: Duration,
-        /// The nodes' last answers.
+        /// The nodes' last answers to status requests.
         seen: String,
     },
     /// The setup that clients need has failed.
@@ -100,9 +100,9 @@ pub enum LabError {
          {failure}"
     )]
     ValueSize {
-        /// The size of that value.
+        /// The size of the value that the system did not store.
         bytes: usize,
-        /// How the attempt ended.
+        /// Why the attempt to store the value failed.
         failure: Box<LabError>,
     },
 }

@@ -1,4 +1,4 @@
-//! Carries what nodes do from the parts of a lab that see it to the plan's triggers.
+//! Forwards the events of nodes, such as sends and syncs, to the plan's triggers.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ impl EventSink {
     /// Reports an event of a node. If no node has that name, the event is dropped.
     pub(crate) fn report(&self, node: &str, event: NodeEvent) {
         if let Some(node) = self.index_of(node) {
-            // The loop is gone only when the run is over.
+            // The send fails only if the run loop has ended, and then the run is over.
             let _ = self.signals.send(Signal::Observed { node, event });
         }
     }

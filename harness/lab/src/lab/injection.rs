@@ -10,7 +10,8 @@ pub(crate) const ALL_CUT: &str = "cannot verify the fault: all its links are cut
 
 /// One occurrence of a fault that lasts, with everything that its heal must remember.
 ///
-/// Both methods may wait without a limit: the run drops their futures at the `verify_timeout`.
+/// `inject` and `heal` may wait without a limit: the run drops their futures at the
+/// `verify_timeout`.
 pub(crate) trait Injection: Send {
     /// Applies the fault, and verifies that it took effect.
     fn inject(&mut self) -> BoxFuture<'_, Seen>;
@@ -25,7 +26,7 @@ pub(crate) trait Injection: Send {
     }
 }
 
-/// How a lab carries out an action. Nothing has been done yet.
+/// A fault that the lab has prepared but not yet injected.
 pub(crate) enum Prepared {
     Lasting(Box<dyn Injection>),
     /// Work that needs no heal, for an action that [is

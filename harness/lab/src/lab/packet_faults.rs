@@ -15,12 +15,12 @@ use cut::PacketCut;
 pub(crate) use network::{PacketLinks, PacketNetwork};
 use shape::PacketShape;
 
-/// Lets nothing pass the fault's links.
+/// Prepares an injection that drops all packets on the fault's links.
 pub(crate) fn cut(links: Arc<PacketLinks<impl PacketNetwork>>, fault: Arc<LinkFault>) -> Prepared {
     Prepared::lasting(PacketCut::new(links, fault))
 }
 
-/// Delays, throttles, loses or damages what passes the fault's links.
+/// Prepares an injection that delays, throttles, loses or damages packets on the fault's links.
 pub(crate) fn shape(
     links: Arc<PacketLinks<impl PacketNetwork>>,
     fault: Arc<LinkFault>,

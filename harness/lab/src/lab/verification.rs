@@ -24,12 +24,12 @@ where
     }
 }
 
-/// Turns an error into a reason that names its node or link.
+/// Returns a function that formats an error, with the node or link `place` as a prefix.
 pub(crate) fn at<E: Display>(place: impl Display) -> impl FnOnce(E) -> String {
     move |error| format!("{place}: {error}")
 }
 
-/// Turns an error into a reason.
+/// Formats an error as the text that a failed fault or heal reports.
 pub(crate) fn text(error: impl Display) -> String {
     format!("{error}")
 }

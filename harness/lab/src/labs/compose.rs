@@ -73,7 +73,8 @@ pub async fn run(
     let copies = FileCopies(folder.join(FILE_COPIES));
     let copied = file.project.copy_files(&copies.0);
     copied.map_err(LabError::write(&copies.0))?;
-    // The run's clock starts after this, since its limits follow the time of the first start.
+    // Build and pull images before the run's clock starts, because the run's time limits depend on
+    // how long the first start takes.
     let provided = async {
         let project = &mut file.project;
         let nodes = &file.nodes;
@@ -122,12 +123,12 @@ pub async fn run(
     perform(plan, build, options).await
 }
 
-/// The folder of the copies of mounted files. They may hold secrets, so they go with the run.
+/// The folder with the copies of mounted files. They may hold secrets, so dropping this deletes it.
 struct FileCopies(PathBuf);
 
 impl Drop for FileCopies {
     fn drop(&mut self) {
-        // Most runs have no such folder.
+        // Ignore the error: most runs copy no file, so the folder does not exist.
         let _ = std::fs::remove_dir_all(&self.0);
     }
 }

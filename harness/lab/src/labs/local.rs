@@ -82,7 +82,8 @@ pub(crate) struct LocalLab {
     local: Arc<LocalCluster>,
     power: Arc<Power>,
     host: Option<Arc<LabHost>>,
-    /// The numbers of the plan's injections, if it has triggers. Any other is a strike.
+    /// The ids of the scheduled injections, if the plan has triggers. An injection with any other
+    /// id comes from a trigger.
     planned: Option<BTreeSet<u64>>,
 }
 

@@ -1,4 +1,4 @@
-//! The one place where bytes of a directed link pass, or do not.
+//! The gate of a directed link, which passes, delays, throttles or blocks each byte.
 //!
 //! Every byte that crosses a link is written while the gate's lock is held, by a call that does not
 //! block. So when [`Gate::set`] returns, the old shape has let its last byte through: a cut holds
@@ -29,7 +29,8 @@ struct Watcher(Box<Watch>);
 
 type Watch = dyn Fn(&[u8]) + Send + Sync;
 
-// `Links` was released as unwind safe. A watcher only passes on what it is told.
+// The public type `Links` must stay unwind safe. That is sound, because a watcher only forwards
+// events.
 impl std::panic::UnwindSafe for Watcher {}
 impl std::panic::RefUnwindSafe for Watcher {}
 
@@ -90,9 +91,9 @@ impl Counters {
 pub(crate) enum GateAnswer {
     /// This many bytes crossed.
     Passed(usize),
-    /// Ask again at that time, or when the shape changes.
+    /// The bytes must wait until this time, or until the link's faults change.
     Until(Instant),
-    /// Ask again when the shape changes.
+    /// The link is cut, so the bytes must wait until its faults change.
     Cut,
     /// The receiver takes no more at the moment.
     Full,
@@ -114,8 +115,8 @@ struct GateState {
     free_at: Option<Instant>,
 }
 
-/// How long bytes wait on a link whose arrivals are watched. A strike at a send is in effect before
-/// that, and so catches the very message that caused it.
+/// How long bytes wait on a link whose sends go to triggers. A fault that a send triggers takes
+/// effect within this time, and so hits the very message that caused it.
 const WATCHED_HOLD: Duration = Duration::from_millis(1);
 
 impl Gate {
@@ -140,7 +141,7 @@ impl Gate {
         self.lock().shape
     }
 
-    /// Sees every change of the shape from now on.
+    /// Returns a receiver that is notified whenever the link's faults change.
     pub(crate) fn changes(&self) -> watch::Receiver<()> {
         self.changes.subscribe()
     }
@@ -215,6 +216,7 @@ impl GateState {
         }
     }
 
+    /// On a throttled link, blocks further bytes for as long as `bytes` take at the link's rate.
     fn charge(&mut self, bytes: usize, now: Instant) {
         self.free_at = self.shape.bytes_per_second.map(|rate| {
             let nanos = (bytes as u64).saturating_mul(1_000_000_000) / rate.max(1);

@@ -37,7 +37,8 @@ pub(crate) async fn carry(
     let mut queue = Queue::default();
     let mut buffer = vec![0; READ_BYTES];
     loop {
-        // Marked as seen before the gate is asked: a change after the question wakes the wait.
+        // Mark changes as seen before asking the gate, so that any later change of the link's
+        // faults ends the wait below.
         changes.mark_unchanged();
         let answer = queue.advance(gate, counters, receiver);
         if matches!(answer, Some(GateAnswer::Broken)) {
@@ -55,7 +56,8 @@ pub(crate) async fn carry(
                 }
             }
             () = wait(answer, receiver) => {}
-            // The gate outlives the connections that cross it, so this is a change.
+            // This cannot fail, because the gate outlives its connections. So the link's faults
+            // have changed.
             _ = changes.changed() => {}
         }
     }
@@ -71,8 +73,8 @@ async fn wait(answer: Option<GateAnswer>, receiver: &TcpStream) {
     }
 }
 
-/// Reads what is there. After a short read the socket is empty, and tokio is told so: asking the
-/// kernel again would be one system call in five of a link.
+/// Reads the available bytes without blocking. A short read has emptied the socket, so it clears
+/// tokio's readiness flag. That saves one in five of a link's system calls.
 fn read_once(sender: &TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
     let mut read = None;
     let tried = sender.try_io(Interest::READABLE, || {
@@ -95,7 +97,7 @@ struct Queue {
 }
 
 struct Piece {
-    /// Empty: the end of the stream.
+    /// The data of this chunk. An empty chunk marks the end of the stream.
     bytes: Vec<u8>,
     passed: usize,
     arrived: Instant,

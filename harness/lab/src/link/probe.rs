@@ -1,8 +1,7 @@
 //! A connection of the lab's own across a link, to see from outside what the link does to bytes.
 //!
-//! It crosses the same gate by the same code as the nodes' connections, but ends in the lab's own
-//! socket. So a fault is verified by its effect also on links on which the nodes happen to be
-//! silent.
+//! A probe crosses its link through the same code as the nodes' connections, but ends in the lab's
+//! own socket. So a fault can be verified also on links on which the nodes happen to be silent.
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -28,7 +27,7 @@ const OPEN_ROUNDS: u32 = 20;
 pub(crate) struct Probe {
     sender: TcpStream,
     receiver: TcpStream,
-    /// Carries the connection; ends with the probe.
+    /// The task that relays the probe's connection. It is aborted when the probe is dropped.
     _carrier: JoinSet<()>,
 }
 
@@ -66,8 +65,8 @@ impl Probe {
         self.sender.write_all(&vec![b'?'; bytes]).await
     }
 
-    /// Waits until so many bytes have arrived. `None` if the deadline came first; how many arrived
-    /// by then is forgotten.
+    /// Waits until `bytes` bytes have arrived, and returns how long that took. After the deadline
+    /// it returns `None`, and discards the bytes read so far.
     pub(crate) async fn hear(&mut self, bytes: usize, deadline: Duration) -> Option<Duration> {
         let since = Instant::now();
         let mut heard = vec![0; bytes];

@@ -81,7 +81,8 @@ impl Proxy {
                         let proxy = Arc::clone(&self);
                         connections.spawn(proxy.serve_connection(inbound, destination));
                     }
-                    // Out of descriptors, or the peer has gone already: the next one may do.
+                    // The process is out of descriptors, or the peer has gone already. The next
+                    // accept may succeed.
                     Err(error) => {
                         tracing::warn!(%error, "a link could not accept a connection");
                         tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -144,7 +145,8 @@ impl Proxy {
         counters: Arc<Counters>,
     ) {
         let rng = ChaCha8Rng::seed_from_u64(self.seed);
-        // A sender of its own: a probe must not be reset together with the nodes' connections.
+        // The probe gets its own reset channel, so that it is not reset with the nodes'
+        // connections.
         let resets = watch::Sender::new(());
         let forward = Direction {
             gate: &self.forward.gate,
@@ -230,8 +232,8 @@ async fn both_ways(
     let mut back = std::pin::pin!(pipe::carry(outbound, inbound, backward, rng));
     let mut there_broken = false;
     let mut back_broken = false;
-    // A receiver that takes no more has ended its own stream, too: that end still has to cross
-    // back, which a cut of that direction may prevent for now.
+    // Go on after one direction breaks. Its receiver has closed, and that end of stream still has
+    // to cross the other way, which a cut may delay.
     while !(there_broken && back_broken) {
         tokio::select! {
             end = &mut there, if !there_broken => match end {

@@ -84,7 +84,8 @@ async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
         let own = place.filter(|place| place.length == pristine.length());
         let own = own.ok_or_else(|| impossible(member, "its vDSO differs from Testimony's"))?;
         let done = match skew {
-            // A process that has only just started is searched while it is stopped.
+            // The earlier search for vDSO use misses a process that has only just started, so
+            // search its memory now.
             Some(_)
                 if !vdso_users.contains(&member)
                     && !uses_vdso(&memory, &pristine).map_err(at(member))? =>
@@ -100,8 +101,8 @@ async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
     Ok(held.members().count())
 }
 
-/// Which of a process and its descendants ask the vDSO for the time. They are searched while they
-/// go on, and by a thread of its own: a program may keep its variables among many megabytes.
+/// Finds which of a process and its descendants ask the vDSO for the time. A blocking thread
+/// searches their memory while they keep running, because it may be many megabytes.
 async fn vdso_users(process: u32, pristine: &Vdso) -> io::Result<BTreeSet<u32>> {
     let pristine = pristine.clone();
     let search = move || {
@@ -143,7 +144,8 @@ fn install_stub(memory: &Memory, base: u64, pristine: &Vdso, skew: Skew) -> Done
 }
 
 fn restore_functions(memory: &Memory, base: u64, pristine: &Vdso) -> Done {
-    // The code stays where it is: a thread may still be on its way through it.
+    // Restore only the function entries. The injected code stays, because a thread may still be
+    // executing it.
     for function in pristine.functions() {
         let original = pristine.bytes(function.at, stub::JUMP_BYTES);
         memory.write(base + function.at, original)?;

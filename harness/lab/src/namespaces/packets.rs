@@ -1,9 +1,8 @@
 //! Delays, drops, duplicates, reorders, corrupts and throttles the frames between nodes.
 //!
-//! Kernels are often built without `netem`, so this is done here. A [`Switch`] stands in the cable
-//! of every node: what the node sends into one end comes out of the other as the treatment of the
-//! link says. The other end is a port of the bridge, so cuts, which are made there, hold at
-//! the same time and take no notice of it.
+//! Kernels are often built without `netem`, so the lab applies these faults itself. A [`Switch`]
+//! forwards the frames between each node and its port of the bridge, and applies the link's faults
+//! on the way. Cuts are made in the bridge, independently of the switch.
 
 mod frame;
 mod line;

@@ -1,8 +1,8 @@
 //! The program in the container that shares a node's network namespace.
 //!
-//! It routes what the node sends to other nodes through the packet switch, and takes the lab's
-//! orders on its standard input. It needs no other program, and changes nothing outside that
-//! namespace.
+//! The sidecar routes the node's packets for other nodes through the packet switch, and takes the
+//! lab's orders on its standard input. It needs no other program, and changes nothing outside the
+//! node's network namespace.
 
 pub(crate) mod protocol;
 #[cfg(target_os = "linux")]

@@ -13,7 +13,8 @@ impl Clock {
     /// The run starts now.
     pub(crate) fn start() -> Self {
         let start = Instant::now();
-        // A replay stops at the times of the history, so the box has to count as this clock does.
+        // A replay can stop at a time of the history, so the virtual lab's supervisor must count
+        // from the same start.
         testimony_box::inside::start_clock();
         Clock { start }
     }
@@ -29,7 +30,7 @@ impl Clock {
 
     /// Converts a time since the run's start to an instant, for a timer.
     pub(crate) fn instant(&self, point: Nanos) -> Instant {
-        // A point beyond what the timer can hold is never reached by a run.
+        // The sum overflows only for a time that no run reaches.
         self.start.checked_add(point.into()).unwrap_or(self.start)
     }
 }

@@ -14,7 +14,7 @@ use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd};
 
 use libc::{c_int, c_void, sock_filter, socklen_t};
 
-/// The family of addresses of interfaces; from `linux/socket.h`.
+/// The address family of raw packet sockets; from `linux/socket.h`.
 const AF_PACKET: libc::sa_family_t = 17;
 /// Frames of every protocol; from `linux/if_ether.h`.
 const ETH_P_ALL: u16 = 3;
@@ -26,7 +26,7 @@ const SIOCETHTOOL: libc::Ioctl = 0x8946;
 const NOTIFICATION_RECEIVE: libc::Ioctl = 0xc050_2100;
 /// Answers a stopped system call.
 const NOTIFICATION_SEND: libc::Ioctl = 0xc018_2101;
-/// Sets a flag of the listener, and the only such flag.
+/// The ioctl that sets a seccomp listener's flags. The only flag is `SYNC_WAKE_UP`.
 const NOTIFICATION_SET_FLAGS: libc::Ioctl = 0x4008_2104;
 const SYNC_WAKE_UP: libc::c_ulong = 1;
 
@@ -35,7 +35,7 @@ const WAIT_KILLABLE: libc::c_ulong = 1 << 5;
 /// The answer that a stopped call is to be carried out; from `linux/seccomp.h`.
 const GO_ON: u32 = 1;
 
-/// Something that an interface does for the protocols above it; from `linux/ethtool.h`.
+/// A network offload, with the number of the ethtool command that sets it; from `linux/ethtool.h`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Offload {
     /// The interface computes the checksums of what it sends.
@@ -60,7 +60,7 @@ pub(crate) struct StoppedCall {
     pub(crate) arguments: [u64; 6],
 }
 
-/// The fate of a stopped call.
+/// The supervisor's answer to a system call that seccomp has stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Decision {
     /// The kernel executes the call.
@@ -110,8 +110,8 @@ pub(crate) fn bind_to_interface(
     check(bound)
 }
 
-/// Switches off what an interface does for the protocols above it. `socket` is any socket of the
-/// network namespace that the interface is in.
+/// Switches off an offload of a network interface. `socket` is any socket in the interface's
+/// network namespace.
 pub(crate) fn switch_off(socket: impl AsFd, interface: &str, offload: Offload) -> io::Result<()> {
     #[repr(C)]
     struct Value {
@@ -153,10 +153,10 @@ pub(crate) fn switch_off(socket: impl AsFd, interface: &str, offload: Offload) -
 pub(crate) fn listen_to_calls(filter: &[sock_filter]) -> io::Result<OwnedFd> {
     let program = libc::sock_fprog {
         len: u16::try_from(filter.len()).map_err(io::Error::other)?,
-        // The kernel only reads it.
+        // The kernel only reads the filter, although the pointer is mutable.
         filter: filter.as_ptr().cast_mut(),
     };
-    // A signal does not restart a save that the supervisor has received.
+    // With `WAIT_KILLABLE`, a signal does not restart a sync that the supervisor has received.
     let patient = libc::SECCOMP_FILTER_FLAG_NEW_LISTENER | WAIT_KILLABLE;
     let listener = match set_filter(&program, patient) {
         Err(error) if error.raw_os_error() == Some(libc::EINVAL) => {
@@ -164,7 +164,7 @@ pub(crate) fn listen_to_calls(filter: &[sock_filter]) -> io::Result<OwnedFd> {
         }
         other => other?,
     };
-    // SAFETY: the kernel has just made it, and nothing else owns it.
+    // SAFETY: the kernel has just created this descriptor, and nothing else owns it.
     Ok(unsafe { OwnedFd::from_raw_fd(listener) })
 }
 
@@ -181,10 +181,10 @@ fn set_filter(program: &libc::sock_fprog, flags: libc::c_ulong) -> io::Result<c_
 
 /// The next call that the filter stopped. Waits for one; `None` if its thread was killed meanwhile.
 pub(crate) fn next_stopped_call(listener: impl AsFd) -> io::Result<Option<StoppedCall>> {
-    // SAFETY: all its fields are numbers, and the kernel demands that they be zero.
+    // SAFETY: all fields of `seccomp_notif` are integers, and the kernel demands that they be zero.
     let mut call: libc::seccomp_notif = unsafe { std::mem::zeroed() };
     let listener = listener.as_fd().as_raw_fd();
-    // SAFETY: the number of the request contains the size of this structure.
+    // SAFETY: the ioctl's number encodes the size of `seccomp_notif`, which the pointer points to.
     let received = unsafe { libc::ioctl(listener, NOTIFICATION_RECEIVE, &raw mut call) };
     if !is_still_pending(received)? {
         return Ok(None);
@@ -222,7 +222,8 @@ pub(crate) fn decide(listener: impl AsFd, id: u64, decision: Decision) -> io::Re
         },
     };
     let listener = listener.as_fd().as_raw_fd();
-    // SAFETY: the number of the request contains the size of this structure.
+    // SAFETY: the ioctl's number encodes the size of `seccomp_notif_resp`, which the pointer points
+    // to.
     let sent = unsafe { libc::ioctl(listener, NOTIFICATION_SEND, &raw mut answer) };
     is_still_pending(sent).map(|_| ())
 }

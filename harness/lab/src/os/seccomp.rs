@@ -31,7 +31,8 @@ pub(crate) const SYS_RENAMEAT: libc::c_long = if cfg!(target_arch = "x86_64") {
     38
 };
 
-/// The further calls that decide what a power loss leaves.
+/// The system calls besides file syncs that affect what survives a power loss, each with its filter
+/// rule.
 const SHADOWED: &[(libc::c_long, Rule)] = &[
     (libc::SYS_sync, Rule::Stop),
     (
@@ -60,7 +61,8 @@ const SHADOWED: &[(libc::c_long, Rule)] = &[
     (libc::SYS_rename, Rule::Stop),
     #[cfg(target_arch = "x86_64")]
     (libc::SYS_link, Rule::Stop),
-    // A sync through either queue would go unseen, and the lab would discard synced data.
+    // Refuse io_uring and AIO: a sync through them would go unseen, and a power loss would discard
+    // synced data.
     (libc::SYS_io_uring_setup, Rule::Refuse),
     (libc::SYS_io_setup, Rule::Refuse),
 ];
@@ -73,7 +75,8 @@ const RENAMING: &[libc::c_long] = &[
     libc::SYS_rename,
 ];
 
-/// A supervisor sends this to ask for the calls of [`SHADOWED`] too.
+/// The byte with which a supervisor asks to intercept the calls of [`SHADOWED`] too, to simulate
+/// power losses.
 pub(crate) const WANTS_SHADOW: [u8; 1] = *b"s";
 /// A supervisor sends this to ask for the calls of [`RENAMING`] in addition to the syncs.
 pub(crate) const WANTS_RENAMES: [u8; 1] = *b"r";
@@ -83,7 +86,7 @@ enum Rule {
     Stop,
     /// Stops the call if the argument at this index has any of these bits.
     StopIf(u32, i32),
-    /// Fails the call, as a kernel without it does.
+    /// Fails the system call with `ENOSYS`, as if the kernel lacked it.
     Refuse,
 }
 
@@ -105,9 +108,9 @@ const JUMP_IF_EQUAL: u16 = 0x15;
 const JUMP_IF_ANY: u16 = 0x45;
 const RETURN: u16 = 0x06;
 
-/// Has the kernel stop the saves of this process and of the program that it becomes, and sends the
-/// descriptor for deciding on them over standard input. Standard input is empty afterwards. The
-/// process can gain no privileges from now on, by `sudo` for example.
+/// Installs a seccomp filter that stops the syncs of this process and of the program that it
+/// executes, and sends the filter's listener over standard input. Standard input is empty
+/// afterwards. The process can gain no privileges from now on, by `sudo` for example.
 ///
 /// # Errors
 /// If the kernel has no seccomp listeners, or standard input is no Unix socket.
@@ -118,7 +121,7 @@ pub fn announce_saves() -> io::Result<()> {
     rustix::thread::set_no_new_privs(true)?;
     let stdin = rustix::stdio::stdin();
     let mut request = [0];
-    // A supervisor that wants only the saves sends nothing.
+    // A supervisor that intercepts only syncs sends no request, so this read may fail.
     let _ = recv(stdin, &mut request, RecvFlags::DONTWAIT);
     let listener = if inside::is_inside() {
         listen_in_the_box(request)?
@@ -183,6 +186,8 @@ pub(crate) fn decide(listener: &OwnedFd, id: u64, decision: Decision) -> io::Res
     }
 }
 
+/// The system calls to filter, each with its rule: the syncs, and those that the supervisor's
+/// `request` adds.
 fn rules(request: [u8; 1]) -> impl Iterator<Item = (libc::c_long, Rule)> {
     let shadowed = SHADOWED.iter().copied().filter(move |(call, _)| {
         request == WANTS_SHADOW || (request == WANTS_RENAMES && RENAMING.contains(call))
@@ -225,7 +230,8 @@ fn program(machine: u32, request: [u8; 1]) -> io::Result<Vec<sock_filter>> {
     let mut program = vec![
         instruction(LOAD, 0, 0, MACHINE_AT),
         instruction(JUMP_IF_EQUAL, 1, 0, machine),
-        // Calls of another machine have other numbers. A shadow has to know that it misses them.
+        // Calls of another architecture have other numbers. Stop them if power losses are
+        // simulated, so that the lab reports that it cannot see their syncs.
         if request == WANTS_SHADOW { stop } else { allow },
         instruction(LOAD, 0, 0, NUMBER_AT),
     ];

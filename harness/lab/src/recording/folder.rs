@@ -30,7 +30,7 @@ impl Folder {
         self.root.join(name)
     }
 
-    /// The last part of its path, which names the run.
+    /// The last part of the folder's path, which names the run.
     pub(crate) fn name(&self) -> String {
         self.root
             .file_name()

@@ -1,4 +1,4 @@
-//! The history of a run on its way to the disk.
+//! Writes a run's history to `history.jsonl`, and flushes it periodically.
 
 use std::fs::File;
 use std::io;
@@ -23,7 +23,7 @@ const FLUSH_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) struct Recording {
     path: PathBuf,
     recorder: Arc<Recorder<File>>,
-    /// Dropping it ends the thread.
+    /// Dropping this sender ends the thread that flushes the history.
     running: Option<Sender<()>>,
     flusher: Option<JoinHandle<()>>,
 }

@@ -1,4 +1,4 @@
-//! Records the traffic between nodes as the first lines of a run's story.
+//! Records the traffic between nodes in a run's `story.jsonl`.
 
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -10,7 +10,7 @@ use super::folder::Folder;
 use crate::lab::error::LabError;
 use crate::os::clock::Clock;
 
-/// The file `story.jsonl`.
+/// Writes a line to `story.jsonl` for each delivery of bytes between two nodes.
 pub(crate) struct Messages {
     out: BufWriter<File>,
     /// The time of the run at which the file was made.

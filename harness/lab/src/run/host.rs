@@ -104,7 +104,7 @@ impl Host for LabHost {
     }
 
     fn break_off(&self, why: String) {
-        // The loop that listens is gone only when the run is over.
+        // The send fails only if the run loop has ended, and then the run is over.
         let _ = self.fatal_errors.send(LabError::Client(why));
     }
 }

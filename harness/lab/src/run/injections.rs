@@ -16,14 +16,15 @@ use crate::lab::verification::{Seen, too_late};
 
 type Table = BTreeMap<u64, Arc<AsyncMutex<Box<dyn Injection>>>>;
 
-/// Injects and heals in one lab. Clones share the table.
+/// Injects and heals faults in one lab. Clones share the table of unhealed injections.
 #[derive(Clone)]
 pub(crate) struct Injections {
     lab: Arc<dyn Lab>,
     /// How long an injection or a heal may take.
     pub(crate) timeout: Duration,
     active: Arc<Mutex<Table>>,
-    /// Present if the scenario may declare faults, which are carried out alike in every lab.
+    /// The context for the faults that the user defines in the scenario, which work alike in every
+    /// lab.
     declared: Option<Arc<TestContext>>,
 }
 
@@ -67,7 +68,8 @@ impl Injections {
             return Ok(None);
         };
         let mut injection = injection.lock().await;
-        // A declared fault may have just ended the node. It is restarted soon, so retry the heal.
+        // A user-defined fault may have just made the node exit. The node is restarted soon, so
+        // retry the heal.
         let expects_exits = self
             .declared
             .as_ref()

@@ -16,9 +16,11 @@ use crate::recording::folder::Folder;
 
 /// The most that is read of a file at a time. Of a node that writes faster, lines are skipped.
 const CHUNK_MAX: u64 = 256 * 1024;
-/// The most that is read at a time if the output is searched, so that any line may be a finding.
+/// The most bytes of a log that are read at a time if the run searches it. A skipped line could
+/// then hide a finding.
 pub(super) const SEARCHED_CHUNK_MAX: u64 = 16 << 20;
-/// How often the files are read for triggers, and so how late a strike at a log line may be.
+/// How often the logs are read for triggers. A fault that a log line triggers may come this much
+/// later.
 const TRIGGER_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Both output files of every node.
@@ -31,7 +33,7 @@ struct LogFile {
     node: NodeName,
     stream: Stream,
     file: OutputFile,
-    /// How many bytes have been handed on.
+    /// The offset up to which the log has been read.
     read: u64,
     has_skipped: bool,
 }
@@ -59,7 +61,7 @@ impl LogFollower {
         }
     }
 
-    /// A node that has written too fast for all its lines to be handed on.
+    /// A node that has logged so fast that some of its lines were skipped, if there is one.
     pub(super) fn flooding(&self) -> Option<&NodeName> {
         Some(&self.files.iter().find(|file| file.has_skipped)?.node)
     }
@@ -112,8 +114,8 @@ impl LogFile {
     }
 }
 
-/// One of a node's output files. It stays open once it exists, because a seek then tells its
-/// length, and takes no turn in the box.
+/// One of a node's output files. It stays open once it exists, because a seek then gives its
+/// length, and the virtual lab's scheduler does not stop at a seek.
 pub(super) struct OutputFile {
     path: PathBuf,
     file: Option<File>,

@@ -24,22 +24,24 @@ use crate::recording::folder::Folder;
 use machine::MachineWatch;
 use members::MemberRequests;
 
-/// How often the lab looks whether the awaited nodes are starved.
+/// How often the lab checks whether the machine denies processor time to the nodes that the run
+/// waits for.
 const WINDOW: Duration = Duration::from_millis(500);
 
-/// The lab's side of the findings of a run.
+/// Watches the nodes' logs, status and processes for the monitor, and records its findings.
 pub(super) struct NodeWatch {
     lab: Arc<dyn Lab>,
     logs: LogFollower,
     pub(super) assertions: AssertionWatch,
     /// The nodes that have to agree on fields of their status.
     agreeing: Vec<NodeName>,
-    /// The nodes whose last line is searched for patterns even if it has no end.
+    /// The nodes whose last log line is searched for patterns even if it lacks a newline.
     searched: Vec<NodeName>,
     /// Whether time is virtual, so that the load of the machine cannot matter.
     is_virtual: bool,
     sees_processes: bool,
-    /// Absent in virtual time, where no byte of a run may depend on the machine.
+    /// Measures shortages of memory and disk. `None` in virtual time, where a run must not depend
+    /// on the machine.
     machine: Option<MachineWatch>,
     members: MemberRequests,
     /// When the lab last looked whether nodes are starved.
@@ -48,7 +50,7 @@ pub(super) struct NodeWatch {
     window_times: BTreeMap<NodeName, CpuTimes>,
     /// The process of the workload program or the check, while the run waits for its end.
     pub(super) program: Option<u32>,
-    /// The nodes that keep a replica which is compared.
+    /// The nodes whose replicas are compared, each with the convergence that it promises.
     replicas: BTreeMap<NodeName, Convergence>,
     reader: Option<ReplicaReader>,
     is_settling: bool,
@@ -108,8 +110,8 @@ impl NodeWatch {
         }
     }
 
-    /// Starts comparing the replicas, when the clients begin. With nothing to compare, that proof
-    /// counts as given.
+    /// Starts reading the nodes' replicas to compare them, when the clients begin. If the
+    /// comparison is off or there are fewer than two, it counts as done.
     pub(super) fn begin(&mut self, conductor: &mut Conductor) {
         if !conductor.monitor().rules().divergence || self.replicas.len() < 2 {
             conductor.monitor().saw(Proof::Replicas);
@@ -123,7 +125,8 @@ impl NodeWatch {
         ));
     }
 
-    /// The clients have stopped. From now on the replicas have to become equal.
+    /// Starts the final comparison of the replicas, which must become equal now that the clients
+    /// have stopped. Skips it if the cluster has not recovered.
     pub(super) fn begin_to_settle(&mut self, conductor: &Conductor) {
         self.reader = None;
         if conductor.has_recovered() && !self.replicas.is_empty() {
@@ -139,7 +142,8 @@ impl NodeWatch {
         }
     }
 
-    /// The replicas are compared. From now on the fields of `findings.agree` have to become equal.
+    /// Starts comparing the status fields of `findings.agree`, which must become equal on the
+    /// nodes. This follows the final comparison of the replicas.
     pub(super) fn begin_to_agree(&mut self, conductor: &mut Conductor) {
         self.agreeing
             .retain(|node| conductor.awaited_nodes().contains(node));
@@ -161,7 +165,7 @@ impl NodeWatch {
         }
     }
 
-    /// Whether the comparison after the run goes on.
+    /// Whether the run still waits for the nodes' replicas or status fields to become equal.
     pub(super) fn is_settling(&self) -> bool {
         self.is_settling
     }
@@ -252,7 +256,8 @@ impl NodeWatch {
 
     fn read_logs(&mut self, now: Nanos, conductor: &mut Conductor, ended: Option<&NodeName>) {
         let monitor = conductor.monitor();
-        // A failed assertion says more than the log line or the exit that follows it.
+        // Read the assertions first: a failed one says more than the log line or the exit that
+        // follows it.
         self.assertions.read(now, monitor);
         self.logs.read(ended, |node, stream, line| {
             monitor.logged(now, node, stream, line);
@@ -268,7 +273,8 @@ impl NodeWatch {
         }
     }
 
-    /// Tells the monitor, once in a [`WINDOW`], which awaited nodes are absent or starved.
+    /// Tells the monitor, once in a [`WINDOW`], which of the nodes that the run waits for have no
+    /// process, or get too little processor time.
     fn look_at_scheduling(&mut self, now: Nanos, conductor: &mut Conductor) {
         let span = now.since(self.window_start);
         if span < WINDOW || !self.sees_processes {
@@ -282,7 +288,8 @@ impl NodeWatch {
             let processes = self.lab.processes(&node).unwrap_or_default();
             awaited.insert(node, processes);
         }
-        // A starved program loses the run's time as a starved node does.
+        // Also watch the workload or check program, which delays the run as a node does if it gets
+        // no processor time.
         awaited.extend(
             self.program
                 .map(|process| (NodeName::new("program"), vec![process])),
@@ -319,7 +326,8 @@ impl NodeWatch {
                 .filter(|finding| finding.kind == FindingKind::Panic)
                 .filter(is_new)
             {
-                // The finding says that the node kept running, but its exit may yet replace it.
+                // Print the log lines, and not the finding's text. That says that the node kept
+                // running, but it may still exit.
                 for node in &panic.nodes {
                     tracing::warn!("{node} logged a panic: {}", panic.lines.join(" "));
                 }

@@ -24,7 +24,8 @@ pub(crate) const INTERVAL: Duration = Duration::from_millis(100);
 /// A node that takes longer than this to report its status counts as silent.
 const ANSWER_DEADLINE: Duration = Duration::from_millis(500);
 
-/// The latest answer of each node, and the file of samples. A silent node holds up no other.
+/// Polls each node's status in a task of its own, so that a silent node delays no other, and
+/// records samples.
 pub(crate) struct Observer {
     path: PathBuf,
     file: File,

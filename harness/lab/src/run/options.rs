@@ -24,7 +24,7 @@ pub struct LabOptions {
     pub launcher: Launcher,
     /// How long the nodes may take from their start until all answer and one leads.
     pub start_deadline: Duration,
-    /// Called about ten times a second.
+    /// Receives the run's progress about ten times a second.
     pub progress: Box<dyn FnMut(&Progress) + Send>,
     /// Each message is an interrupt: the first ends the run early, with heal and final reads, the
     /// second at once.

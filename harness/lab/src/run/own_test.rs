@@ -1,4 +1,5 @@
-//! Carries out the parts of a test that its user writes, alike in every lab that runs programs.
+//! Runs the user's own faults, workload program and check, and reads their assertions, alike in
+//! every lab that runs programs.
 
 pub(super) mod assertions;
 pub(crate) mod context;

@@ -46,10 +46,11 @@ pub(crate) struct Processes {
     events: Option<EventSink>,
     plan: RunSpec,
     secrets: Arc<Secrets>,
-    /// `None` if the promise does not count the elements that were delivered.
+    /// The timed-out dequeues that may still be answered. `None` unless the checked property
+    /// concerns the delivery of queue elements.
     overdue: Option<Arc<OverdueDequeues>>,
-    /// Where the clients of each node are, if not all in one place. Dropped when all tasks have
-    /// ended.
+    /// A thread in each node's network, if clients run beside their nodes. Declared last, so that
+    /// it is dropped after the tasks.
     client_threads: BTreeMap<NodeName, ClientThread>,
 }
 
@@ -191,8 +192,9 @@ impl Task {
                 self.report(call, reply.ending);
                 continue;
             };
-            // The system has delivered the element of a late answer, and would seem to have lost
-            // it. So the run goes on with a new process, while this call stays open in the history.
+            // A late answer to this dequeue still delivers an element, which would otherwise seem
+            // lost. So the run goes on with a new process, while this call stays open in the
+            // history.
             let _waiting = overdue.waiting.try_read();
             self.report(call.clone(), reply.ending.clone());
             let mut completion = Completion {
@@ -210,7 +212,7 @@ impl Task {
 
     fn report(&self, call: Call, ending: Ending) {
         let process = self.process;
-        // The loop that listens is gone only when the run is over.
+        // The send fails only if the run loop has ended, and then the run is over.
         let _ = self.signals.send(Signal::Replied {
             process,
             call,

@@ -23,7 +23,7 @@ pub struct Progress {
     pub unknown: u64,
     /// The leader, as far as it is known.
     pub leader: Option<NodeName>,
-    /// The highest term that a node told.
+    /// The highest election term that a node reports.
     pub term: Option<u64>,
     /// Whether the system has no leader, as far as the lab can tell.
     pub leaderless: bool,
@@ -31,7 +31,7 @@ pub struct Progress {
     pub faults: Vec<FaultKind>,
 }
 
-/// How far back the rate looks.
+/// The span over which operations per second are measured.
 const WINDOW: Duration = Duration::from_secs(1);
 
 /// Counts the operations that have ended, by outcome.

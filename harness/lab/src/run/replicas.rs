@@ -14,11 +14,11 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::lab::Lab;
 
-/// The pause between two rounds while clients call, and afterwards.
+/// The least pause between two reads of all replicas while clients still call.
 const PAUSE: Duration = Duration::from_secs(1);
 const FINAL_PAUSE: Duration = Duration::from_millis(250);
-/// While clients call, a pause is at least so many times as long as the fastest answer took. A
-/// digest of a large state must not become the cluster's main load.
+/// While clients call, the pause between two reads of the replicas is at least this multiple of the
+/// fastest read. A digest of a large state must not become the cluster's main load.
 const REST: u32 = 20;
 /// The timeout for reading a node's state, except for its final replica.
 const DEADLINE: Duration = Duration::from_secs(1);
@@ -30,15 +30,16 @@ pub(super) type States = BTreeMap<NodeName, ReplicaState>;
 /// The part of the nodes' state that is read.
 #[derive(PartialEq)]
 pub(super) enum StatePart {
-    /// The replica, while clients call.
+    /// The node's replicated state, read while clients still call.
     Replica,
-    /// The replica with these keys, once the clients have stopped.
+    /// The node's replicated state for these keys, read after the clients have stopped.
     FinalReplica(Vec<Value>),
     /// The fields of the status on which the nodes must agree.
     Status,
 }
 
-/// The rounds of answers. Dropping it ends the reading.
+/// Reads the state of all given nodes in the background, round after round. Dropping it ends the
+/// reading.
 pub(super) struct ReplicaReader {
     rounds: mpsc::UnboundedReceiver<States>,
     _task: JoinSet<()>,
@@ -83,14 +84,15 @@ impl ReplicaReader {
         }
     }
 
-    /// The next round, if one is complete.
+    /// The nodes' states from the next round of reads, if one is complete.
     pub(super) fn take(&mut self) -> Option<States> {
         self.rounds.try_recv().ok()
     }
 }
 
-/// A node's state, and how long it took to tell it. A position counts only if a second answer is
-/// the same, since an update may come between a server's reading of position and state.
+/// Reads a node's state, and measures how long that takes. Its log position is kept only if a
+/// second read is the same, since an update may come between the server's reading of position and
+/// state.
 async fn read(lab: &dyn Lab, node: &NodeName, part: &StatePart) -> Option<TimedState> {
     let (target, cluster) = lab.target()?;
     let begun = Instant::now();

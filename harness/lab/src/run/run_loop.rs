@@ -44,10 +44,11 @@ use crate::recording::folder::Folder;
 use crate::recording::history::Recording;
 use held_calls::HeldCalls;
 
-/// A start that takes longer is reported, since a mistake in the scenario looks the same.
+/// The run warns if the cluster does not serve after this time, since a mistake in the scenario
+/// looks like a slow start.
 const START_NOTICE: Duration = Duration::from_secs(15);
-/// A run that completes nothing gets the lab's clue only from this many calls on. A shrunk plan may
-/// have so few that even a sound cluster completes none.
+/// If no call completes, the lab hints at a cause only if at least this many were made. A shrunk
+/// plan may have so few that even a sound cluster completes none.
 const CALLS_FOR_A_CLUE: u64 = 10;
 
 /// The state of one run in real time.
@@ -72,7 +73,8 @@ pub(super) struct RunLoop {
     watch: NodeWatch,
     programs: Option<TestPrograms>,
     processes: Processes,
-    /// Present until the system has shown that it stores padded values.
+    /// The test write of a padded value. It is present until the system has shown that it stores
+    /// such values.
     trial: Option<PaddingTrial>,
     signals: mpsc::UnboundedReceiver<Signal>,
     death_notes: mpsc::UnboundedReceiver<Death>,
@@ -139,7 +141,7 @@ impl RunLoop {
         let journal = Journal::new(out, Arc::clone(recording.recorder())).following_exits(plan);
         tokio::select! {
             started = lab.start() => started?,
-            // A command that prepares a node may never end.
+            // Let an interrupt end the start, because a command that prepares a node may never end.
             Some(()) = options.interrupts.recv() => return Err(LabError::Interrupted),
         }
         let (sender, signals) = mpsc::unbounded_channel();
@@ -218,7 +220,8 @@ impl RunLoop {
             }
         }
         let completed_nothing = finished.completed() == 0 && finished.invoked() >= CALLS_FOR_A_CLUE;
-        // In the box this makes a system call, which stored runs have even if they need no clue.
+        // Ask for the lab's hint even if it is not needed. In the virtual lab that makes a system
+        // call, which replays of stored runs must repeat.
         let clue = lab.clue();
         let mut remarks = self.injections.finish().await;
         remarks.extend(lab.stop().await);
@@ -254,7 +257,7 @@ impl RunLoop {
                 .map_or(Ok(()), |programs| programs.record(&mut finished)),
         );
         performed.map_err(|error| match error {
-            // A client often dies because its node did.
+            // A client program often dies because its node did, so name the nodes' exits first.
             LabError::Client(why) => LabError::Client(
                 [Death::in_sentences(&self.deaths), vec![why]]
                     .concat()
@@ -289,7 +292,8 @@ impl RunLoop {
             .any(|finding| finding.kind.is_own() && finding.is_violation());
         performed.or_else(|error| match error {
             LabError::Write { .. } => Err(error),
-            // A server may assert that its values are numbers.
+            // A failed test write of a padded value stays an error: the server may only have
+            // asserted that its values are numbers.
             LabError::Form(_) | LabError::ValueSize { .. } if self.trial.is_some() => Err(error),
             _ if !has_failed => Err(error),
             _ => {
@@ -317,7 +321,7 @@ impl RunLoop {
         tokio::select! {
             biased;
             vouched = target.vouch() => vouched.map_err(LabError::Client),
-            // After a second interrupt, no answer is waited for.
+            // After a second interrupt, do not wait for the client program's final answer.
             () = async {}, if !self.conductor.summary().finished => Ok(()),
         }
     }

@@ -20,7 +20,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 pub(super) struct PacketCut<N> {
     network: Arc<PacketLinks<N>>,
     fault: Arc<LinkFault>,
-    /// The counters when the cut began.
+    /// Each link's counts of dropped and passed packets when the cut began.
     since: Option<LinkCounts>,
 }
 
@@ -68,7 +68,8 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
         })
     }
 
-    /// Verified when a packet has crossed each link. It heals and then fails if the cut leaked.
+    /// Heals the cut, and waits until a packet has crossed each link that no other fault cuts. Then
+    /// fails if a packet had passed during the cut.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
             let PacketLinks { net, faults } = &*self.network;

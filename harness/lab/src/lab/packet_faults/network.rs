@@ -40,7 +40,7 @@ pub(crate) trait PacketNetwork: Send + Sync + 'static {
     /// Sets the packet faults of a link. They apply from the next probe on.
     fn treat(&self, link: &Link, treatment: Treatment) -> io::Result<()>;
 
-    /// Counts the treated packets of a link since the start.
+    /// How many packets of a link were delayed, lost, doubled or damaged since the start.
     fn treated(&self, link: &Link) -> impl Future<Output = io::Result<Counts>> + Send;
 
     /// Resets the connections between the two nodes at the sender's end, and counts them.

@@ -74,6 +74,8 @@ impl<N: PacketNetwork> PacketShape<N> {
         }
     }
 
+    /// Sends batches of probes until every part of the fault has hit a packet of the link, or the
+    /// link is cut. Fails if a probe arrives sooner than the fault allows.
     async fn verify_fault(&self, link: &Link) -> Result<(), String> {
         let PacketLinks { net, faults } = &*self.network;
         let wanted = treatment(self.fault.effect);
@@ -155,7 +157,7 @@ fn treatment(effect: Effect) -> Treatment {
     }
 }
 
-/// How long the last of several probes takes at least.
+/// The least time that the last probe of a batch takes under the `wanted` delay and rate limit.
 fn min_delay(wanted: Treatment) -> Duration {
     let passing = wanted.bytes_per_second.map_or(Duration::ZERO, |rate| {
         Duration::from_millis(PROBES as u64 * PROBE_BYTES * 1_000 / rate.max(1))
@@ -177,7 +179,7 @@ fn has_taken_effect(wanted: Treatment, before: Treated, now: Treated) -> bool {
     met.iter().any(|(wanted, _)| *wanted) && met.iter().all(|(wanted, met)| !wanted || *met)
 }
 
-/// The counts without `came`, which also grows on a healthy link.
+/// The counts without `came`, the total of all packets, which also grows on a healthy link.
 fn fault_counts(counts: Treated) -> Treated {
     Treated { came: 0, ..counts }
 }

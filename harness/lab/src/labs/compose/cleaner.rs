@@ -1,7 +1,7 @@
 //! A shell that removes all that has the run's label, also after `kill -9` of the harness.
 //!
-//! It waits for the end of a pipe that only the harness holds. So a run that ends and a run that is
-//! killed are cleaned up by the same lines.
+//! The shell waits for a pipe to close that only the harness holds. So the same script cleans up
+//! after a run that ends and a run that is killed.
 
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
@@ -13,9 +13,10 @@ use super::project::LABEL;
 /// The clean-up script. It keeps the parents of a built image, because without BuildKit they are
 /// the build cache.
 ///
-/// The word `idle` promises that the engine is carrying out no request of the run. Without it, a
-/// container that was just asked for may appear after the first sweep. The shell sweeps a third
-/// time if the harness said nothing, since then no caller waits for it.
+/// The harness sends the script `idle` if the container engine is carrying out no request of the
+/// run. Otherwise a container that was just requested may appear late, so the script removes
+/// everything a second time. It does so a third time if the harness sent nothing, since then no
+/// caller waits for it.
 const SCRIPT: &str = r#"
 trap '' INT TERM HUP
 read -r word
@@ -52,7 +53,7 @@ impl Cleaner {
             reason = "this is the lab starting a process"
         )]
         let mut command = Command::new("sh");
-        // Its command line does not name this program, so that `pkill -f` spares it.
+        // The shell's command line does not name this program, so that `pkill -f` spares the shell.
         command.args(["-c", SCRIPT]).env("RUN_LABEL", &label);
         command.stdin(Stdio::piped()).current_dir("/");
         command.stdout(Stdio::null()).stderr(Stdio::null());

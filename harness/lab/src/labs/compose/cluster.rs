@@ -148,8 +148,8 @@ impl ContainerCluster {
         Ok(())
     }
 
-    /// Waits for the health checks of the services that are no nodes. From then on the cluster
-    /// counts as having served.
+    /// Waits until the services other than nodes pass their health checks. Then sets `has_served`,
+    /// which ends the start-up phase.
     pub(super) async fn await_services(&self, deadline: Duration) -> Result<(), String> {
         let problem_of = |container: &Arc<Container>| {
             let life = container.life();

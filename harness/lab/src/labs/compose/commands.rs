@@ -17,7 +17,7 @@ use super::project::Project;
 use crate::lab::death::last_lines;
 use crate::os::process::{Child, Exit, Pipes, Spawner, Start};
 
-/// The file in the run's folder that has the output of these commands.
+/// The file in the run's folder with the output of the Compose and Docker commands.
 pub(super) const LOG: &str = "compose.log";
 
 /// Runs one run's commands of the container engine. Dropping it removes all that they created.
@@ -26,7 +26,8 @@ pub(super) struct Commands {
     compose: ComposeProgram,
     log: PathBuf,
     children: Mutex<Vec<Weak<Child>>>,
-    /// How many commands that make something have begun and not ended by themselves.
+    /// How many commands are still running or were killed, so that the container engine may still
+    /// create something for them.
     unfinished: AtomicUsize,
     is_over: AtomicBool,
     cleaner: Cleaner,
@@ -72,7 +73,7 @@ impl Commands {
         self.unfinished.fetch_add(1, Ordering::SeqCst);
         let (child, pipes) = self.talk("sh", &words).await.map_err(broken)?;
         let mut stdin = pipe::Sender::from_owned_fd(pipes.stdin).map_err(broken)?;
-        // A command that stops reading says why when it ends.
+        // Ignore a failed write: a command that stops reading reports its own error when it exits.
         let _ = stdin.write_all(input).await;
         drop(stdin);
         let exit = child.ended().await.map_err(broken)?;
@@ -145,7 +146,7 @@ impl Commands {
         Ok(child)
     }
 
-    /// Whether the clean-up has begun, so that an end of a container means nothing.
+    /// Whether the clean-up has begun, after which containers are expected to exit.
     pub(super) fn is_over(&self) -> bool {
         self.is_over.load(Ordering::SeqCst)
     }
@@ -161,7 +162,7 @@ impl Commands {
     }
 
     async fn start(&self, mut start: Start) -> io::Result<(Arc<Child>, Option<Pipes>)> {
-        // With this set, Compose names containers as its version 1 did.
+        // If this variable were true, Compose would name containers as its version 1 did.
         start.env = vec![("COMPOSE_COMPATIBILITY".into(), "false".into())];
         let mut started = self.spawner.start(start).await?;
         let pipes = started.pipes.take();

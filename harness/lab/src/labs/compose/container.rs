@@ -29,7 +29,7 @@ const OUTPUT_PATIENCE: Duration = Duration::from_secs(5);
 const LISTEN_INTERVALS: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(250)];
 /// How often the engine is asked for a state. Each question starts a process.
 const INSPECT_INTERVAL: Duration = Duration::from_millis(250);
-/// How often, and how soon, a restart policy is followed before the cluster serves.
+/// How often a container's restart policy may restart it before the cluster serves.
 const EARLY_RESTARTS_MAX: u32 = 20;
 const RESTART_PAUSE: Duration = Duration::from_secs(1);
 
@@ -64,7 +64,7 @@ pub(super) struct Container {
 pub(super) struct PortMapping {
     /// The port inside the container.
     pub(super) inner: u16,
-    /// The port on this machine that leads there.
+    /// The port on this machine that forwards to the container's port.
     pub(super) port: ClientPort,
 }
 
@@ -87,7 +87,7 @@ pub(super) struct Life {
     pub(super) process: Option<u32>,
     /// Why the container does not serve, as far as the lab can see that without calling it.
     pub(super) trouble: Option<String>,
-    /// Whether the container listens on other ports only.
+    /// Whether the container listens on some port, but not on its client port.
     pub(super) has_wrong_port: bool,
     started_at: String,
     asked: Option<Shutdown>,
@@ -98,7 +98,7 @@ pub(super) struct Life {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shutdown {
     Kill,
-    /// With the service's `stop_signal`, and SIGKILL 3 s later.
+    /// Sends the service's `stop_signal`, and SIGKILL 3 s later.
     Graceful,
 }
 
@@ -148,7 +148,8 @@ impl Container {
         Ok(())
     }
 
-    /// After Compose has failed: keeps the container's output, and tells if it is the cause.
+    /// Saves the container's output after Compose has failed. Describes the container's failing
+    /// health check or non-zero exit, if it has one.
     pub(super) async fn examine(&self) -> Option<String> {
         let state = inspect(&self.name).await.ok()?.state;
         self.copy_output(&["logs"]).await.ok()?.ended().await.ok()?;
@@ -172,7 +173,7 @@ impl Container {
                 return Ok(());
             }
             self.renew_assertion_file().map_err(text)?;
-            // Unlike `logs`, this gives exactly the lines of this start.
+            // Unlike `docker logs`, `docker start --attach` gives only the output of this start.
             let output = self.copy_output(&["start", "--attach"]).await?;
             loop {
                 let has_given_up = output.has_ended();
@@ -255,8 +256,11 @@ impl Container {
         .await
     }
 
+    /// Resets the recorded state of a container that has just started, and spawns a task that
+    /// watches it until it exits.
     fn begin_life(self: &Arc<Self>, now: &Inspection, output: Arc<Child>) {
-        // The engine may be in a virtual machine, or this program in a container.
+        // The container's pid may mean nothing here: the engine may be in a virtual machine, or
+        // this program in a container.
         let groups = std::fs::read_to_string(format!("/proc/{}/cgroup", now.state.pid));
         let is_visible = groups.is_ok_and(|groups| groups.contains(&now.id));
         let life = Life {
@@ -300,7 +304,8 @@ impl Container {
                 life.exit_code = code;
                 asked = life.asked;
             });
-            // Any other code shows that it ended by itself before the kill arrived.
+            // After a kill, an exit code other than `KILLED` shows that the container exited by
+            // itself first.
             let was_asked = asked.is_some_and(|how| how == Shutdown::Graceful || code == KILLED);
             if !was_asked && !self.context.commands.is_over() {
                 self.ended_by_itself(code).await;
@@ -308,8 +313,8 @@ impl Container {
         })
     }
 
-    /// Keeps the port and `trouble` in step with the container. It ends only with an error, or for
-    /// a container whose port is of no interest.
+    /// Polls the container, to open or close its client port and to record why it does not serve.
+    /// Returns only on an error, or once a container without a client port is healthy.
     async fn watch_service(&self, mut awaits_health: bool) -> Result<(), String> {
         loop {
             let listen_problem = self.follow_listener().await?;
@@ -330,7 +335,8 @@ impl Container {
         }
     }
 
-    /// Opens the port if the node listens, or closes it and says why.
+    /// Opens the clients' port on this machine if the node listens in its container. Otherwise
+    /// closes the port, and returns the reason.
     async fn follow_listener(&self) -> Result<Option<ListenProblem>, String> {
         let (Some(node), Some(PortMapping { inner, port }), Some(links)) =
             (&self.node, &self.port, self.context.links.get())
@@ -338,7 +344,7 @@ impl Container {
             return Ok(None);
         };
         let mut listeners = links.net.listeners(node).await.map_err(text)?;
-        // The engine's name server listens there too.
+        // Ignore other ports on loopback, where the container engine's name server also listens.
         listeners.retain(|address| address.port() == *inner || !address.ip().is_loopback());
         let on_port = || listeners.iter().filter(|address| address.port() == *inner);
         let is_being_killed = self.life().asked == Some(Shutdown::Kill);
@@ -411,6 +417,7 @@ impl Container {
         }
     }
 
+    /// Aborts the run with this error, unless the clean-up has begun.
     fn break_off(&self, why: String) {
         if !self.context.commands.is_over() {
             let _ = self
@@ -422,7 +429,7 @@ impl Container {
     }
 }
 
-/// The engine reports a signal as 128 and its number, as a shell does.
+/// Converts a container's exit code. A signal shows as 128 plus its number, as in a shell.
 fn exit(code: i32) -> Exit {
     Exit {
         code: Some(code),

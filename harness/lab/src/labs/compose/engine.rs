@@ -173,7 +173,7 @@ impl ContainerState {
     }
 }
 
-/// Runs a command that ends soon, before there is a runtime.
+/// Runs a short command and returns its stdout. It blocks, and needs no async runtime.
 pub(super) fn call(words: &[&str], variables: &[(&String, &String)]) -> Result<String, CallError> {
     #[expect(
         clippy::disallowed_methods,

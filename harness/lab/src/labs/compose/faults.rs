@@ -54,8 +54,8 @@ pub(super) fn prepare(
     })
 }
 
-/// A fault in a plan that has only faults of links. It does not count while the nodes use no link,
-/// since the run would otherwise pass without having tested anything.
+/// Wraps a link fault in a plan that has no other kind of fault. The injection fails if no node has
+/// sent a packet to another, since the run would otherwise pass without having tested anything.
 pub(super) struct OnlyOnUsedLinks {
     pub(super) fault: Box<dyn Injection>,
     pub(super) links: Arc<PacketLinks<Sidecars>>,
@@ -85,7 +85,8 @@ struct ContainerOutage {
 }
 
 impl Injection for ContainerOutage {
-    /// Verified when the engine has reported the exit of every container. The note says how.
+    /// Kills or stops the containers, waits until the engine reports their exits, and describes
+    /// each exit.
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         let ContainerOutage {
             cluster,

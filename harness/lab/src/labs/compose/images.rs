@@ -12,7 +12,7 @@ use super::project::{LABEL, Project, SIDECAR_SUBCOMMAND};
 
 /// The variable that names an image of Testimony for the sidecars.
 const IMAGE_VARIABLE: &str = "TESTIMONY_IMAGE";
-/// The name that the manual suggests for that image.
+/// The default name of Testimony's image for the sidecars, which the manual suggests.
 const USUAL_IMAGE: &str = "testimony";
 const BLOCK: usize = 512;
 

@@ -17,7 +17,7 @@ use crate::os::process::secrets_of;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum PreflightError {
-    /// The machine lacks something.
+    /// The machine lacks a container engine, Compose, or a program for the sidecars.
     #[error("{0}")]
     Machine(String),
     /// The compose file or the scenario has to change.
@@ -52,7 +52,8 @@ impl ResolvedFile {
         let engine = Engine::find().map_err(PreflightError::Machine)?;
         let compose = ComposeProgram::find().map_err(PreflightError::Machine)?;
         let model = compose.resolve(&table.file, &variables).map_err(of_file)?;
-        // Runs of one seed may begin at the same moment, in separate processes.
+        // The project's name is random, because separate processes may start runs of one seed at
+        // the same moment.
         let number = RandomState::new().hash_one(std::process::id()) >> 16;
         let names = plan.node_names();
         let is_called = |place| {

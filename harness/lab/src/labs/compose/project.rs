@@ -45,7 +45,7 @@ pub(super) struct Project {
     pub(super) model: Value,
     /// Where Compose looks for `.env`.
     pub(super) folder: PathBuf,
-    /// The nodes in their order, and then the others.
+    /// The services that are nodes, in node order, and then the other services.
     pub(super) services: Vec<Service>,
     pub(super) copies: Vec<FolderCopy>,
     /// The files of this machine that containers may write to, and so get a copy of.
@@ -123,8 +123,8 @@ impl Project {
         &mut self.model["services"][name]
     }
 
-    /// Has a node in Python write line by line, unless its file says otherwise. A terminal would
-    /// serve more runtimes, but the engine mixes its two streams.
+    /// Sets `PYTHONUNBUFFERED` for a node, unless the compose file sets it. A terminal would
+    /// unbuffer more runtimes, but the engine would then mix stdout and stderr.
     pub(super) fn unbuffer(&mut self, node: &str) {
         let switch = &mut self.service(node)["environment"]["PYTHONUNBUFFERED"];
         if switch.is_null() {
@@ -137,8 +137,9 @@ impl Project {
         plain(&self.model["services"][service]["image"])
     }
 
-    /// The project for its first `up`, and the containers that the engine may restart meanwhile.
-    /// Compose gives up on a service that others wait for as soon as that ends for good.
+    /// A copy of the project for the first `up`, in which awaited services keep their restart
+    /// policy, and the names of their containers. Without the policy, Compose would give up as soon
+    /// as an awaited service exits.
     pub(super) fn with_early_restarts(&self) -> (Project, Vec<String>) {
         let mut project = self.clone();
         let mut containers = Vec::new();
@@ -281,6 +282,8 @@ impl Project {
         }
     }
 
+    /// Adds a sidecar service that takes over the node's network settings and publishes `port`. The
+    /// node then shares the sidecar's network namespace.
     fn add_sidecar(&mut self, node: &str, port: Option<u16>, nodes: &[String]) {
         let mut sidecar = json!({
             "image": sidecar_image(&self.name),

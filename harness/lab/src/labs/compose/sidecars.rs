@@ -48,7 +48,7 @@ struct SidecarEnd {
     probe_port: u16,
 }
 
-/// Takes what the sidecars report without being asked.
+/// Collects the sidecars' reports of probes that arrived and of packets that nodes sent.
 struct ReportListener {
     owners: BTreeMap<Ipv4Addr, NodeName>,
     heard: Mutex<BTreeSet<u64>>,
@@ -291,7 +291,8 @@ impl PacketNetwork for Sidecars {
 }
 
 impl ReportListener {
-    /// Reads a sidecar's lines until they end. Answers come in the order of the `waiting`.
+    /// Reads a sidecar's reports until its output ends. Each answer goes to the oldest request in
+    /// `waiting`.
     async fn listen(
         &self,
         node: &NodeName,
@@ -314,7 +315,8 @@ impl ReportListener {
     }
 }
 
-/// Connects to the standard streams of a sidecar. Its end breaks the run.
+/// Attaches to a sidecar's standard streams, and returns a channel for orders to it. If the sidecar
+/// exits, the run aborts.
 async fn attach(
     commands: &Arc<Commands>,
     node: &NodeName,

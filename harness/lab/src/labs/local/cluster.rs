@@ -1,4 +1,4 @@
-//! A local cluster: its nodes, the network between them, and what faults share.
+//! A local cluster: its nodes, the network between them, and the state that its faults share.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -46,9 +46,10 @@ pub(crate) struct LocalCluster {
     pub(super) kills_children: bool,
     /// The clocks that are skewed, also those of nodes that are down at the moment.
     skews: Mutex<BTreeMap<NodeName, Skew>>,
-    /// One lock for each node; see [`turn`](Self::turn).
+    /// One lock for each node, which a fault holds while it stops or continues the node's
+    /// processes.
     turns: BTreeMap<NodeName, Arc<AsyncMutex<()>>>,
-    /// Held to the end: the nodes keep their addresses when they are restarted.
+    /// The ports stay reserved for the whole run, so that restarted nodes keep their addresses.
     _ports: Vec<ReservedPort>,
 }
 
@@ -107,7 +108,8 @@ impl LocalCluster {
         })
     }
 
-    /// A thread in each node's network, if the plan puts clients beside nodes. Otherwise empty.
+    /// Starts a thread for clients in each node's network, if the plan puts clients beside nodes.
+    /// Otherwise the map is empty.
     pub(crate) fn client_threads(
         &self,
         plan: &Plan,

@@ -1,7 +1,7 @@
-//! The equipment that a plan's faults need, beyond nodes and their network.
+//! The packet switch, sync supervisors and private disks that a plan's faults need.
 //!
-//! Each piece is made only if the plan needs it. Otherwise packets bypass the switch, no sync is
-//! intercepted, and data lie on the machine's own disk.
+//! The lab sets up only the equipment that the plan needs. By default packets bypass the switch, no
+//! sync is intercepted, and data lie on the machine's own disk.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,19 +17,19 @@ use crate::lab::events::EventSink;
 use crate::namespaces::disks::{SmallDisk, Supervisor, VolatileDisk};
 use crate::recording::folder::Folder;
 
-/// How much a disk of a node's own holds. The systems that were tried need less than a third.
+/// The size of a node's private disk. The systems that were tried need less than a third of it.
 const DISK_BYTES: u64 = 512 << 20;
 
-/// The equipment that the faults of a plan need.
+/// The sync supervisors and private disks that a plan's faults and triggers need.
 #[derive(Debug, Default)]
 pub(crate) struct Equipment {
     /// Each node has its own supervisor, so that its syncs do not wait while another node's data is
     /// copied.
     supervisors: BTreeMap<NodeName, Arc<Supervisor>>,
     disks: BTreeMap<NodeName, SmallDisk>,
-    /// Where the effects of a stricter disk are recorded, if the plan has one.
+    /// The file that records what the scenario's `disk` rules changed, if it has any.
     effects_file: Option<PathBuf>,
-    /// The calls that triggers wait for.
+    /// The system calls that `before` triggers wait for.
     awaited_calls: Vec<CallPattern>,
 }
 
@@ -53,7 +53,8 @@ fn has_fault(plan: &RunSpec, which: impl Fn(FaultKind) -> bool) -> bool {
 }
 
 impl Equipment {
-    /// Makes ready what the plan's faults need, in the lab that can do them.
+    /// Mounts the disks and starts the sync supervisors that the plan needs, if its lab supports
+    /// disk faults.
     pub(crate) fn of(plan: &RunSpec, folder: &Folder) -> io::Result<Self> {
         let mut equipment = Equipment::default();
         if !plan.lab_kind().can(Capability::Disks) {
@@ -100,7 +101,7 @@ impl Equipment {
         Ok(equipment)
     }
 
-    /// The supervisor of a node's saves, if it has one.
+    /// The supervisor that intercepts a node's syncs, if it has one, and the node's name.
     pub(crate) fn supervisor(&self, node: &NodeName) -> Option<(Arc<Supervisor>, NodeName)> {
         let supervisor = self.supervisors.get(node)?;
         Some((Arc::clone(supervisor), node.clone()))
@@ -114,7 +115,7 @@ impl Equipment {
         }
     }
 
-    /// From now on holds and reports those calls of a node that a trigger waits for.
+    /// From now on blocks and reports each system call of the node that a trigger waits for.
     pub(crate) fn hold_calls(&self, node: &NodeName, data: &Path, sink: EventSink) {
         let Some((supervisor, node)) = self.supervisor(node) else {
             return;
@@ -122,7 +123,8 @@ impl Equipment {
         let data = data.canonicalize().unwrap_or_else(|_| data.to_owned());
         let patterns = self.awaited_calls.clone();
         supervisor.hold(move |id, call, paths| {
-            // A pattern must not match the name of the run's folder.
+            // Shorten the paths, so that a trigger's pattern cannot match the name of the run's
+            // folder.
             let short = |path: &PathBuf| match path.strip_prefix(&data) {
                 Ok(below) => below.display().to_string(),
                 Err(_) => path.file_name().unwrap_or_default().display().to_string(),
@@ -136,7 +138,7 @@ impl Equipment {
         });
     }
 
-    /// Lets all held calls go on, and holds no more.
+    /// Releases all system calls that are blocked for triggers, and blocks no further calls.
     pub(crate) fn stop_holding(&self) {
         self.supervisors
             .values()
@@ -165,6 +167,7 @@ impl Equipment {
         }
     }
 
+    /// Writes what the scenario's `disk` rules changed on each node, as JSON lines.
     fn record_effects(&self) -> io::Result<()> {
         let Some(file) = &self.effects_file else {
             return Ok(());

@@ -28,7 +28,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// How the nodes reach each other. Each fault that it prepares brings its own heal.
 pub(crate) trait Network: Any + Send + Sync {
-    /// Lets nothing pass the fault's links.
+    /// Prepares an injection that blocks all traffic on the fault's links.
     fn cut(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared;
 
     /// Cuts the links without first opening probes, because a trigger's fault must take effect at
@@ -40,7 +40,7 @@ pub(crate) trait Network: Any + Send + Sync {
     /// From now on reports what the nodes send to each other.
     fn report_sends(&self, sink: EventSink);
 
-    /// Delays, throttles, loses or damages what passes the fault's links.
+    /// Prepares an injection that delays, throttles, loses or damages traffic on the fault's links.
     fn shape(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared;
 
     /// Resets the connections over the fault's links. Without a connection it fails.

@@ -128,7 +128,7 @@ impl Nodes {
         }
     }
 
-    /// The node's data folder, and the files that the target gives it.
+    /// The node's data folder, and the paths of its configuration files.
     pub(crate) fn data(&self, name: &NodeName) -> io::Result<(&Path, Vec<&Path>)> {
         Ok(self.node(name)?.data())
     }
@@ -160,7 +160,7 @@ impl Nodes {
             .map_or(0, |node| node.lines_with(words))
     }
 
-    /// The numbers of a node's processes; none if it does not run.
+    /// The ids of a node's running processes.
     pub(crate) fn processes(&self, name: &NodeName) -> Vec<u32> {
         self.nodes
             .get(name)
@@ -183,7 +183,7 @@ impl Nodes {
             let ends = self.terminate(name).await.into_iter();
             ends.filter_map(|ended| match ended {
                 Ok(Exit { code: Some(0), .. }) => None,
-                // Most programs die of the signal. Java exits with 128 plus its number.
+                // Most programs die of the SIGTERM. Java exits with 128 plus the signal's number.
                 Ok(Exit {
                     signal: Some(TERM), ..
                 }) => None,
@@ -202,7 +202,7 @@ impl Nodes {
         join_all(stops).await.into_iter().flatten().collect()
     }
 
-    /// Kills and reaps all that is left, without the runtime.
+    /// Kills and reaps the remaining processes of all nodes, without the async runtime.
     pub(crate) fn destroy(&self) {
         self.nodes.values().for_each(LocalNode::destroy);
     }

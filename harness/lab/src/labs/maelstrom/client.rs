@@ -177,6 +177,8 @@ fn ending(call: &Call, body: &Map<String, Json>) -> Option<Ending> {
     Some(Ending::Ok(answer))
 }
 
+/// The outcome of a register call that got an error reply. A missing key or a failed precondition
+/// is a valid answer.
 fn error(call: &Call, body: &Map<String, Json>) -> Ending {
     let code = body.get("code").and_then(Json::as_u64);
     let answer = match (&call.f, code) {
@@ -194,7 +196,8 @@ fn error(call: &Call, body: &Map<String, Json>) -> Ending {
     Ending::Ok(answer)
 }
 
-/// The outcome for an error that reveals nothing about a register.
+/// The outcome of a call that got an error reply: failed if the error code is definite, and
+/// otherwise possibly unknown. For a lock, a failed precondition is the answer `false`.
 fn refusal(call: &Call, body: &Map<String, Json>) -> Ending {
     let code = body.get("code").and_then(Json::as_u64);
     let text = body.get("text").and_then(Json::as_str).unwrap_or_default();
@@ -209,7 +212,7 @@ fn refusal(call: &Call, body: &Map<String, Json>) -> Ending {
     }
 }
 
-/// The outcome is unknown, but an unanswered read changes nothing.
+/// The outcome of a call that may have taken effect: unknown, or failed if the call only reads.
 fn unknown(call: &Call, error: &str) -> Ending {
     if only_reads(call) {
         Ending::Fail(error.into())

@@ -18,11 +18,11 @@
 
 /// The key does not exist.
 pub(crate) const NO_SUCH_KEY: u64 = 20;
-/// The comparison did not match.
+/// A precondition failed, such as the comparison of a compare-and-set.
 pub(crate) const PRECONDITION_FAILED: u64 = 22;
-/// The request is not one of those that are understood.
+/// The receiver does not support this type of request.
 pub(crate) const NOT_SUPPORTED: u64 = 10;
-/// The request lacks something.
+/// The request lacks a required field.
 pub(crate) const MALFORMED: u64 = 12;
 
 const DEFINITE: [u64; 9] = [1, 10, 11, 12, 14, 20, 21, 22, 30];

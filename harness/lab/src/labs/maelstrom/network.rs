@@ -30,7 +30,7 @@ pub struct MessageCounts {
 }
 
 impl MessageCounts {
-    /// The name of the file in a run's folder.
+    /// The file in a run's folder that stores the message counts.
     pub const FILE: &'static str = "traffic.json";
 
     /// The figure that Maelstrom reports as the servers' `msgs-per-op`, in words.
@@ -205,7 +205,8 @@ impl MessageRouter {
         }
     }
 
-    /// Loses all that is under way on a link, and with it a probe that was sent just before.
+    /// Drops all messages in flight on a link. Returns a probe that was sent just before, and so
+    /// must never arrive.
     pub(crate) fn reset(&self, link: &Link) -> ProbeMessage {
         let (sender, arrivals) = mpsc::unbounded_channel();
         let sent = self.clock.now();
@@ -268,7 +269,7 @@ impl MessageRouter {
 
 impl RouterState {
     /// Counts a message between servers, and draws the latency that the settings add to it. The
-    /// lab's probes do without, since they measure faults.
+    /// lab's probes get no such latency, since they measure the delay of faults.
     fn count_message(&mut self) -> Duration {
         self.traffic.between_servers += 1;
         self.settings.latency(&mut self.latencies)
@@ -327,14 +328,15 @@ impl RouterState {
             Addressee::Service(message) => {
                 let answer = self.services.answer(&message);
                 let Some(to) = place(&answer.dest) else {
-                    // A node has passed on what a client asked, and the client is answered.
+                    // A node forwarded the request under a client's name, so the service's answer
+                    // goes to that client.
                     return self.deliver_to_client(answer);
                 };
                 let arrives = now + self.service_latency(to) + self.count_message();
                 self.put(arrives, Addressee::Node(to, answer.line()), None);
             }
             Addressee::Probe(arrivals) => {
-                // A probe that has shown enough is no longer awaited.
+                // The send fails if the lab has stopped waiting for this probe.
                 let _ = arrivals.send(now);
             }
         }
@@ -353,7 +355,7 @@ impl ProbeMessage {
         self.arrivals.recv().await.map(|at| at.since(self.sent))
     }
 
-    /// How many copies have arrived by now without being awaited.
+    /// Takes the copies of the probe that have arrived, without waiting, and returns their number.
     pub(crate) fn arrived(&mut self) -> usize {
         std::iter::from_fn(|| self.arrivals.try_recv().ok()).count()
     }

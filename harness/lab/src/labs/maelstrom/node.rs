@@ -54,7 +54,7 @@ struct NodeProcess {
     child: Arc<Child>,
     /// Whether the node has answered `init`.
     ready: watch::Receiver<bool>,
-    /// The tasks that read and write its streams.
+    /// The tasks that write the process's stdin and read its stdout.
     _streams: JoinSet<()>,
 }
 
@@ -256,10 +256,10 @@ struct InputWriter {
 impl InputWriter {
     /// Writes `init` and then the other messages to the node, until its input closes.
     ///
-    /// The others do not wait for the last one to start. If their messages came right behind
-    /// `init`, a node that handles each in a thread, as Maelstrom's own in Ruby do, would answer
-    /// some before it knew its name. Maelstrom keeps them back as well when it starts a node again
-    /// (`requeue!` in `src/maelstrom/net.clj`).
+    /// Messages from peers wait for the node's first output, because peers that started earlier
+    /// send at once. A node that handles each message in a thread, as Maelstrom's own in Ruby do,
+    /// would otherwise answer some before it knew its name. Maelstrom holds them back too when it
+    /// restarts a node (`requeue!` in `src/maelstrom/net.clj`).
     async fn write(mut self, mut stdin: pipe::Sender) {
         if write_line(&mut stdin, self.init).await.is_err() {
             return;
@@ -279,7 +279,7 @@ async fn write_line(stdin: &mut pipe::Sender, mut line: String) -> io::Result<()
     stdin.write_all(line.as_bytes()).await
 }
 
-/// Listens to a node.
+/// Reads a node's standard output, and routes the messages in it.
 struct Reader {
     name: NodeName,
     place: usize,
@@ -330,9 +330,9 @@ impl Reader {
         sent.map_err(|unknown| unknown.to_string())
     }
 
-    /// The sender of `init` waits for its reply and ignores everything else, as every client of
-    /// Maelstrom does (`recv!` in `src/maelstrom/client.clj`): a node may greet all that it hears
-    /// of.
+    /// Handles a node's replies to `init` and `topology`, and marks the node ready after the last
+    /// one. Other messages to the sender of `init` are ignored, as by Maelstrom's clients (`recv!`
+    /// in `src/maelstrom/client.clj`): a node may greet every name that it hears of.
     fn handle_setup_reply(&self, message: &MaelstromMessage) -> Result<(), String> {
         match message.kind() {
             "init_ok" if let Some(topology) = self.network.topology() => {

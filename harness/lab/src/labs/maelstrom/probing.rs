@@ -13,11 +13,12 @@ use crate::lab::injection::ALL_CUT;
 use crate::lab::verification::Seen;
 use crate::link::{LinkFault, Shape};
 
-/// How long links are watched. Where nothing is broken, a message takes a few milliseconds.
+/// How long to wait for a probe that a fault may drop. On a healthy link, a message takes a few
+/// milliseconds.
 const WATCH: Duration = Duration::from_millis(40);
 /// How many probes are sent over each lossy link at a time.
 const VOLLEY: usize = 50;
-/// A probe that takes longer is tried again: it may be one of those that are made late.
+/// How long to wait for a probe before sending another, since a lossy link may have made it late.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// The probe of a throttled link has as many bytes as the link passes in this time.
 const THROTTLED: Duration = Duration::from_millis(100);
@@ -78,8 +79,8 @@ impl MaelstromLab {
         }
     }
 
-    /// Verified when, of many probes, some are missing and some have come twice, as far as
-    /// these flaws are among those asked for.
+    /// Sends batches of probes until the fault shows: some go missing if it loses or delays
+    /// messages, and some arrive twice if it duplicates them.
     pub(super) async fn verify_flaws(&self, fault: &LinkFault) -> Seen {
         let loses = fault.effect.resent() > 0;
         let doubles = fault.effect.flaws.doubled > 0;
@@ -114,7 +115,8 @@ impl MaelstromLab {
         )))
     }
 
-    /// Loses what is under way. Verified when probes that were under way are lost.
+    /// Drops the messages in flight on these links, and verifies that a probe on each was dropped
+    /// too.
     pub(super) async fn reset(&self, links: &BTreeSet<Link>) -> Seen {
         let reset = |link| (link, self.network.reset(link));
         let probes: Vec<(&Link, ProbeMessage)> = links.iter().map(reset).collect();

@@ -17,24 +17,24 @@ use super::message::{MaelstromMessage, body};
 /// How many of its latest states `seq-kv` may answer from, as in `sequential` in `service.clj`.
 const STATES: u64 = 32;
 
-/// Names that no node or client may have.
+/// The names of the built-in services, which no node or client may have.
 pub(crate) const NAMES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
 
-/// The services, with what they keep.
+/// The state of Maelstrom's built-in key-value and timestamp services.
 pub(crate) struct Services {
     lin: Store,
     seq: Store,
-    /// How many changes of `seq` each of its clients has seen at least.
+    /// For each client of `seq-kv`, how many of the store's changes it has seen at least.
     seen: BTreeMap<String, u64>,
     lww: Store,
-    /// How many changes of `lww` each of its replicas has.
+    /// How many of the changes of `lww-kv` each of its two replicas has applied.
     replicas: [u64; 2],
     /// How many numbers `lin-tso` has given: the first is 0.
     stamps: u64,
     chance: Chance,
 }
 
-/// A map with all that it ever held.
+/// A key-value map that keeps every past version.
 #[derive(Default)]
 struct Store {
     changes: u64,
@@ -100,7 +100,8 @@ impl Services {
             *replica = self.lww.changes;
         }
         let (answer, change) = self.lww.evaluate(request, *replica);
-        // A write of what a lagging replica holds still wins over the writes that it lacks.
+        // A write of the value that a lagging replica already holds is applied too, so that it wins
+        // over the newer writes that the replica lacks.
         let rewrite = || {
             if answer["type"] != "write_ok" {
                 return None;
@@ -141,7 +142,8 @@ impl Store {
         self.versions.entry(key).or_default().push(version);
     }
 
-    /// The answer to a request after so many changes, and what it would change then.
+    /// Evaluates a request on the store as it was after `as_of` changes. Returns the reply and the
+    /// update to make, without applying it.
     fn evaluate(&self, request: &Map<String, Json>, as_of: u64) -> (Json, Option<KeyUpdate>) {
         let part = |name: &str| request.get(name).cloned();
         let Some(key) = part("key").map(|key| key.to_string()) else {

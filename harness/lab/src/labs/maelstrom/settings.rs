@@ -28,10 +28,10 @@ enum Distribution {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Topology {
-    /// Rows of the least width that makes a square.
+    /// The nodes fill the smallest square grid that holds them, row by row.
     Grid,
     Total,
-    /// Each node has up to so many children. With one, that is a line.
+    /// A tree in which each node has at most this number of children. With 1, it is a line.
     Tree(usize),
 }
 

@@ -133,7 +133,8 @@ fn is_batch(pairs: &Json) -> bool {
         .is_some_and(|pairs| pairs.iter().all(is_pair))
 }
 
-/// The reply repeats every step, and has the answers in its reads.
+/// Extracts the values that a transaction read from its reply. `None` unless the reply repeats
+/// every step of the request.
 fn transaction(call: &Call, replied: &[Json]) -> Option<Answer> {
     let asked = Micro::decode(call.value.as_ref()?)?;
     let is_same = |(asked, replied): (&Micro, &Json)| {

@@ -1,16 +1,16 @@
 //! The machine code that skews the time of day, and the jump to it.
 //!
-//! It asks the kernel, as the functions of the vDSO do when they cannot answer by themselves, and
-//! turns the time `t` into `t + jump + (t - since) * drift / 1000000`, in nanoseconds. Clocks other
-//! than the two of the time of day are answered as they are.
+//! The code gets the time `t` by a system call, as the vDSO's own fallback does, and returns `t +
+//! jump + (t - since) * drift / 1000000`, in nanoseconds. Only `CLOCK_REALTIME` and
+//! `CLOCK_REALTIME_COARSE` are skewed.
 
 use super::Skew;
 
-/// The size of the code, including its three parameters.
+/// The size of the injected machine code, including its three parameters.
 pub(super) const BYTES: usize = SINCE + 24;
 /// The size of a jump instruction.
 pub(super) const JUMP_BYTES: usize = 5;
-/// The offsets of the three parameters, which follow the instructions.
+/// The offset of the skew's start time in the injected code. The drift and the jump follow it.
 const SINCE: usize = 0xe0;
 const DRIFT: usize = SINCE + 8;
 const JUMP: usize = SINCE + 16;

@@ -4,7 +4,7 @@ mod skew;
 
 pub use skew::{ClockError, Skew};
 
-/// Always fails: a clock is changed in what Linux maps into the process.
+/// Always fails: a clock skew patches the vDSO, which needs Linux.
 pub async fn skew(process: u32, _: Skew) -> Result<usize, ClockError> {
     restore(process).await
 }

@@ -12,7 +12,7 @@ use super::stub;
 /// Code that is written into the image starts at a multiple of this.
 const ALIGNMENT: u64 = 16;
 
-/// The image as the kernel has made it.
+/// A copy of the unpatched vDSO, with the offsets of its clock functions.
 #[derive(Clone, Debug)]
 pub(super) struct Vdso {
     image: Vec<u8>,

@@ -1,4 +1,5 @@
-//! Translates a stopped system call into notices for a shadow, with the help of `/proc`.
+//! Works out, with the help of `/proc`, which files an intercepted system call syncs, resizes or
+//! renames.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -16,7 +17,8 @@ const CWD: u64 = libc::AT_FDCWD.cast_unsigned() as u64;
 /// The longest path, with its final zero.
 const PATH_MAX: usize = 4_096;
 
-/// The notices for a call; none if it is about to fail, or its thread is gone.
+/// Describes how an intercepted system call affects the durability of files. The list is empty if
+/// the call is about to fail, or its thread is gone.
 pub(super) fn of(call: &StoppedCall) -> io::Result<Vec<Notice>> {
     if !is_native(call) {
         let text = "the node runs a 32-bit program, whose fsyncs the lab cannot see";
@@ -102,7 +104,8 @@ impl Caller {
         })
     }
 
-    /// A killed thread loses its memory first, and `/proc` then denies access to the rest.
+    /// Whether the calling thread still has its memory. A killed thread loses that first, and
+    /// `/proc` then denies access to its other files.
     fn is_alive(&self) -> bool {
         match fs::read(self.0.join("statm")) {
             Ok(sizes) => !sizes.starts_with(b"0 "),
@@ -150,7 +153,8 @@ impl Caller {
             let path = fields.nth(4)?.trim_ascii_start().strip_prefix(b"/")?;
             (start? < to && from < end?).then(|| {
                 let path = self.0.join("root").join(OsStr::from_bytes(path));
-                // A file that lost the name under which it was mapped may have another.
+                // If the mapped path no longer exists, the file may have another name, so count all
+                // files as synced.
                 path.metadata().map_or(Notice::SyncAll, |seen| {
                     Notice::Sync(path, seen, Scope::Data)
                 })

@@ -1,20 +1,20 @@
-//! How a node's syncs are treated, and how many were treated so.
+//! Whether a node's syncs pass, are delayed or fail, and how many did.
 
 use std::time::Duration;
 
-/// How a node's saves are treated.
+/// Whether a node's syncs pass, are delayed or fail.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Saves {
     /// The syncs are carried out.
     #[default]
     AsUsual,
-    /// The syncs are carried out so much later.
+    /// Each sync is delayed by this duration.
     Late(Duration),
     /// The syncs fail with an input/output error.
     Fail,
 }
 
-/// How many saves a node has made.
+/// How many syncs a node has made, and how many of them were delayed or failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SaveCounts {
     /// The number of all syncs.

@@ -1,6 +1,6 @@
 //! Gives a node a disk in memory, which can be made full or read-only at once.
 //!
-//! In the box a data folder is such a disk already, and only the supervisor may remount it.
+//! In the virtual lab a data folder is in memory already, and only the supervisor may remount it.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
@@ -39,7 +39,7 @@ pub enum Obstacle {
 }
 
 impl SmallDisk {
-    /// A disk of so many bytes in place of a folder, as far as this process and its children see.
+    /// Mounts a tmpfs of size `bytes` over a folder. Only this process and its children see it.
     ///
     /// # Errors
     /// If there is no such folder, or this process may not mount anything.
@@ -69,7 +69,8 @@ impl SmallDisk {
         let mut last = io::Error::other("it was not tried");
         for _ in 0..TRIES {
             let used = self.used()?;
-            // The kernel refuses the remount if more is used by now.
+            // The kernel refuses to shrink the disk if the node has written more since the
+            // measurement.
             match self
                 .remount(used.max(PAGE_BYTES), false)
                 .and_then(|()| self.obstacle())

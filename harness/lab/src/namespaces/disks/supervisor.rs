@@ -36,21 +36,21 @@ pub struct Supervisor {
 #[derive(Debug)]
 struct SupervisorState {
     orders: Mutex<Orders>,
-    /// An eventfd that wakes the thread after a change of the orders.
+    /// An eventfd that wakes the supervisor's thread after a change of its settings.
     waker: OwnedFd,
     disk: Option<VolatileDisk>,
 }
 
 #[derive(Debug, Default)]
 struct Orders {
-    /// The current treatment of each node's saves, and how often it has been set.
+    /// Whether each node's syncs pass, are delayed or fail, and how often that has been set.
     saves: BTreeMap<NodeName, SavePolicy>,
     counts: BTreeMap<NodeName, SaveCounts>,
     /// Processes that the supervisor does not listen to yet.
     newcomers: Vec<Process>,
-    /// How many of the expected programs still have a process.
+    /// How many of the supervised programs still have a process.
     programs: usize,
-    /// Whether a power loss is under way, during which no call is answered.
+    /// Whether a power loss is under way, during which intercepted system calls stay blocked.
     stalled: bool,
     ended: bool,
     watcher: Option<SaveWatcher>,
@@ -88,7 +88,7 @@ enum ListenerStage {
     Listening(Arc<OwnedFd>),
 }
 
-/// A save that goes on later.
+/// An intercepted sync that stays blocked until it is due.
 struct DelayedSave {
     due: Instant,
     node: NodeName,
@@ -172,12 +172,13 @@ impl Supervisor {
         self.shared.disk.as_ref()
     }
 
-    /// From now on tells of each save of a node, before the save goes on.
+    /// From now on calls `watcher` before each sync of a node.
     pub(crate) fn watch(&self, watcher: impl Fn(&NodeName) + Send + 'static) {
         self.shared.orders().watcher = Some(SaveWatcher(Box::new(watcher)));
     }
 
-    /// Stops or resumes the answers to all calls. Nothing becomes durable in between.
+    /// Blocks all intercepted system calls, or lets them proceed again. Nothing becomes durable in
+    /// between.
     pub fn stall(&self, stalled: bool) {
         self.shared.orders().stalled = stalled;
         self.shared.wake();
@@ -188,7 +189,7 @@ impl Supervisor {
         self.shared.orders().programs > 0
     }
 
-    /// How many saves the node has made since the start.
+    /// How many syncs the node has made since the start, and how many were delayed or failed.
     pub fn counts(&self, node: &NodeName) -> SaveCounts {
         self.shared
             .orders()
@@ -224,7 +225,7 @@ struct SupervisorThread {
     shared: Arc<SupervisorState>,
     processes: Vec<Process>,
     waiting: Vec<DelayedSave>,
-    /// When the disk last learnt that time has passed.
+    /// When the elapsed time was last reported to the disk model, for its periodic write-back.
     aged: Instant,
 }
 
@@ -249,6 +250,8 @@ impl SupervisorThread {
         }
     }
 
+    /// Reports the elapsed time to the disk model, for its periodic write-back. Time during a power
+    /// loss does not count.
     fn age(&mut self) {
         let before = std::mem::replace(&mut self.aged, now());
         let stalled = self.shared.orders().stalled;
@@ -295,7 +298,8 @@ impl SupervisorThread {
         }
     }
 
-    /// Returns the process to keep polling; `None` if it has ended.
+    /// Handles a poll event of a process: receives its seccomp listener, or its next intercepted
+    /// call. Returns the process to keep polling, or `None` if it has ended.
     fn listen(&mut self, process: Process, flags: PollFlags) -> Option<Process> {
         let Process { node, stage } = process;
         match stage {
@@ -381,6 +385,7 @@ impl SupervisorThread {
         decide(listener, call.id, Decision::Fail(libc::EIO));
     }
 
+    /// Records an intercepted call in the disk model, if there is one, and lets the call complete.
     fn carry_out(&self, listener: &OwnedFd, call: &StoppedCall) {
         let disk = self.shared.disk.as_ref();
         decide(

@@ -14,17 +14,19 @@ use super::notices;
 use crate::os::kernel::{Decision, StoppedCall};
 use crate::os::shadow::{Loss, Notice, Shadow};
 
-/// The limit of open files to ask for. A shadow keeps each file open, and three PostgreSQL nodes
-/// have 3,000.
+/// The limit of open files to ask for. The disk model keeps each data file open, and three
+/// PostgreSQL nodes have 3,000.
 const DESCRIPTORS: u64 = 65_536;
 
-/// A folder and its shadow. A [`Supervisor`](super::Supervisor) reports the syncs.
+/// A data folder, with a model of the part that would survive a power loss. A
+/// [`Supervisor`](super::Supervisor) reports the syncs.
 #[derive(Debug)]
 pub struct VolatileDisk(Mutex<State>);
 
 #[derive(Debug)]
 struct State {
-    /// After an error the shadow may lack synced data, so only the error remains.
+    /// The model of the folder's durable state. An error replaces it, because the model may then
+    /// lack synced data.
     shadow: Result<Shadow, String>,
     last_sync: Option<Instant>,
 }
@@ -61,8 +63,8 @@ impl VolatileDisk {
         self.state().with(Shadow::settle)
     }
 
-    /// Works out a power loss in which `written_back` in a hundred unsynced pages survive. The
-    /// node's processes must be gone.
+    /// Computes the result of a power loss in which `written_back` percent of the unsynced pages
+    /// survive. The node's processes must be gone.
     ///
     /// # Errors
     /// If the shadow has failed, now or earlier. The folder is intact.
@@ -83,7 +85,8 @@ impl VolatileDisk {
         self.state().last_sync
     }
 
-    /// The losses so far to the stricter rules on this disk, which belongs to `node`.
+    /// For each disk rule that is stricter than ext4, the paths of `node` that it has changed so
+    /// far.
     pub(crate) fn effects(&self, node: &NodeName) -> io::Result<Vec<RuleEffect>> {
         let effects = self.state().with(|shadow| Ok(shadow.effects().clone()))?;
         let effects = effects.iter().map(|(rule, paths)| {
@@ -93,7 +96,7 @@ impl VolatileDisk {
         Ok(effects.collect())
     }
 
-    /// Follows a sync that is about to fail.
+    /// Tells the model of durable data that an intercepted sync is about to fail.
     pub(super) fn fail(&self, call: &StoppedCall) {
         // An error stays in the state, and the next power loss reports it.
         let _ = self.state().with(|shadow| {
@@ -106,7 +109,8 @@ impl VolatileDisk {
         });
     }
 
-    /// Follows a call. A sync need not reach the real disk, because the shadow stands for it.
+    /// Applies an intercepted call to the model of durable data. A sync then succeeds without
+    /// reaching the real disk; the kernel executes other calls.
     pub(super) fn follow(&self, call: &StoppedCall) -> Decision {
         let mut state = self.state();
         let synced = state.with(|shadow| {
@@ -124,6 +128,7 @@ impl VolatileDisk {
         Decision::Succeed
     }
 
+    /// Lets `time` pass in the model of durable data, which commits and writes back periodically.
     pub(super) fn age(&self, time: Duration) {
         // An error stays in the state, and the next power loss reports it.
         let _ = self.state().with(|shadow| shadow.age(time));

@@ -1,10 +1,11 @@
 //! Moves this program into new namespaces, before it starts any thread.
 //!
-//! It takes four processes of the same executable. The first, which the user called, stays outside.
-//! The second creates the namespaces and stops, so that the first can write its user map, which no
-//! process inside may do. The third is PID 1 inside: it reaps zombies, and when it ends, the kernel
-//! kills every process inside. The fourth does the work that the user asked for. Each forwards
-//! signals to the next and returns the exit code to the one before, and dies when that one dies.
+//! Entering takes four processes of the same executable. The first, which the user called, stays
+//! outside. The second creates the namespaces and stops, so that the first can write its user map,
+//! which no process inside may do. The third is PID 1 inside: it reaps zombies, and when it ends,
+//! the kernel kills every process inside. The fourth does the work that the user asked for. Each
+//! forwards signals to the next and returns the exit code to the one before, and dies when that one
+//! dies.
 
 use std::ffi::{CStr, OsString};
 use std::fs;
@@ -25,7 +26,7 @@ use rustix::thread::UnshareFlags;
 use super::{ENTER_SUBCOMMAND, FIRST_SUBCOMMAND, INSIDE_FLAG, forwarder};
 use crate::os::process::bind_to_parent;
 
-/// Namespaces that a run has of its own, beside that of users.
+/// The namespaces that a run unshares in addition to the user namespace.
 const OWN: UnshareFlags = UnshareFlags::NEWNET
     .union(UnshareFlags::NEWNS)
     .union(UnshareFlags::NEWPID)
@@ -44,7 +45,8 @@ pub fn enter(words: &[OsString]) -> io::Result<u8> {
         .arg(std::process::id().to_string())
         .arg("--")
         .args(words);
-    // A group of its own: what is typed in the terminal is passed on, and so arrives once.
+    // The child gets its own process group, so that Ctrl-C reaches it only once, forwarded by this
+    // process.
     command.process_group(0);
     let child = command.spawn()?;
     let pid = pid_of(&child)?;
@@ -74,7 +76,8 @@ pub fn cross(parent: u32, words: &[OsString]) -> io::Result<u8> {
     bind_to_parent(parent)?;
     unshare_namespaces()?;
     kill_process(getpid(), Signal::STOP)?;
-    // The kernel may have dropped the request when the process became another user.
+    // Set the parent-death signal again: the kernel may have cleared it when the process became
+    // another user.
     bind_to_parent(parent)?;
     let mut command = call(FIRST_SUBCOMMAND)?;
     command.arg("--").args(words);
@@ -96,7 +99,7 @@ pub fn be_first(words: &[OsString]) -> io::Result<u8> {
         .map_err(|error| explained("this machine refuses private mounts", &error.into()))?;
     let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
     let own = |kind: &str, place: &str| match mount(kind, place, kind, flags, None::<&CStr>) {
-        // Not every machine has both places.
+        // Not every machine has both mount points, `/proc` and `/dev/shm`.
         Ok(()) | Err(Errno::NOENT) => Ok(()),
         Err(error) => {
             let what = format!("{place} of the new namespaces cannot be mounted");

@@ -24,9 +24,9 @@ use netlink::{Device, Netlink};
 use prober::Prober;
 use space::Space;
 
-/// The number of `lo` in every namespace.
+/// The interface index of `lo` in every namespace.
 const LOOPBACK: u32 = 1;
-/// The number that the bridge is given; those of its ports follow.
+/// The interface index of the bridge. The indexes of its ports follow.
 const BRIDGE: u32 = 1_000;
 /// With the switch, each node has a second veth pair. These are the first indexes of its ends: the
 /// port of the bridge, and the end that the switch uses.
@@ -35,7 +35,7 @@ const SWITCHED: u32 = 3_000;
 /// The harness's own address, on the bridge.
 const CONTROLLER: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 254);
 
-/// All that joins the nodes. Dropping it takes it down.
+/// The nodes' network namespaces and the bridge that joins them. Dropping it removes them.
 #[derive(Debug)]
 pub(crate) struct BridgeNetwork {
     _cables: Cables,
@@ -46,7 +46,8 @@ pub(crate) struct BridgeNetwork {
     switch: Option<Switch>,
 }
 
-/// The bridge and its ports, which are removed with this, also where setting up failed half-way.
+/// The bridge and its veth pairs. Dropping this removes them, also after a setup that failed
+/// halfway.
 #[derive(Debug)]
 struct Cables {
     links: Netlink,
@@ -64,8 +65,8 @@ impl Drop for Cables {
 }
 
 impl Cables {
-    /// Lays the cable of a node: to the bridge, or to where the switch will be and from there to
-    /// the bridge.
+    /// Connects a node's namespace to the bridge with a veth pair. If `switched`, uses two pairs,
+    /// between which the packet switch will forward.
     fn connect(&mut self, space: &Space, number: u8, switched: bool) -> io::Result<()> {
         let own = Device::new(format!("v{number}"), BRIDGE + u32::from(number));
         let bridge = (!switched).then_some(BRIDGE);
@@ -86,7 +87,7 @@ impl Cables {
         plain_frames(&port.name)
     }
 
-    /// Puts the switch into the cables of the nodes.
+    /// Starts the packet switch between the two veth pairs of each node.
     fn switch(&self, nodes: usize, seed: u64) -> io::Result<Switch> {
         let ends = |number| (format!("v{number}"), format!("w{number}"));
         Switch::start(&(1..=nodes).map(ends).collect::<Vec<_>>(), seed)
@@ -132,7 +133,7 @@ impl BridgeNetwork {
         self.spaces.get(node).map(|space| space.address.into())
     }
 
-    /// Where a process of ours finds the namespace of a node, to enter it.
+    /// The path by which a child process can enter the node's network namespace.
     pub(crate) fn space(&self, node: &NodeName) -> Option<PathBuf> {
         self.spaces.get(node).map(Space::path)
     }
@@ -189,7 +190,7 @@ impl BridgeNetwork {
         Ok(())
     }
 
-    /// Counts the treated packets of a link since the start.
+    /// How many packets of a link were delayed, lost, doubled or damaged since the start.
     pub(crate) fn treated(&self, link: &Link) -> io::Result<packets::Counts> {
         let (switch, from, to) = self.switched(link)?;
         match switch.failure() {
@@ -198,7 +199,8 @@ impl BridgeNetwork {
         }
     }
 
-    /// From now on tells each payload between two nodes, if there is a switch.
+    /// From now on calls `watcher` with each payload between two nodes, if there is a packet
+    /// switch.
     pub(crate) fn watch_sends(&self, watcher: impl Fn(&Link, &[u8]) + Send + Sync + 'static) {
         let Some(switch) = &self.switch else { return };
         let names = self

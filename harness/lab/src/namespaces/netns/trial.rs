@@ -52,7 +52,7 @@ pub async fn try_out() -> Vec<Support> {
         supports.push(cuts(&network, &there).await);
         supports.push(resets(&network, &there).await);
         supports.push(prompt_recovery());
-        // There is one bridge at a time.
+        // Remove this bridge, because the next check builds another with the same name.
         drop(network);
         supports.push(equipment::treated_packets(&names).await);
         supports.push(equipment::clocks().await);

@@ -12,7 +12,7 @@ const QUEUE_TIME: u64 = 1;
 /// The smallest size of a throttled link's queue. A frame that finds the queue full is lost.
 const QUEUE_BYTES_MIN: u64 = 16 * 1024;
 
-/// How long a frame waits at most on a link that passes so many bytes a second.
+/// The longest time that a frame queues on a link that is throttled to `rate` bytes a second.
 pub(crate) fn wait_max(rate: u64) -> Duration {
     time_of(queue_bytes(rate), rate)
 }
@@ -21,7 +21,7 @@ fn queue_bytes(rate: u64) -> u64 {
     (rate * QUEUE_TIME).max(QUEUE_BYTES_MIN)
 }
 
-/// Counts the frames so far by their treatment.
+/// How many frames have entered a link, and how many each packet fault has hit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
     /// How many frames entered the link.
@@ -40,10 +40,10 @@ pub struct Counts {
     pub overflowed: u64,
 }
 
-/// Counts the frames that were dropped or passed at the end of a line.
+/// How many frames a cut of the link has dropped, and how many were delivered.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Arrivals {
-    /// How many frames were dropped since the line was cut; `None` if it is not.
+    /// How many frames were dropped since the link was cut; `None` if it is not cut.
     pub(crate) dropped: Option<u64>,
     /// How many frames have passed since the start.
     pub(crate) passed: u64,
@@ -57,7 +57,7 @@ impl Arrivals {
     }
 }
 
-/// The treatment drawn for one frame.
+/// The random decisions for one frame: when it arrives, and whether it is doubled or damaged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Fate {
     /// When the frame arrives; `None` if it never does.
@@ -68,17 +68,18 @@ pub(super) struct Fate {
     pub(super) damaged: bool,
 }
 
-/// One direction between two nodes.
+/// The packet faults, counters and throttle of one direction between two nodes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Line {
     treatment: Treatment,
-    /// How often the line's treatment has been set.
+    /// How often the link's packet faults have been set.
     pub(super) generation: u64,
     pub(super) counts: Counts,
     pub(super) arrivals: Arrivals,
     /// When the throttle has passed all earlier frames.
     free_at: Option<Instant>,
-    /// When the last frame that keeps the order arrives.
+    /// The arrival time of the latest frame that was not reordered. Later frames do not overtake
+    /// it.
     last_arrival: Option<Instant>,
 }
 

@@ -15,7 +15,7 @@ use crate::os::kernel::{self, Offload};
 /// The receive buffer to ask for. Frames that do not fit into it are lost.
 const BUFFER_BYTES: usize = 8 << 20;
 
-/// One end of a cable.
+/// A raw packet socket that is bound to one network device.
 #[derive(Debug)]
 pub(super) struct Port {
     socket: OwnedFd,
@@ -55,7 +55,8 @@ impl Port {
     pub(super) fn open(interface: &str, receives: bool) -> io::Result<Port> {
         let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
         let socket = socket_with(AddressFamily::PACKET, SocketType::RAW, flags, None)?;
-        // Only the machine's root may exceed the machine's limit.
+        // Only root may force a buffer larger than the system's limit, so fall back to the ordinary
+        // option.
         set_socket_recv_buffer_size_force(&socket, BUFFER_BYTES)
             .or_else(|_| set_socket_recv_buffer_size(&socket, BUFFER_BYTES))?;
         let index = netdevice::name_to_index(&socket, interface)?;
@@ -68,7 +69,7 @@ impl Port {
         match recv(&self.socket, buffer, RecvFlags::empty()) {
             Ok((length, _)) => Ok(Some(length)),
             Err(Errno::AGAIN | Errno::INTR) => Ok(None),
-            // The other end was taken away; it may come back.
+            // The device is down, and may come up again.
             Err(Errno::NETDOWN) => Ok(None),
             Err(error) => Err(error.into()),
         }

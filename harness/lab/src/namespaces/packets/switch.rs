@@ -21,13 +21,13 @@ type Pair = (Ipv4Addr, Ipv4Addr);
 
 /// How many frames of one port are read before the others have their turn.
 const TURN: usize = 64;
-/// Larger than any frame, also where an interface was left to make large ones.
+/// The size of the receive buffer. It exceeds any frame, even with segmentation offload.
 const FRAME_BYTES_MAX: usize = 1 << 17;
 /// The timeout of a poll while no frame is waiting.
 const IDLE: Duration = Duration::from_secs(1);
 
-/// A thread that carries frames between the two ends of each node's cable. Dropping it ends the
-/// thread, and no frame passes any more.
+/// A thread that forwards frames between each node and the bridge, and applies packet faults.
+/// Dropping it ends the thread, and no frame passes any more.
 #[derive(Debug)]
 pub struct Switch {
     shared: Arc<SwitchState>,
@@ -37,7 +37,7 @@ pub struct Switch {
 #[derive(Debug)]
 struct SwitchState {
     lines: Mutex<Lines>,
-    /// An eventfd that wakes the thread after a change of the lines.
+    /// An eventfd that wakes the switch's thread after a link's faults have changed.
     waker: OwnedFd,
     watcher: OnceLock<PayloadWatcher>,
 }
@@ -56,7 +56,7 @@ impl std::fmt::Debug for PayloadWatcher {
 #[derive(Debug, Default)]
 struct Lines {
     lines: BTreeMap<Pair, Line>,
-    /// Whether a line's treatment has changed since the thread last looked.
+    /// Whether a link's faults have changed since the switch's thread last looked.
     changed: bool,
     /// Why the thread has ended. Setting this also tells it to end.
     ended: Option<String>,
@@ -68,14 +68,15 @@ struct Cable {
     bridge: Port,
 }
 
-/// A frame on its way to the bridge. Those that come out at the same time keep their order.
+/// A frame that waits for its arrival time. Frames that are due at the same time keep their order.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct DelayedFrame {
     arrival: Instant,
     number: u64,
     cable: usize,
     pair: Pair,
-    /// The generation of the line's treatment when the frame came.
+    /// The version of the link's faults when the frame came. A newer version releases the frame at
+    /// once.
     generation: u64,
     frame: Vec<u8>,
 }
@@ -156,7 +157,8 @@ impl Switch {
         line.map(|line| line.arrivals).unwrap_or_default()
     }
 
-    /// From now on tells each TCP or UDP payload that a node sends, and its ends.
+    /// From now on calls `watcher` with the source, destination and payload of each TCP or UDP
+    /// packet that a node sends.
     pub(crate) fn watch(&self, watcher: impl Fn(Pair, &[u8]) + Send + Sync + 'static) {
         self.shared
             .watcher
@@ -279,7 +281,8 @@ impl SwitchThread {
         }
         let mut lines = self.shared.lines();
         let line = ends.and_then(|pair| Some((pair, lines.lines.get_mut(&pair)?)));
-        // Whatever is not between two nodes passes: requests for addresses, clients.
+        // Frames that belong to no link between two nodes pass unchanged, such as ARP and clients'
+        // traffic.
         let Some((pair, line)) = line else {
             drop(lines);
             self.cables[cable].bridge.send(frame);
@@ -308,7 +311,7 @@ impl SwitchThread {
         }
     }
 
-    /// Makes the waiting frames due at once whose line's treatment has changed since they came.
+    /// Makes each delayed frame due at once if its link's faults have changed since it came.
     fn release_outdated(&mut self) {
         let mut lines = self.shared.lines();
         if !std::mem::take(&mut lines.changed) {

@@ -34,7 +34,7 @@ impl From<Interface> for InterfacePair {
     }
 }
 
-/// One network of a node.
+/// A node's interface in one container network, and its peers' interfaces there.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Attachment {
     pub(crate) own: Interface,
@@ -42,19 +42,21 @@ pub(crate) struct Attachment {
     pub(crate) peers: Vec<Interface>,
 }
 
-/// A sidecar answers each order, in turn. A peer is named by all its addresses.
+/// A request from the lab to a sidecar, which answers them in order. A peer is named by all its
+/// addresses.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Order {
-    /// The first order: takes over the packets for the peers. The answer is `Connected`.
+    /// The first request: routes the packets for the peers through the sidecar's switch. The answer
+    /// is `Connected`.
     Connect {
         version: u32,
         seed: u64,
         networks: Vec<Attachment>,
     },
-    /// Cuts the links to these addresses, or joins them.
+    /// Cuts the links to these addresses if the flag is true, and otherwise heals them.
     SetCut(Vec<Ipv4Addr>, bool),
     Treat(Vec<Ipv4Addr>, Treatment),
-    /// Sends a number to another sidecar.
+    /// Sends a UDP probe with this number to another sidecar's address.
     Probe(SocketAddr, u64),
     /// Counts the packets to these addresses. The answer is `Counted`.
     Count(Vec<Ipv4Addr>),
@@ -78,13 +80,13 @@ pub(crate) enum Outcome {
     Listeners(Vec<SocketAddr>),
 }
 
-/// A line of a sidecar.
+/// A message from a sidecar to the lab.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum SidecarReport {
     Answer(Result<Outcome, String>),
     /// A probe has arrived.
     Heard(u64),
-    /// The node has sent so many bytes to this address, and these are the first of them.
+    /// The node has sent a payload: its destination, its length, and its first bytes.
     Sent(Ipv4Addr, usize, Vec<u8>),
 }
 

@@ -1,6 +1,6 @@
 //! Carries out the lab's orders inside a container's network namespace.
 //!
-//! Each peer gets a route through a cable of the sidecar's own. The switch reads the frames at the
+//! The sidecar routes each peer through a veth pair. The packet switch reads the frames at the
 //! other end, and sends them on through the container's device. They already have the hardware
 //! addresses of that device and of the peer. All other packets take their usual way.
 
@@ -25,7 +25,8 @@ const DEVICES: &str = "/sys/class/net";
 /// If the orders cannot be read.
 pub fn serve(orders: impl BufRead, output: impl Write + Send + 'static) -> io::Result<()> {
     let (reports, queue) = mpsc::channel();
-    // The switch must not wait for a lab that reads slowly.
+    // A separate thread writes the reports, so that a lab that reads slowly does not block the
+    // packet switch.
     thread::Builder::new().spawn(move || write_all(&queue, output))?;
     let mut sidecar = None;
     for line in orders.lines() {
@@ -135,19 +136,21 @@ impl Sidecar {
     }
 }
 
-/// The end that the routes lead to, and the end that the switch reads.
+/// The device names of a veth pair: the end that the routes lead to, and the end that the packet
+/// switch reads.
 fn cable_ends(number: usize) -> (String, String) {
     (format!("testimony{number}"), format!("testimony{number}s"))
 }
 
-/// Returns the devices between which the switch carries the frames of one network.
+/// Creates the veth pair for one container network. Returns the devices between which the packet
+/// switch forwards.
 fn lay_cable(links: &Netlink, number: usize, network: &Attachment) -> io::Result<(String, String)> {
     let hardware = network.own.hardware;
     let (routed, switched) = cable_ends(number);
     let device = device_with(hardware)?;
     let mtu = number_of(&device, "mtu")?;
     let here = File::open("/proc/self/ns/net")?;
-    // The kernel chooses the indices.
+    // With an interface index of 0, the kernel chooses one.
     links.add_cable(
         &Device::new(&routed, 0),
         None,

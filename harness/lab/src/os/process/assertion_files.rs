@@ -8,20 +8,20 @@ use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-/// The variable in which the SDKs look for the path.
+/// The environment variable that tells an Antithesis SDK where to write assertions.
 pub(crate) const VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 
-/// The folder of these files, for a program with its output in `output`.
+/// The folder of the assertion files of a program whose logs are in `output`.
 pub(crate) fn folder(output: &Path) -> PathBuf {
     output.join("assertions")
 }
 
-/// The file of a start, counted from 1.
+/// The assertion file for a program's start with this number, counted from 1.
 pub(crate) fn path(output: &Path, start: u64) -> PathBuf {
     folder(output).join(format!("{start}.jsonl"))
 }
 
-/// Makes the file of a start, and returns its absolute path.
+/// Creates the assertion file for one start of a program, and returns its absolute path.
 pub(crate) fn create(output: &Path, start: u64) -> io::Result<PathBuf> {
     fs::create_dir_all(folder(output))?;
     let path = std::path::absolute(path(output, start))?;

@@ -28,8 +28,8 @@ pub(crate) struct Child {
     end: ExitWatch,
     exit: Mutex<Option<Exit>>,
     expected_to_end: AtomicBool,
-    /// Whether the process's group outlives it. It is not reaped meanwhile, so that the group's id
-    /// is not reused.
+    /// Whether the process's children are to outlive it. The process is not reaped meanwhile, so
+    /// that its group's id is not reused.
     has_orphans: AtomicBool,
 }
 

@@ -32,7 +32,7 @@ pub struct Entrance {
     /// The node's data folder, if its program refuses to run as root. It then runs as another user,
     /// which owns the folder.
     pub unprivileged: Option<PathBuf>,
-    /// Whether standard input leads to the supervisor that decides on the node's saves.
+    /// Whether standard input is a socket to the supervisor that intercepts the node's syncs.
     pub announce_saves: bool,
 }
 
@@ -57,7 +57,8 @@ impl Entrance {
     }
 }
 
-/// The stand-in for a network namespace's path in the box, which has hosts instead.
+/// Encodes a host number of the virtual lab as a path, to pass it where a network namespace's path
+/// is expected.
 pub(crate) fn path_of_host(host: Host) -> PathBuf {
     host.0.to_string().into()
 }

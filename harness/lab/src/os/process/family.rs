@@ -45,7 +45,8 @@ pub(super) fn stop_descendants_at_once(process: u32) -> Vec<u32> {
     let mut patience = EFFECT_DEADLINE;
     let runs = |member| states(member).is_ok_and(|states| states.contains(&'R'));
     search(process, |member| {
-        // A thread that is in `fork` gets its child before it obeys the signal.
+        // Wait until the process no longer runs: a thread in `fork` creates its child before it
+        // obeys SIGSTOP.
         while runs(member) && !patience.is_zero() {
             std::thread::sleep(POLL_INTERVAL);
             patience = patience.saturating_sub(POLL_INTERVAL);

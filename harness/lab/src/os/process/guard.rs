@@ -35,8 +35,8 @@ done
 /// its end.
 #[derive(Debug)]
 pub(crate) struct Guard {
-    /// None in the box, whose processes all end with the harness. A run there would otherwise
-    /// depend on the machine's shell.
+    /// The shell process. `None` in the virtual lab, whose processes all end with the harness, and
+    /// whose runs must not depend on the machine's shell.
     shell: Option<Child>,
     pipe: Mutex<Option<ChildStdin>>,
 }
@@ -66,8 +66,8 @@ impl Guard {
         })
     }
 
-    /// Reaps a node's process that has ended, and kills all that is left of its group: a script may
-    /// have ended before the server that it called. Perhaps waits for its end, without the runtime.
+    /// If a node's process has ended, kills the rest of its group and reaps it: a script may have
+    /// ended before the server that it started. With `wait`, blocks until the process ends.
     pub(super) fn reap_group(
         &self,
         pid: u32,
@@ -103,7 +103,7 @@ impl Guard {
 }
 
 impl Guard {
-    /// Ends the pipe, as the kernel does when the harness is gone.
+    /// Closes the pipe to the shell, which then kills the remaining process groups and exits.
     pub(super) fn shut(&self) {
         let mut pipe = self.pipe.lock().unwrap_or_else(PoisonError::into_inner);
         drop(pipe.take());

@@ -29,7 +29,7 @@ use crate::os::seccomp::announce_saves;
 /// everywhere.
 const NOBODY: u32 = 65_534;
 
-/// Names a process without the danger that its number is given to another one.
+/// A pidfd, which keeps referring to its process even if the pid is reused.
 #[derive(Debug)]
 pub(super) struct Handle(Arc<OwnedFd>);
 
@@ -47,7 +47,8 @@ impl Handle {
         Ok(Handle(Arc::new(opened)))
     }
 
-    /// SIGSTOP. Returns whether the process was still there, so that its number is its own.
+    /// Sends SIGSTOP. Returns whether the process still existed, so that its pid has not been
+    /// reused.
     pub(super) fn stop(&self) -> bool {
         pidfd_send_signal(&self.0, Signal::STOP).is_ok()
     }
@@ -82,7 +83,7 @@ impl Handle {
     }
 }
 
-/// The end of a process, which the kernel tells the runtime of.
+/// A pidfd that is registered with the async runtime, to await the process's exit.
 #[derive(Debug)]
 pub(super) struct ExitWatch(AsyncFd<Arc<OwnedFd>>);
 
@@ -99,7 +100,7 @@ impl ExitWatch {
 
     /// Returns when the process may have ended.
     pub(super) async fn await_possible_exit(&self) -> io::Result<()> {
-        // Readable means ended, and stays so; the guard need not be cleared.
+        // A pidfd stays readable once its process has ended, so the readiness need not be cleared.
         self.0.readable().await.map(drop)
     }
 }
@@ -113,7 +114,7 @@ pub fn sees_processes() -> Result<(), String> {
     }
 }
 
-/// A file of `/proc` of every thread; those that are gone are left out.
+/// Reads `/proc/PID/task/TID/file` for each thread of a process. Skips threads that have ended.
 pub(crate) fn of_threads(process: u32, file: &str) -> io::Result<Vec<String>> {
     let mut texts = Vec::new();
     for thread in fs::read_dir(format!("/proc/{process}/task"))? {
@@ -136,8 +137,8 @@ pub(super) fn states(process: u32) -> io::Result<Vec<char>> {
 
 /// The direct children of a process.
 pub(super) fn children(process: u32) -> io::Result<Vec<u32>> {
-    // The file is there with CONFIG_PROC_CHILDREN only, see proc_tid_children(5). A server that is
-    // the child of a script would go on while its script is paused.
+    // Only kernels with CONFIG_PROC_CHILDREN have this file; see proc_tid_children(5). Without a
+    // fallback, a pause would miss a server that a script has started.
     if Path::new("/proc/thread-self/children").exists() {
         listed_children(process)
     } else {
@@ -180,7 +181,8 @@ pub(super) fn enter(entrance: &Entrance) -> io::Result<()> {
     {
         give_up_root(data)?;
     }
-    // This comes last, because the kernel forgets the request when a process changes its user.
+    // Set the parent-death signal only now, because the kernel clears it when a process changes its
+    // user.
     bind_to_parent(entrance.parent)?;
     if entrance.announce_saves {
         announce_saves()?;

@@ -18,12 +18,15 @@ use testimony_engine::scenario::secrets::Secrets;
 use terminal::{ColourFilter, Terminal};
 
 const PIECE: usize = 1 << 16;
-/// A program may grow its pipe to 1 MiB (`pipe-max-size` in pipe(7)).
+/// How many reads empty a full pipe. A program may grow its pipe to 1 MiB (`pipe-max-size` in
+/// pipe(7)).
 const PIECES_IN_A_PIPE: usize = 16;
-/// A terminal holds some 70 kB on Linux, and hands over at most 4 kB at a time.
+/// How many reads surely empty a terminal. It holds some 70 kB on Linux, and hands over at most 4
+/// kB at a time.
 const PIECES_IN_A_TERMINAL: usize = 256;
 
-/// The copies that are under way. The readers of the files know no processes, only paths.
+/// All output streams that are being copied to files. The list is global, because a log's reader
+/// knows only the file's path.
 static COPIES: Mutex<Vec<Weak<OutputCopy>>> = Mutex::new(Vec::new());
 
 /// A pipe or a terminal, and the thread that copies it to a file until its last writer closes it.
@@ -39,9 +42,9 @@ pub(super) struct OutputCopy {
 #[derive(Debug)]
 struct Destination {
     file: File,
-    /// Only programs at a terminal add colours that a file would not have had.
+    /// Strips colour codes. It is set only for a terminal, where programs add them.
     colours: Option<ColourFilter>,
-    /// The bytes that wait because they may begin a secret.
+    /// The bytes that are not written yet, because they may be the start of a secret to redact.
     waiting: Vec<u8>,
 }
 
@@ -101,7 +104,8 @@ impl OutputCopy {
         thread::Builder::new()
             .name("output".to_owned())
             .spawn(copy)?;
-        // In the box a further read would change the runs of stored plans.
+        // The virtual lab does not register the copy for `catch_up`, whose extra reads would change
+        // the replays of stored plans.
         if !testimony_box::inside::is_inside() {
             let mut copies = copies();
             copies.retain(|copy| copy.strong_count() > 0);
@@ -133,7 +137,8 @@ impl OutputCopy {
 impl Destination {
     /// Takes the next bytes of the output. An empty piece is its end.
     fn write(&mut self, piece: &[u8], secrets: &Secrets) {
-        // The colours go first, because one in the middle of a secret would hide it.
+        // Strip colour codes before redacting, because a code inside a secret would keep it from
+        // matching.
         match &mut self.colours {
             Some(filter) => filter.pass(piece, &mut self.waiting),
             None => self.waiting.extend(piece),
@@ -141,7 +146,8 @@ impl Destination {
         let mut redacted = Vec::new();
         let taken = secrets.redact_stream(&self.waiting, piece.is_empty(), &mut redacted);
         self.waiting.drain(..taken);
-        // On a full disk the program must not wait for its log; the history meets the error.
+        // Ignore a failed write, so that a full disk does not block the program. Writing the
+        // history will report the error.
         let _ = self.file.write_all(&redacted);
     }
 }

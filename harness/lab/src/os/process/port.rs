@@ -17,7 +17,8 @@ pub(crate) struct ReservedPort {
 impl ReservedPort {
     /// Reserves a port of the kernel's choice.
     pub(crate) fn new() -> io::Result<Self> {
-        // Most programs set only `SO_REUSEADDR`, and it serves them as well.
+        // Also set `SO_REUSEADDR`, so that the many programs that set only that option can bind the
+        // port.
         ReservedPort::shared(true)
     }
 

@@ -27,15 +27,15 @@ use super::output::OutputCopy;
 use super::output::terminal::{self, Terminal};
 use super::system::Handle;
 
-/// These have a runtime write line by line without a terminal, as behind a wrapper's pipe. Perl has
-/// no such switch, but runs the text of an option `-M` as the rest of a `use` statement.
+/// Environment variables that make Python and Perl flush each line even to a pipe. Perl has no
+/// variable for that, but runs the text of an option `-M` as the rest of a `use` statement.
 const SWITCHES: [(&str, &str); 2] = [("PYTHONUNBUFFERED", "1"), ("PERL5OPT", "-M5;$|=1")];
 
 /// A command line that starts the program whose `__exec` subcommand calls
 /// [`Entrance::become_node`](crate::Entrance::become_node); normally the path of the harness alone.
 #[derive(Clone, Debug)]
 pub struct Launcher {
-    /// The program.
+    /// The executable that offers the `__exec` subcommand.
     pub program: PathBuf,
     /// Arguments before `__exec`.
     pub args: Vec<OsString>,
@@ -47,17 +47,17 @@ pub(crate) struct Start {
     pub(crate) program: PathBuf,
     pub(crate) args: Vec<OsString>,
     pub(crate) env: Vec<(OsString, OsString)>,
-    /// The network namespace to start it in, if not this one.
+    /// The network namespace to start the process in, if not that of the harness.
     pub(crate) net: Option<PathBuf>,
     /// The data folder of a program that refuses to run as root. Its user must own that folder.
     pub(crate) unprivileged: Option<PathBuf>,
-    /// The socket on which its saves are announced, if a supervisor decides on them.
+    /// The socket to the supervisor that intercepts the process's syncs, if there is one.
     pub(crate) saves: Option<OwnedFd>,
     /// The process's standard output is appended here.
     pub(crate) stdout: PathBuf,
     /// The process's standard error is appended here.
     pub(crate) stderr: PathBuf,
-    /// Whether the process's standard input and output are pipes to the lab instead.
+    /// Whether the process's standard input and output are pipes to the lab.
     pub(crate) talks: bool,
     /// Whether the process has to write line by line, because the run searches its output.
     pub(crate) unbuffered: bool,
@@ -70,7 +70,7 @@ pub(crate) struct Started {
     pub(super) handle: Handle,
     /// Kills what the node leaves behind, if the harness cannot.
     pub(super) guard: Arc<Guard>,
-    /// The pipes and the terminal that its output passes on its way to the files.
+    /// The pipes and the terminal through which the process's output is copied to its log files.
     pub(super) outputs: Vec<Arc<OutputCopy>>,
     /// The pipes to the process, if they were requested.
     pub(crate) pipes: Option<Pipes>,
@@ -83,7 +83,8 @@ pub(crate) struct Pipes {
     pub(crate) stdout: OwnedFd,
 }
 
-/// The thread; when the spawner is dropped, the thread ends and Linux kills what is left.
+/// A handle to the thread that starts all child processes. Dropping it ends the thread, and Linux
+/// then kills the remaining children.
 #[derive(Debug)]
 pub(crate) struct Spawner {
     requests: mpsc::Sender<Request>,
@@ -128,8 +129,8 @@ impl Spawner {
                     .iter()
                     .map(|(name, value)| (name.into(), value.into()));
                 start.env.splice(..0, common);
-                // The caller no longer waits: the run is over, and nothing else would reap the
-                // child.
+                // If the caller no longer waits, the run is over. Kill and reap the child here,
+                // since nothing else would.
                 if let Err(Ok(unwanted)) = answer.send(start.run(&launcher, &guard, &shared)) {
                     unwanted.discard();
                 }
@@ -248,7 +249,8 @@ impl Start {
                 command.env(name, value);
             }
         }
-        // A terminal passes its bytes on in real time, so no run in the box would repeat.
+        // The virtual lab uses no terminal, which passes bytes in real time and would make runs
+        // nondeterministic.
         if testimony_box::inside::is_inside() {
             return None;
         }
@@ -304,8 +306,8 @@ impl Start {
             }
         }
         command.stderr(stderr);
-        // A group of its own: Ctrl-C in the terminal is for the harness, which still has work to
-        // do.
+        // The child gets its own process group, so that Ctrl-C reaches only the harness, which
+        // still has work to do.
         command.process_group(0);
         let mut child = command.spawn()?;
         guard.watch(child.id());

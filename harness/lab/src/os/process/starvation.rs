@@ -10,7 +10,7 @@ use super::system::states;
 /// A node is starved if its threads together wait for a processor for over `1 / PARTS` of the time.
 const PARTS: u32 = 4;
 
-/// The scheduler's accounts of a node's threads at one moment.
+/// The scheduler's statistics of a node's threads at one moment.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CpuTimes {
     /// How long each thread has run, and has waited for a processor, in nanoseconds. Only Linux
@@ -27,7 +27,7 @@ struct ThreadTimes {
 }
 
 impl CpuTimes {
-    /// The accounts of these processes and their descendants.
+    /// Reads the scheduler's statistics of these processes and their descendants.
     pub(crate) fn of(processes: &[u32]) -> Self {
         let mut times = CpuTimes::default();
         let family = |process: &u32| descendants(*process).into_iter().chain([*process]);
@@ -51,7 +51,8 @@ impl CpuTimes {
     /// Whether the node was starved in the `span` since `before`. A node that computes all the
     /// time on an idle machine is not: it may be in an endless loop.
     pub(crate) fn show_starvation(&self, before: Option<&CpuTimes>, span: Duration) -> bool {
-        // A thread waits for a disk, or something other than the lab has stopped it.
+        // The node is starved if a thread waits for a disk, or something other than the lab has
+        // stopped it.
         if self
             .states
             .iter()
@@ -69,7 +70,8 @@ impl CpuTimes {
             ran += now.ran.saturating_sub(then.ran);
             waited += now.waited.saturating_sub(then.waited);
         }
-        // The kernel adds a wait only when it ends.
+        // The kernel counts a wait for a processor only when it ends, so also look for a runnable
+        // thread that has not run.
         let still_waits = ran == 0 && self.states.contains(&'R');
         still_waits || Duration::from_nanos(waited) * PARTS > span
     }

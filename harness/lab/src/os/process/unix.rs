@@ -18,7 +18,7 @@ use super::{Exit, family, needs_linux};
 /// How often a process is polled for its exit.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// A child by its number, which is its own until it is reaped.
+/// Refers to a child by its pid, which is not reused until the child is reaped.
 #[derive(Debug)]
 pub(super) struct Handle {
     number: u32,

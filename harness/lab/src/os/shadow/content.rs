@@ -11,15 +11,17 @@ use std::path::Path;
 use super::pages::{CHUNK, ChangedPage, Pages};
 use super::status::{Scope, Status, Written};
 
-/// A file of so many pages is always compared whole.
+/// A sync always compares all pages of a file that has at most this many.
 const SMALL: u64 = 64;
-/// A file counts as a log after so many syncs in a row that continued the previous one.
+/// After this many syncs in a row whose changes continue those of the previous one, a file counts
+/// as an append-only log.
 const STREAK: u32 = 2;
 
 #[derive(Debug, Default)]
 pub(super) struct Content {
     pub(super) durable: Pages,
-    /// The durable pages under the rule `bare-renames`, if ext4 may have saved more.
+    /// The pages that survive a power loss under the disk rule `bare-renames`, if ext4 may have
+    /// flushed more without a sync.
     pub(super) bare: Option<Pages>,
     pub(super) status: Status,
     /// The last page that a sync changed.
@@ -42,21 +44,24 @@ impl Content {
     ) -> io::Result<bool> {
         let written = self.compare_cheaply(file, seen.len())?;
         let commits = self.status.sync(seen, written, scope);
-        // Only the content shows a first write to preallocated space, also far from the tip.
+        // A first write to preallocated space commits the journal. Only the content shows it, so
+        // compare the pages that the sync skipped too.
         if matters && !commits && self.status.is_preallocated {
             return Ok(self.compare_rest(file)? == Written::Zeros);
         }
         Ok(commits)
     }
 
-    /// Makes the present content durable as part of a commit, and leaves no page in doubt.
+    /// Makes the file's present content durable as part of a journal commit, and compares every
+    /// page.
     pub(super) fn save(&mut self, file: &File) -> io::Result<()> {
         let seen = file.metadata()?;
         self.status.settle(&seen);
         self.compare_all(file, seen.len()).map(drop)
     }
 
-    /// Takes the pages in doubt as they are now: the last sync may have covered them.
+    /// Counts the pages that the last sync did not compare as durable in their present state, since
+    /// that sync may have covered them.
     pub(super) fn resolve_doubt(&mut self, file: &File) -> io::Result<()> {
         self.compare_rest(file).map(drop)
     }
@@ -109,7 +114,8 @@ impl Content {
         if let (Some(first), Some(last)) = (changed.first(), changed.last()) {
             let first = first.number;
             let last = last.number;
-            // A log's changes begin at its tip or later, and lie close together.
+            // The file looks like a log if the changed pages lie close together, and none is before
+            // the previous sync's last change.
             let continues = first >= self.tip && last - first < 2 * changed.len() as u64;
             self.streak = if continues {
                 STREAK.min(self.streak + 1)
@@ -121,7 +127,8 @@ impl Content {
         Ok(written(&changed))
     }
 
-    /// Compares the pages in doubt.
+    /// Updates the durable pages that the last sync did not compare, and returns what kind of write
+    /// it found there.
     fn compare_rest(&mut self, file: &File) -> io::Result<Written> {
         let Some(window) = self.window.take() else {
             return Ok(Written::Nothing);

@@ -1,8 +1,9 @@
 //! The rules by which a folder's changes become durable, and the loss of the rest.
 //!
-//! They are those of ext4 with its default options `data=ordered`, `auto_da_alloc` and `commit=5`
-//! (ext4(5)). Strict POSIX would accuse Redis, NATS and etcd, which rely on them. Its rules are
-//! therefore optional, and are applied on top, so that the shadow can tell what each one changed.
+//! The durability rules are those of ext4 with its default options `data=ordered`, `auto_da_alloc`
+//! and `commit=5` (ext4(5)). Redis, NATS and etcd rely on them, and would fail under strict POSIX.
+//! The stricter rules are therefore optional, and are applied on top, so that the shadow can tell
+//! what each one changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -29,10 +30,12 @@ const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 /// No page stays dirty for longer: the default of `vm.dirty_expire_centisecs`.
 const DIRTY_EXPIRY: Duration = Duration::from_secs(30);
 
-/// A call that a program is about to make. Any path that leads to the file will do.
+/// A system call that affects durability, reported just before it runs. Any path that leads to the
+/// file will do.
 #[derive(Debug)]
 pub(crate) enum Notice {
-    /// Syncs a file or a folder. The supervisor has looked it up, which is a good part of the cost.
+    /// Syncs a file or a folder. The supervisor passes on the metadata that it has read, to save a
+    /// costly second lookup.
     Sync(PathBuf, Metadata, Scope),
     /// Syncs the file system.
     SyncAll,
@@ -51,9 +54,9 @@ pub(crate) enum Notice {
 /// The effect of a power loss on a folder.
 #[derive(Debug)]
 pub struct Loss {
-    /// The folder as its programs left it.
+    /// The folder just before the power loss, with its unsynced changes.
     pub before: Image,
-    /// The folder as the disk had it.
+    /// The folder after the power loss, with only the changes that reached the disk.
     pub after: Image,
     /// What the loss has removed.
     pub forgotten: Forgotten,
@@ -78,13 +81,13 @@ pub(crate) struct Shadow {
     effects: Effects,
     journal: FileSystemJournal,
     folder_syncs: FolderSyncs,
-    /// Files that are being cut, as they were before. A notice precedes its call, so another
-    /// thread's sync may come between the two.
+    /// Files that are being truncated or hole-punched, with their earlier size and ctime. A call is
+    /// reported before it runs, so another thread's sync may come in between.
     cut: BTreeMap<Id, Stamp>,
     /// Files that are being extended, with their new sizes.
     extended: BTreeMap<Id, u64>,
     write_through: BTreeMap<Id, Scope>,
-    /// Write-through files that are being created.
+    /// Paths that are being opened with `O_SYNC` or `O_DSYNC`, and do not exist yet.
     awaited: BTreeMap<PathBuf, Scope>,
     /// How many pages the shadow holds in memory.
     held: usize,
@@ -98,7 +101,8 @@ impl Shadow {
         Shadow::sharing(&folder.canonicalize()?, rules, &Image::default())
     }
 
-    /// Like [`Self::of`], but shares the pages that `image` already has.
+    /// Models a folder whose present state is durable. To save memory, it shares the pages that
+    /// `image` already has.
     fn sharing(folder: &Path, rules: DiskRules, image: &Image) -> io::Result<Self> {
         let mut journal = FileSystemJournal::new(folder)?;
         journal.commit()?;
@@ -106,7 +110,8 @@ impl Shadow {
             if let Some(inode) = journal.inodes.get_mut(&id) {
                 let entry = image.entries.get(&path);
                 inode.content.durable = entry.map(|entry| entry.pages.clone()).unwrap_or_default();
-                // Nothing tells how a file that was there before the shadow got its zeros.
+                // The zeros in a file that existed before tracking began may be preallocated space,
+                // so assume that they are.
                 inode.content.status.is_preallocated =
                     entry.is_none_or(|entry| entry.is_preallocated);
             }
@@ -129,7 +134,8 @@ impl Shadow {
         Ok(shadow)
     }
 
-    /// Follows a call. After an error the shadow is incomplete, and must not be put back.
+    /// Updates the durable state for a system call that is about to run. After an error that state
+    /// is incomplete, and must not be written to the folder.
     pub(crate) fn note(&mut self, notice: &Notice) -> io::Result<()> {
         if self.journal.is_crowded() {
             self.commit()?;
@@ -162,7 +168,8 @@ impl Shadow {
                 self.cut(path, None)
             }
             Notice::Name { from, to } => {
-                // Earlier writes to these files must not seem to have committed the new name.
+                // First account for earlier writes to `O_SYNC` and `O_DSYNC` files, so that they do
+                // not seem to have committed the new name.
                 self.sync_write_through(Status::has_changed)?;
                 for seen in [from, to].into_iter().flat_map(fs::metadata) {
                     self.with_status(id(&seen), |status| status.is_dirty = true);
@@ -179,8 +186,9 @@ impl Shadow {
         }
     }
 
-    /// Follows the sync of a file that is about to fail. The pages that it drops are gone from the
-    /// file at once: Linux marks them clean, and may then evict them at any time.
+    /// Under the rule `failed-syncs`, drops the unsynced pages of a file whose sync is about to
+    /// fail. They leave the file at once: Linux marks them clean, and may then evict them at any
+    /// time.
     pub(crate) fn fail_sync(&mut self, path: &Path, seen: &Metadata) -> io::Result<()> {
         if !self.rules.has(DiskRule::FailedSyncs) {
             return Ok(());
@@ -226,8 +234,9 @@ impl Shadow {
         Ok(())
     }
 
-    /// Works out a power loss in which `written_back` in a hundred unsynced pages survive. No
-    /// program may use the folder any more. The folder is unchanged until [`Self::put_back`].
+    /// Computes the result of a power loss in which `written_back` percent of the unsynced pages
+    /// survive. No program may use the folder any more. The folder is unchanged until
+    /// [`Self::put_back`].
     pub(crate) fn lose(&mut self, written_back: u32, chance: &mut Chance) -> io::Result<Loss> {
         self.find_awaited()?;
         let writes_through = !self.write_through.is_empty();
@@ -244,7 +253,8 @@ impl Shadow {
             self.blame(DiskRule::FolderSyncs, undone);
         }
         self.strip_replaced(&mut after);
-        // Once everything counts as synced, the image is the folder as its programs left it.
+        // Count everything as synced, so that the next image shows the folder as it was before the
+        // power loss.
         self.sync_all()?;
         let before = self.image(Names::Committed)?;
         if written_back > 0 {
@@ -279,12 +289,14 @@ impl Shadow {
         }
     }
 
-    /// ext4 writes a file that replaces another before it commits the rename.
+    /// Notes that the file at `path` is being renamed over another. Its content becomes durable
+    /// with the next commit, because ext4 writes it before the rename.
     fn replace_with(&mut self, path: &Path) -> io::Result<()> {
         let Some(file) = self.journal.file(path)? else {
             return Ok(());
         };
-        // A file that is ordered already may have been synced while it had no name.
+        // Skip a file whose content is already due at the next commit: it may have been synced
+        // while it had no name.
         if self.journal.ordered.insert(file) && self.rules.has(DiskRule::BareRenames) {
             self.update(file, Content::resolve_doubt)?;
             self.with_content(file, |content| {
@@ -336,7 +348,8 @@ impl Shadow {
     /// Makes a file's content durable, and commits the journal if ext4 would.
     fn sync_file(&mut self, file: Id, seen: &Metadata, scope: Scope) -> io::Result<()> {
         self.with_content(file, |content| content.bare = None);
-        // A file without a durable name is new, or lies outside where the shadow knows too little.
+        // Assume a commit for a file without a durable name: it is new, or lies outside the tracked
+        // folder.
         let is_named = self
             .journal
             .inodes
@@ -359,7 +372,8 @@ impl Shadow {
         Ok(())
     }
 
-    /// The lab does not see the writes to these files, and follows them as one sync afterwards.
+    /// Counts the `wanted` files that are open with `O_SYNC` or `O_DSYNC` as synced now. The lab
+    /// does not see their single writes.
     fn sync_write_through(&mut self, wanted: fn(&Status, &Metadata) -> bool) -> io::Result<()> {
         let mut files = self.write_through_files(wanted)?.into_iter();
         files.try_for_each(|(file, seen, scope)| self.sync_file(file, &seen, scope))
@@ -402,7 +416,8 @@ impl Shadow {
         if self.journal.commit()? {
             self.held = held(&self.journal);
             self.folder_syncs.adopt(&mut self.journal);
-            // Their writes so far need no later commit, which would take later names with it.
+            // Count the writes so far to `O_SYNC` and `O_DSYNC` files as part of this commit. A
+            // later commit for them would also make later names durable.
             for (file, seen, _) in self.write_through_files(Status::has_changed)? {
                 self.update(file, |content, file| {
                     content.sync(file, &seen, Scope::Inode, false)
@@ -412,7 +427,8 @@ impl Shadow {
         for (file, before) in take(&mut self.cut) {
             if self.stamp(file) == Some(before) {
                 self.cut.insert(file, before);
-                // The call may have failed.
+                // The file is unchanged, so its truncation may have failed. A power loss must then
+                // not empty it.
                 self.with_content(file, |content| content.bare = None);
             }
             self.update(file, Content::save)?;
@@ -434,6 +450,8 @@ impl Shadow {
         Ok(())
     }
 
+    /// If the file is about to grow to `size`, notes the new size for the next journal commit, and
+    /// marks the file as preallocated.
     fn extend(&mut self, path: &Path, size: u64) -> io::Result<()> {
         if let Some(file) = self.journal.file(path)?
             && self.stamp(file).is_some_and(|stamp| stamp.size < size)
@@ -461,7 +479,8 @@ impl Shadow {
         }
     }
 
-    /// A file is about to lose its bytes from `size` on, or some range of them.
+    /// Notes that a file is about to be truncated to `size`, or with `None` to lose a range. The
+    /// next journal commit makes that durable.
     fn cut(&mut self, path: &Path, size: Option<u64>) -> io::Result<()> {
         let Some(file) = self.journal.file(path)? else {
             return Ok(());
@@ -542,7 +561,8 @@ impl Shadow {
         Ok(image)
     }
 
-    /// Some files outside the folder that the programs meant to keep.
+    /// The paths of a few files that the programs meant to make durable, but that lie outside the
+    /// tracked folder.
     fn outside(&self) -> Vec<String> {
         let strays = self
             .journal

@@ -1,6 +1,7 @@
 //! The rule `folder-syncs`: which folders the sync of one folder makes durable.
 //!
-//! Only that folder, with two exceptions that keep the result a state that a disk may be left in.
+//! A sync makes only its own folder's entries durable. Two exceptions keep the result realistic:
+//! folders between which a file has moved, and folders that were synced before they were moved in.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -13,7 +14,7 @@ pub(super) struct FolderSyncs {
     /// Folders between which a file has moved. A rename is atomic, so they are synced together;
     /// otherwise the file could end up in both or in neither.
     tied: BTreeSet<(Id, Id)>,
-    /// Folders that were synced outside the shadowed one, and may be moved into it.
+    /// Folders that were synced outside the node's data folder, and may be moved into it.
     outside: BTreeSet<Id>,
 }
 
@@ -26,7 +27,8 @@ impl FolderSyncs {
         }
     }
 
-    /// Follows the sync of a folder. The journal has just been committed.
+    /// Marks a folder's entries as synced, and those of all folders that renames tie to it. The
+    /// journal has just been committed.
     pub(super) fn sync(&mut self, folder: Id, journal: &mut FileSystemJournal) {
         let mut waiting = vec![folder];
         let mut seen = BTreeSet::new();
@@ -42,7 +44,8 @@ impl FolderSyncs {
         }
     }
 
-    /// Follows a commit, which may have found folders that were synced outside.
+    /// After a journal commit, marks as synced the folders that were synced outside the data folder
+    /// and have moved into it.
     pub(super) fn adopt(&mut self, journal: &mut FileSystemJournal) {
         self.outside.retain(|folder| !journal.sync_entries(*folder));
     }

@@ -11,7 +11,7 @@ use testimony_engine::power::Forgotten;
 
 use super::pages::Pages;
 
-/// How many files a report names.
+/// The most files that the report of a power loss lists by name.
 pub(super) const NAMED_MAX: usize = 3;
 
 /// A device and an inode number.
@@ -90,9 +90,10 @@ impl Image {
         Ok(())
     }
 
-    /// Takes `percent` in a hundred of the changed pages from an image with the same names.
+    /// Simulates write-back before a power loss: takes a random `percent` percent of the changed
+    /// pages from `newer`, which has the same names.
     pub(super) fn write_back(&mut self, newer: &Image, percent: u32, chance: &mut Chance) {
-        // Hard links share the result.
+        // Remember the pages by inode, so that all hard links to a file get the same content.
         let mut mixed = BTreeMap::new();
         for (path, entry) in &mut self.entries {
             if let Some(newer) = newer.entries.get(path) {

@@ -16,11 +16,12 @@ use rustix::io::Errno;
 use super::content::Content;
 use super::image::{Id, id};
 
-/// How often a commit reads folders again that change meanwhile.
+/// The most times that one commit rescans folders that change while it reads them.
 const ROUNDS_MAX: usize = 100;
 /// How many files without a name in the folder are remembered.
 const STRAYS_MAX: usize = 1_024;
-/// A file that arrives with content this old, in seconds, was written back elsewhere.
+/// If a newly found file's mtime is over this many seconds before its ctime, the kernel has already
+/// written its content back.
 const AGED: i64 = 30;
 
 /// A file, folder or symbolic link. It stays open, so no other file gets its number.
@@ -29,9 +30,9 @@ pub(super) struct Inode {
     pub(super) file: File,
     pub(super) is_file: bool,
     pub(super) content: Content,
-    /// Whether a durable name leads to it.
+    /// Whether a committed directory entry leads to this inode.
     pub(super) is_named: bool,
-    /// The durable entries, if it is a folder.
+    /// The committed directory entries, if this inode is a folder.
     entries: Vec<(OsString, Id)>,
     /// A folder's entries at its own last sync. Only the rule `folder-syncs` keeps them.
     synced_entries: Vec<(OsString, Id)>,
@@ -82,7 +83,8 @@ impl FileSystemJournal {
         if self.dirty.is_empty() {
             return Ok(false);
         }
-        // A file that moves between two folders during the reading would be in both or in neither.
+        // Rescan until no folder changes. A file that moves between two folders during a scan would
+        // be in both or in neither.
         for _ in 0..ROUNDS_MAX {
             for folder in take(&mut self.dirty) {
                 self.scan(folder)?;
@@ -116,13 +118,15 @@ impl FileSystemJournal {
         }
         match self.track(path, seen) {
             Ok(file) => {
-                // The path may have come to mean a known file since it was looked up.
+                // Since it was looked up, the path may have been replaced by a tracked file that
+                // has a name.
                 if !self.inodes[&file].is_named {
                     self.strays.push_back(file);
                 }
                 Ok(Some(file))
             }
-            // If an unreadable file is inside the folder, the next commit fails.
+            // Ignore a file that is gone or unreadable. If an unreadable file is inside the folder,
+            // the next commit fails.
             Err(error)
                 if matches!(
                     error.kind(),
@@ -160,7 +164,7 @@ impl FileSystemJournal {
         self.ordered.retain(|file| self.inodes.contains_key(file));
     }
 
-    /// Adds a file to [`ordered`](Self::ordered) when a writer next closes it.
+    /// Watches a file, so that the first commit after a writer closes it makes its content durable.
     pub(super) fn order_on_close(&mut self, file: Id) -> io::Result<()> {
         self.watch(file, WatchFlags::CLOSE_WRITE | WatchFlags::ONESHOT)
     }
@@ -192,6 +196,8 @@ impl FileSystemJournal {
         paths.split_off(1)
     }
 
+    /// Opens an inode and starts tracking it, unless it is known. A folder is watched for changes,
+    /// and scanned at the next commit.
     fn track(&mut self, path: &Path, seen: &Metadata) -> io::Result<Id> {
         if self.inodes.contains_key(&id(seen)) {
             return Ok(id(seen));

@@ -21,7 +21,7 @@ const CHUNK_LEN: usize = 8 * PAGE_LEN;
 const PAGES_MAX: usize = 1 << 19;
 static ZEROS: [u8; PAGE_LEN] = [0; PAGE_LEN];
 
-/// A page that differed from the file's.
+/// A page whose copy in memory differed from the file.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ChangedPage {
     pub(super) number: u64,
@@ -45,7 +45,7 @@ impl Pages {
         self.size.div_ceil(PAGE)
     }
 
-    /// How many pages take room.
+    /// How many pages are held in memory. Pages of zeros are not.
     pub(super) fn held(&self) -> usize {
         self.pages.len()
     }
@@ -121,8 +121,9 @@ impl Pages {
         Ok(changed)
     }
 
-    /// Takes `percent` in a hundred of the changed pages from `newer`. A file grows by a prefix of
-    /// its new pages only, since ext4 writes data before the size that covers them.
+    /// Simulates write-back: takes a random `percent` percent of the changed pages from `newer`. A
+    /// file grows by a prefix of its new pages only, since ext4 writes data before the size that
+    /// covers them.
     pub(super) fn write_back(&mut self, newer: &Pages, percent: u32, chance: &mut Chance) {
         let mut grown_from = u64::MAX;
         if newer.size > self.size && chance.percent(percent) {
@@ -207,7 +208,7 @@ impl Pages {
     }
 }
 
-/// Refuses more pages than a shadow holds.
+/// Fails if a folder has more pages than the lab keeps in memory.
 pub(super) fn fits(pages: usize) -> io::Result<()> {
     if pages <= PAGES_MAX {
         Ok(())

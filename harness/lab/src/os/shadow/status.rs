@@ -5,8 +5,8 @@
 //! that the data depend on (`i_datasync_tid`), such as a new size: see `ext4_do_update_inode` in
 //! fs/ext4/inode.c. The first write to a hole or to preallocated space counts as well.
 //!
-//! The journal may also commit at any other time. So a commit too many leaves a state that ext4 may
-//! leave, and a commit too few does not: every doubt ends in a commit.
+//! The journal may also commit at any other time. So an extra commit gives a state that ext4 may
+//! leave, and a missed commit does not. In doubt, the model commits.
 
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt;
@@ -14,7 +14,8 @@ use std::os::unix::fs::MetadataExt;
 /// The part of a file that a sync makes durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Scope {
-    /// The content, and what it takes to read it: `fdatasync`, `msync` and `O_DSYNC`.
+    /// The file's content and the metadata needed to read it, as with `fdatasync`, `msync` and
+    /// `O_DSYNC`.
     Data,
     /// The whole inode: `fsync` and `O_SYNC`.
     Inode,
@@ -26,7 +27,7 @@ pub(super) enum Written {
     Nothing,
     /// Pages that had content have changed.
     Over,
-    /// A page of zeros has changed, which may have had no written block.
+    /// A page of zeros has changed. It may have been a hole or preallocated space.
     Zeros,
 }
 
@@ -68,8 +69,8 @@ pub(super) struct Status {
 }
 
 impl Status {
-    /// The file has been written back, and the journal committed. It stays dirty, since the rename
-    /// that made it so may not have been carried out yet.
+    /// Records the inode's fields after a write-back and a journal commit. `is_dirty` stays set,
+    /// since the rename that set it may not have run yet.
     pub(super) fn settle(&mut self, seen: &Metadata) {
         self.synced = Some(Fields::of(seen));
     }
@@ -78,14 +79,15 @@ impl Status {
         self.synced != Some(Fields::of(seen))
     }
 
-    /// Follows a sync, and returns whether it commits.
+    /// Records a sync of the file, and returns whether ext4 would commit its journal for it.
     pub(super) fn sync(&mut self, seen: &Metadata, written: Written, scope: Scope) -> bool {
         let now = Fields::of(seen);
         let Some(before) = self.synced.replace(now) else {
             return true;
         };
         let may_fill = match written {
-            // A program may have written zeros.
+            // No page differs, but a new mtime may mean that the program wrote zeros into
+            // preallocated space.
             Written::Nothing => now.modified != before.modified,
             Written::Over => false,
             Written::Zeros => true,

@@ -93,7 +93,8 @@ impl Running {
             let ended = tokio::time::timeout(SIZE_INTERVAL, self.0.ended()).await;
             if fs::metadata(output).is_ok_and(|metadata| metadata.len() > mebibytes << 20) {
                 drop(self);
-                // A command may flood again at each injection, which must not fill the disk.
+                // Truncate the output to 1 MiB, so that a command that floods at each injection
+                // does not fill the disk.
                 let _ = fs::File::options()
                     .write(true)
                     .open(output)
@@ -114,7 +115,8 @@ impl Drop for Running {
         if self.0.has_ended() {
             return;
         }
-        // Each command leads a group of its own, so this reaches what it has started, too.
+        // Each command leads its own process group, so killing the group also kills the command's
+        // children.
         let group = i32::try_from(self.0.pid()).ok().and_then(Pid::from_raw);
         if let Some(group) = group {
             let _ = kill_process_group(group, Signal::KILL);

@@ -90,7 +90,8 @@ impl ClientProcess {
 
 impl Conversation for ClientProcess {
     fn send(&self, line: String) {
-        // A program that has stopped reading shows as dead or silent on its output.
+        // Ignore a failed send: if the program has stopped reading, the reader of its output
+        // notices its exit or silence.
         let _ = self.input.send(line + "\n");
     }
 
@@ -99,7 +100,8 @@ impl Conversation for ClientProcess {
             let ClientOutput { output, copy } = &mut *self.output.lock().await;
             let mut line = Vec::new();
             let read = output.take(LINE_MAX).read_until(b'\n', &mut line).await;
-            // The copies only help with debugging, so a full disk need not end the run here.
+            // The copy of the output only helps with debugging, so a failure to write it does not
+            // end the run.
             let mut redacted = Vec::new();
             self.secrets.redact_stream(&line, true, &mut redacted);
             let _ = copy.write_all(&redacted);

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use crate::lab::Lab;
 
-/// The requests that are under way. Dropping it ends them.
+/// The pending requests to add removed nodes back to the cluster. Dropping this cancels them.
 #[derive(Default)]
 pub(super) struct MemberRequests {
     answers: JoinSet<MemberAnswer>,
@@ -22,8 +22,8 @@ struct MemberAnswer {
 }
 
 impl MemberRequests {
-    /// Hands the answers to the monitor, and makes the requests that it wants. Each may take the
-    /// `limit`.
+    /// Reports finished requests to add a member to the monitor, and starts those that it asks for.
+    /// Each times out after `limit`.
     pub(super) fn look(
         &mut self,
         now: Nanos,

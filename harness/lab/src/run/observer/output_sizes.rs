@@ -8,8 +8,8 @@ use testimony_engine::{Nanos, NodeName, OutputSizes};
 use crate::recording::folder::Folder;
 use crate::run::logs::OutputFile;
 
-/// The file of sizes, and each node's output files with their last sizes. Quotes are a courtesy, so
-/// no error here ends a run.
+/// Records the sizes of the nodes' logs over time. Reports use them only to quote log lines, so no
+/// error here ends a run.
 pub(super) struct OutputWatch {
     file: Option<File>,
     nodes: Vec<NodeOutput>,

@@ -15,9 +15,10 @@ use crate::lab::error::LabError;
 use crate::os::process::{assertion_files, secrets_of};
 use crate::recording::folder::Folder;
 
-/// The most that one start of a program may write, in MiB.
+/// The largest assertion file that one start of a program may write, in MiB.
 const FILE_MAX: u64 = 64;
-/// So many of a node's latest files stay open, since a node may consist of several programs.
+/// How many of a node's latest assertion files stay open. A node may consist of several programs,
+/// each with a file.
 const OPEN_MAX: usize = 4;
 
 pub(in crate::run) struct AssertionWatch {
@@ -25,16 +26,17 @@ pub(in crate::run) struct AssertionWatch {
     seen: Assertions,
     secrets: Secrets,
     summary: PathBuf,
-    /// Whether any program has written a line, as an SDK does when it starts.
+    /// Whether any program has written to its assertion file, as an Antithesis SDK does when it
+    /// starts.
     has_sdk: bool,
     last_met_by_test: Option<Nanos>,
 }
 
-/// A node or another program, with the files of its latest starts.
+/// A node or another program, with the assertion files of its latest starts.
 struct AssertingProgram {
     name: String,
     node: Option<NodeName>,
-    /// Whether this is the workload program or the check.
+    /// Whether this is one of the user's test programs: the workload program or the final check.
     is_of_test: bool,
     output: PathBuf,
     starts: u64,
@@ -110,8 +112,8 @@ impl AssertionWatch {
         }
     }
 
-    /// Reads the lines that had no end, and writes down which assertions were met. The programs
-    /// have ended.
+    /// Reads the last, unterminated assertion lines, and writes the summary of all assertions. The
+    /// programs must have ended.
     pub(in crate::run) fn finish(
         &mut self,
         now: Nanos,
@@ -167,7 +169,7 @@ impl AssertingProgram {
         all
     }
 
-    /// The lines that had no end when the run was over. What follows them does not count, since
+    /// The lines that still lacked a newline when the run was over. Later lines do not count, since
     /// the lab was stopping the programs by then.
     fn last_lines(&mut self) -> Result<String, String> {
         self.files
@@ -200,8 +202,8 @@ impl AssertingProgram {
 }
 
 impl AssertionFile {
-    /// The line that had no end at the last look, as far as it was written. One that is torn cannot
-    /// be read, and so breaks the run: it may be that of a failed assertion.
+    /// The line that lacked its newline at the last read, as far as it is written now. A torn line
+    /// is returned too, and then breaks the run, because it may be a failed assertion.
     fn last_line(&mut self) -> Result<String, String> {
         if self.rest.is_empty() {
             return Ok(String::new());

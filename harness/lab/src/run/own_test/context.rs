@@ -25,7 +25,8 @@ pub(crate) struct TestContext {
 }
 
 impl TestContext {
-    /// `None` if the plan has no fault or program of the user's. It shares the target's `shell`.
+    /// Builds the context for the user's own faults and programs, or returns `None` if the plan has
+    /// none. Reuses the target's `shell`, if there is one.
     pub(crate) fn of(
         plan: &RunSpec,
         lab: &Arc<dyn Lab>,

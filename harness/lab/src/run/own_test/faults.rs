@@ -70,7 +70,8 @@ struct DeclaredInjection {
     limit: Duration,
     /// Why the fault or its heal has not been verified yet.
     trouble: String,
-    /// Present while the node restarts after the exit that has verified the fault.
+    /// The note that the node has exited, which verified the fault. It is set while the injection
+    /// waits for the restart.
     exit_note: Option<String>,
 }
 
@@ -140,7 +141,8 @@ impl DeclaredInjection {
     async fn apply(&mut self) -> Seen {
         self.trouble = "`inject` did not end".to_owned();
         let injected = self.run(&self.fault.inject).await;
-        // A node that exits at once may not have answered.
+        // If the fault may end the node, a failed `inject` step is no error yet: the node may have
+        // exited before it answered.
         if injected.is_err() && !self.fault.exits {
             return injected;
         }
@@ -155,7 +157,7 @@ impl DeclaredInjection {
             self.trouble = why;
             sleep(RETRY_INTERVAL).await;
         }
-        // The next fault must not find the node down.
+        // Wait until the node has restarted, so that the next fault does not find it down.
         self.exit_note = Some(format!("{} exited", self.node));
         while self
             .context
@@ -174,8 +176,8 @@ impl DeclaredInjection {
         while let Some(heal) = &self.fault.heal
             && let Err(why) = self.run(heal).await
         {
-            // The node may be down for the moment, by this fault or another. The lab takes no node
-            // of an external cluster down.
+            // Retry the heal, because a fault may have taken the node down for the moment. The lab
+            // stops no node of an external cluster, so there the error is final.
             if self.context.plan.external.is_some() {
                 return Err(why);
             }

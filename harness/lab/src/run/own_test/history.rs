@@ -22,7 +22,8 @@ use crate::recording::history::calendar;
 const HISTORY_MAX: u64 = 512;
 /// How many bytes are read at a time.
 const PIECE: u64 = 1 << 18;
-/// How many of the last bytes are read again with the next piece, to notice another file.
+/// How many of the last bytes are read again with the next chunk, to notice that the program has
+/// replaced the file.
 const OVERLAP: usize = 256;
 
 /// Yields the events in a program's history file on the clock of the run, also while the program
@@ -42,7 +43,7 @@ pub(super) struct HistoryReader {
 /// What is needed to put the times of a program on the clock of its run.
 struct RunClock {
     program_start: Nanos,
-    /// One moment, on the clock of the run and in the calendar.
+    /// The run's time at the moment `known_date`. The pair converts dates to times of the run.
     known_time: Nanos,
     known_date: DateTime<Utc>,
 }
@@ -52,7 +53,7 @@ struct RunClock {
 struct Pass {
     bytes_read: u64,
     last_bytes: Vec<u8>,
-    /// The bytes that wait because they may begin a secret.
+    /// The bytes that are not parsed yet, because they may be the start of a secret to redact.
     unredacted: Vec<u8>,
     lines: EventReader,
     /// How the program's times map to the run's. It is known from the first event on.
@@ -112,7 +113,8 @@ impl HistoryReader {
         Ok(Some(event))
     }
 
-    /// Goes back to the first event, which keeps its time.
+    /// Restarts reading at the first event, and keeps the mapping from the program's times to the
+    /// run's.
     pub(super) fn rewind(&mut self) {
         self.pass = Pass {
             origin: self.pass.origin,
@@ -156,7 +158,8 @@ impl HistoryReader {
                 return Ok(placed.map(|placed| placed.event));
             }
             let piece = self.next_piece()?;
-            // The start is looked at again next time, since a `\n` may yet follow a first `\r`.
+            // A file in UTF-16 or with bare `\r` is read only after the program has ended. Its
+            // start is tested again next time, since a `\n` may yet follow a first `\r`.
             let needs_conversion = self.pass.bytes_read == 0 && !is_plain(&piece);
             if (piece.is_empty() || needs_conversion) && !self.has_program_ended {
                 break;
@@ -218,12 +221,14 @@ impl Pass {
 
 impl RunClock {
     fn origin(&self, header: &Header, first_time: u64, now: Nanos) -> Origin {
-        // Our recorders say when their clock began. Any other is taken to begin with its program.
+        // Testimony's recorders write the start of their clock into the header. Otherwise assume
+        // that the clock began with the program.
         let in_run = match self.time_of_start(header) {
             Some(started) if started <= now => started.max(self.program_start),
             _ => self.program_start,
         };
-        // A first time that the run has not reached counts from elsewhere, such as the boot.
+        // If the first timestamp is later than the run's present time, its clock has another zero,
+        // such as the boot. Then count from that event.
         let in_file = if first_time > now.0 { first_time } else { 0 };
         Origin { in_file, in_run }
     }
@@ -280,7 +285,7 @@ pub(super) fn merge(
         format: Some(Format::JsonLines),
         ..ReadOptions::default()
     };
-    // The lab has made no calls, so this holds only the faults.
+    // The lab ran no clients, so its own history holds only the faults.
     let of_lab = read(&fs::read(path)?, &options).map_err(io::Error::other)?;
     let mut faults = of_lab.events.into_iter().peekable();
     let end = of_program.clock.known_time;

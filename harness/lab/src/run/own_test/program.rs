@@ -14,7 +14,7 @@ use super::context::TestContext;
 use crate::os::process::{Child, Exit, Start};
 use crate::run::host::command::Running;
 
-/// In the run's folder: the program's history, and the file that tells it to finish.
+/// Where the workload program writes its history, relative to the run's folder.
 pub(super) const HISTORY: &str = "workload/history.jsonl";
 pub(super) const STOP: &str = "workload/stop";
 const SCRATCH: &str = "workload/scratch";
@@ -60,7 +60,8 @@ impl TestContext {
     ) -> io::Result<Running> {
         fs::create_dir_all(self.folder.file(SCRATCH))?;
         fs::create_dir_all(self.folder.file(kind.name()))?;
-        // A shell reports a missing program by exit codes of its own.
+        // Start the program through a shell, whose exit codes 126 and 127 show that it could not be
+        // run.
         let mut words = Vec::from(["-c", "exec \"$@\"", "sh"].map(str::to_owned));
         words.extend(program.command_with(&self.variables));
         let is_searched = kind == FindingKind::Workload && self.plan.searches_workload_output();

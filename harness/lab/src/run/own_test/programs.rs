@@ -21,10 +21,10 @@ use crate::lab::death::{last_lines, tail_within};
 use crate::lab::error::LabError;
 use crate::os::process::{Exit, catch_up};
 
-/// A program whose operations cannot be followed goes on for `recovery` divided by this after the
-/// last fault, so that it can complete some.
+/// If the run cannot see a workload program's operations, the program gets at least `recovery`
+/// divided by this to complete some after the last fault.
 const BLIND_WAIT_PARTS: u32 = 5;
-/// So many events of a running program's history are read between two looks at the nodes.
+/// The most events of a running program's history that are read in one turn of the run loop.
 const EVENTS_AT_ONCE: usize = 20_000;
 const NO_SIGN_OF_WORK: &str = "No operation completed, and the workload program met no assertion: \
      let it record a history, or set `completed` in [system.workload] to a pattern for the lines \
@@ -35,7 +35,7 @@ pub(in crate::run) struct TestPrograms {
     context: Arc<TestContext>,
     running: Option<RunningProgram>,
     started_at: Option<Nanos>,
-    /// The time of faults, as far as it has passed.
+    /// The phase in which the run injects faults, as far as it has passed.
     faults: Option<Range<Nanos>>,
     recorded: Option<HistoryReader>,
     completed_lines: u64,
@@ -45,7 +45,7 @@ pub(in crate::run) struct TestPrograms {
     bytes_before_end: Option<u64>,
     /// The program's history as far as it was read while the run waited for an operation.
     followed: Option<FollowedHistory>,
-    /// Whether the run has waited in vain, for its whole patience, for an operation to complete.
+    /// Whether the wait for a completed operation after the last heal has timed out.
     has_used_patience: bool,
     was_told_to_stop: bool,
 }
@@ -55,7 +55,7 @@ struct FollowedHistory {
     calls: LastCalls,
 }
 
-/// What the run sees of the operations of a workload program that still runs.
+/// Whether a running workload program is seen to have completed an operation since the last heal.
 #[derive(Clone, Copy, PartialEq)]
 enum Activity {
     Served,
@@ -167,7 +167,8 @@ impl TestPrograms {
             match followed.reader.next_event(now) {
                 Ok(Some(event)) => followed.calls.add(&event),
                 Ok(None) => break,
-                // The whole file is read when the program has ended, and its mistake told then.
+                // Ignore the error now. The whole history is read again when the program has ended,
+                // and the error is reported then.
                 Err(_) => return Activity::Hidden,
             }
         }
@@ -325,14 +326,16 @@ impl TestPrograms {
             if finding.is_violation() && self.completed_after(0) == Some(0) {
                 finding = finding.with_excuse(Excuse::NeverWorked);
             } else if is_unlisted && monitor.is_under_fault() {
-                // A script that dies of a refused connection does so in every repeat.
+                // Do not count an unexpected exit during a fault as a bug: a script that dies of a
+                // refused connection would do so in every repeated run.
                 finding = finding.with_excuse(Excuse::UnderFault);
             }
         }
         monitor.report(finding);
     }
 
-    /// How many lines after so many bytes of the output match `completed`, if that is set.
+    /// How many lines of the workload program's output after the offset `bytes` match its
+    /// `completed` pattern, if it has one.
     fn completed_after(&self, bytes: u64) -> Option<u64> {
         let pattern = self.context.plan.workload_program()?.completed.as_ref()?;
         let output = tail_within(&self.context.output(FindingKind::Workload), bytes, u64::MAX);
@@ -468,7 +471,8 @@ impl TestPrograms {
         let Some(recording) = self.recorded else {
             return Ok(());
         };
-        // Without faults, a program may be done before their time begins.
+        // In a run without faults, count all operations, because the program may finish before the
+        // fault phase begins.
         let faults = match self.faults {
             Some(faults) if !summary.injections.is_empty() => faults,
             _ => Nanos::ZERO..Nanos(u64::MAX),

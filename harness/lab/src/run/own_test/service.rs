@@ -10,7 +10,8 @@ use testimony_history::{Event, Function, Kind, Process};
 /// system may refuse single calls, and the last may be one of them.
 const TAIL_MAX: Duration = Duration::from_secs(2);
 
-/// The last calls of a history.
+/// The open calls of a history and the times of its latest ones, which show whether the cluster
+/// still served.
 #[derive(Debug, Default)]
 pub(super) struct LastCalls {
     /// When each call that has not returned was invoked, by its process.
@@ -25,7 +26,8 @@ struct OpenCall {
     is_update: bool,
 }
 
-/// The latest times of one kind of calls.
+/// The times of the latest event and of the latest completed call, among all calls or among
+/// updates.
 #[derive(Clone, Copy, Debug, Default)]
 struct LatestTimes {
     event: Option<Nanos>,
@@ -39,11 +41,11 @@ struct CompletedCall {
     returned: Nanos,
 }
 
-/// What a workload program has shown of the cluster after the last heal.
+/// Whether a workload program's calls show that the cluster served after the last heal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ServiceAtEnd {
     Served,
-    /// The program called, and nothing completed.
+    /// The workload program made calls at the end of the run, but they did not complete.
     Refused,
     NotAsked,
 }
@@ -82,15 +84,16 @@ impl LastCalls {
         completed.is_some_and(|call| call.invoked >= time)
     }
 
-    /// Judges a whole history. The faults were over at `healed`, and the last of them had ended at
-    /// `last_fault`.
+    /// Decides from the complete history whether the cluster served at the end. The last fault
+    /// ended at `last_fault`, and the fault phase at `healed`.
     pub(super) fn at_end(&self, last_fault: Nanos, healed: Nanos) -> ServiceAtEnd {
         let end = self.all.event.unwrap_or_default();
         let latest = self.relevant_calls(healed.min(end));
         let Some(last_event) = latest.event.filter(|time| *time >= last_fault) else {
             return ServiceAtEnd::NotAsked;
         };
-        // A program may end between its last call and the end of the faults.
+        // The program may stop before the fault phase ends, so a call that completed near the end
+        // of its history counts too.
         let is_last = |call: CompletedCall| last_event.since(call.returned) <= TAIL_MAX;
         match latest.completed {
             Some(call) if call.invoked >= healed => ServiceAtEnd::Served,

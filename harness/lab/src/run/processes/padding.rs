@@ -14,11 +14,12 @@ use crate::lab::error::LabError;
 
 /// Begins every padded value, so that no server takes it for a number.
 const MARK: &str = "padded-";
-/// The number of the trial's process, key and value. No workload counts so far.
+/// The number used as process, key and value in the test write of a padded value. No workload
+/// counts this high.
 const TRIAL: u32 = 999_999_999;
 const TRIAL_PAUSE: Duration = Duration::from_millis(100);
 
-/// The padding to so many bytes.
+/// Pads numbers to texts of this many bytes.
 #[derive(Clone, Copy)]
 pub(super) struct Padding(usize);
 
@@ -124,7 +125,8 @@ impl PaddingTrial {
         })
     }
 
-    /// Tries each node in turn until `verify_timeout`, since a young cluster may refuse calls.
+    /// Writes a padded value and reads it back. Tries each node in turn until `verify_timeout`,
+    /// since a new cluster may refuse calls.
     pub(in crate::run) async fn run(&self, lab: &dyn Lab) -> Result<(), String> {
         let options = ClientOptions {
             timeout: self.plan.call_timeout,
@@ -145,7 +147,7 @@ impl PaddingTrial {
             ),
             _ => call(Function::Write, Some(value.clone())),
         };
-        // A process never calls again after an unknown outcome, so each call has its own.
+        // A process never calls again after an unknown outcome, so each call uses a new process id.
         let mut process = ProcessId(TRIAL.into());
         let mut client = || {
             process.0 += 1;
@@ -172,7 +174,8 @@ impl PaddingTrial {
         Ok(())
     }
 
-    /// The error for a trial that has failed, or that a node or the client has not survived.
+    /// Wraps an error during the test write of a padded value in one that points to `value_size`.
+    /// An interrupt passes unchanged.
     pub(in crate::run) fn explain(&self, error: LabError) -> LabError {
         match error {
             LabError::Interrupted => error,

@@ -1,5 +1,5 @@
-//! The steps that end every run, once the conductor has healed the faults, probed the nodes and
-//! read the keys. Each step that comes to its end gives the monitor a proof.
+//! The checks that end every run, after the faults are healed and the final reads are done. The
+//! monitor records each check that completes.
 
 use super::{LoopEvent, RunLoop};
 use crate::lab::error::LabError;
@@ -34,8 +34,8 @@ impl RunLoop {
         self.await_program().await.map(drop)
     }
 
-    /// Each reading of the clock is part of the fingerprint of a virtual run, so a step that has
-    /// nothing to wait for does not read it.
+    /// Whether the run still waits for removed nodes to be members again. It reads the clock only
+    /// if some are missing, because each reading changes a virtual run's fingerprint.
     fn awaits_members(&mut self) -> bool {
         let has_recovered = self.conductor.has_recovered();
         let monitor = self.conductor.monitor();

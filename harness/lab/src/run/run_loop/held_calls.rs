@@ -1,4 +1,4 @@
-//! Has the lab hold the nodes' calls for as long as the conductor needs them to wait.
+//! Keeps the nodes' system calls blocked for as long as triggers need them to wait.
 
 use std::sync::Arc;
 
@@ -8,7 +8,8 @@ use testimony_engine::{Conductor, Phase, RunSpec, Signal};
 use crate::lab::Lab;
 use crate::lab::events::EventSink;
 
-/// Calls are held only in the time of faults: before and after it, the loop may not listen.
+/// The nodes' system calls that are blocked for triggers. That happens only in the fault phase,
+/// since at other times the run loop may not release them.
 pub(super) struct HeldCalls {
     lab: Arc<dyn Lab>,
     sink: EventSink,

@@ -7,7 +7,7 @@ pub(crate) fn sidecar_of(node: &str) -> String {
     format!("{node}-testimony")
 }
 
-/// The image that a run makes of this program.
+/// The name of the sidecars' image, which a run builds from this executable.
 pub(crate) fn sidecar_image(project: &str) -> String {
     format!("{project}-sidecar")
 }

@@ -12,7 +12,7 @@ use super::model::{entries, entries_mut, escaped, items, items_mut, plain, push}
 use super::{LABEL, Project};
 use crate::os::process::assertion_files;
 
-/// A folder is copied for every run, so a larger one is refused.
+/// The most bytes of a writable mount that the lab copies for each run. A larger folder is refused.
 const COPY_BYTES_MAX: u64 = 512 << 20;
 const COPY_FILES_MAX: u64 = 20_000;
 const ASSERTIONS: &str = "/testimony-assertions";
@@ -22,7 +22,7 @@ const SOCKET: &str = "a socket or a device through which it could change this ma
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FolderCopy {
     pub(crate) source: PathBuf,
-    /// A service that mounts the volume, and where.
+    /// A service that mounts the volume at `target`.
     pub(crate) service: String,
     pub(crate) target: String,
 }
@@ -90,9 +90,10 @@ impl Project {
         problems
     }
 
-    /// A mount inside another gets a copy of its own, and so misses what is written through the
-    /// other. That is refused where two services seem to share a folder so, and noted elsewhere:
-    /// many files mount the whole project, or a file of it, only to read it.
+    /// Checks bind mounts that lie inside each other. Each gets its own copy, and so misses writes
+    /// through the other. Returns an error text where two services seem to share data that way.
+    /// Other cases get only a note, because many compose files mount the whole project, or a file
+    /// of it, only to read it.
     fn nested_mounts(&mut self, written: &BTreeSet<PathBuf>) -> Vec<String> {
         let mut mounts = BTreeSet::new();
         for (name, service) in entries(&self.model["services"]) {
@@ -146,11 +147,13 @@ impl Project {
         Ok(())
     }
 
-    /// Mounts the folder of a file of the run's own, and has a node write its assertions there.
+    /// Mounts the folder of `file` in the node's container, and tells the node to write its
+    /// assertions to that file.
     pub(crate) fn mount_assertion_file(&mut self, node: &str, file: &Path) {
         let source = escaped(&file.parent().unwrap_or(file).to_string_lossy());
         let name = file.file_name().unwrap_or_default().to_string_lossy();
-        // An engine on another machine has no such folder, and would otherwise start nothing.
+        // An engine on another machine lacks the source folder, and starts nothing unless it may
+        // create it.
         let bind = json!({ "create_host_path": true, "selinux": "z" });
         let mount = json!({ "type": "bind", "source": source, "target": ASSERTIONS, "bind": bind });
         let service = self.service(node);
@@ -218,8 +221,8 @@ fn as_volume(mount: &Value, place: usize) -> Value {
         "source": volume_name(place),
         "target": mount["target"],
         "read_only": mount["read_only"] == true,
-        // A folder hides what the image has there. An empty one takes the image's owner, so that a
-        // server that is not root can write to it.
+        // A mounted folder with content hides the image's files at that path. An empty folder takes
+        // its owner from the image, so that a server that is not root can write to it.
         "volume": { "nocopy": !is_empty },
     })
 }

@@ -1,4 +1,5 @@
-//! Names what in a compose file would reach beyond the run, or around its faults.
+//! Finds the settings of a compose file that would affect things outside the run, or bypass its
+//! faults.
 
 use serde_json::Value;
 

@@ -78,7 +78,8 @@ struct GroupRank {
     holds_data: bool,
     is_router: bool,
     size: usize,
-    /// How many other groups it uses. Clients call the group in front of the others.
+    /// How many other groups of services this group uses. Clients usually call the group that uses
+    /// the others.
     used_groups: usize,
     has_port: bool,
 }
@@ -167,7 +168,7 @@ fn is_alike(first: NamedService<'_>, other: NamedService<'_>) -> bool {
         let has_role = both.iter().any(|named| words(named.name).any(is_role));
         is_same_program || program.and(other_program).is_none() || has_role
     } else {
-        // Names such as red, green and blue have no stem.
+        // Replicas with names such as red, green and blue share no word, so compare their programs.
         is_same_program
             && !both
                 .iter()

@@ -13,7 +13,7 @@ use crate::labs::local::cluster::LocalCluster;
 use crate::namespaces::clocks::{self, Skew};
 use crate::os::process::has_become_its_program;
 
-/// The clock of a program that has just started cannot be changed yet, so it is tried this long.
+/// How long to retry a clock skew, which fails while the node's program is still starting.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 

@@ -22,7 +22,7 @@ pub(super) struct DamagedData {
     node: NodeName,
     how: Damage,
     chance: Chance,
-    /// The damage of a file, until the node has been started on it.
+    /// The change to the damaged file, kept for an undo until the heal has restarted the node.
     change: Option<Change>,
 }
 
@@ -34,7 +34,8 @@ impl Injection for DamagedData {
             let node = self.node.clone();
             local.kill(&node).await?;
             local.nodes.mark_damaged(&node);
-            // The work goes on if the injection times out, so the heal waits for the turn.
+            // The blocking task goes on if the injection times out, so it holds the node's lock,
+            // which the heal waits for.
             let turn = local.turn(&node).await;
             let how = self.how;
             let mut chance = self.chance.clone();
@@ -49,7 +50,8 @@ impl Injection for DamagedData {
         })
     }
 
-    /// Verified when the node answers, or has exited. The note says which.
+    /// Restarts the node on its damaged data. If it exits, tries to undo the damage and restarts it
+    /// again. Returns a note on what happened.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
             let local = &*self.local;
@@ -118,7 +120,7 @@ fn damage(
         }
         _ => return Err(io::Error::other(UNSUPPORTED)),
     };
-    // A later power loss must not bring back what was there before.
+    // Count the damage as synced, so that a later power loss does not undo it.
     local.equipment.settle(node)?;
     Ok((what, change))
 }

@@ -79,7 +79,7 @@ pub(super) struct BrokenDisk {
 struct AffectedNode {
     /// How often the node had logged the disk error before the fault.
     logged_before: usize,
-    /// What became of the node, in words. The heal sets this.
+    /// A sentence on whether the node exited, went on or stopped answering. The heal sets it.
     fate: OnceLock<String>,
 }
 
@@ -131,7 +131,8 @@ impl BrokenDisk {
             DiskError::Full => disk(local, node)?.make_room().map_err(at(node))?,
             DiskError::ReadOnly => disk(local, node)?.unlock().map_err(at(node))?,
         }
-        // This happens once: a repeated heal must not kill a node that is slow to start.
+        // Check on the node only in the first heal: a repeated heal must not kill a node that is
+        // slow to start.
         if let Some(AffectedNode {
             logged_before,
             fate,
@@ -151,7 +152,8 @@ impl BrokenDisk {
         Ok(())
     }
 
-    /// How often the node has logged the kernel's message. Only that shows that it tried to write.
+    /// How often the node has logged the kernel's text for this disk error. Only such a line shows
+    /// that the node tried to write.
     fn logged_errors(&self, node: &NodeName) -> usize {
         let message = match self.error {
             DiskError::Failing | DiskError::FailingOnce => return 0,
@@ -199,7 +201,7 @@ async fn fail_once(local: &LocalCluster, node: &NodeName) -> Result<(), String> 
     Ok(())
 }
 
-/// Verified when the lab's own write finds no room.
+/// Fills each node's disk until the lab's own write finds no room.
 async fn fill(group: &NodeGroup) -> Seen {
     let NodeGroup { local, nodes } = group;
     let mut notes = Vec::new();
@@ -216,7 +218,7 @@ async fn lock(local: &LocalCluster, node: &NodeName) -> Result<(), String> {
     if local.nodes.is_running(node) {
         local.nodes.kill(node).await.map_err(at(node))?;
     }
-    // A real remount syncs too.
+    // Count the node's files as synced, because a real remount syncs them too.
     local.equipment.settle(node).map_err(at(node))?;
     disk(local, node)?.lock().map_err(at(node))?;
     local.nodes.start(node).await.map_err(at(node))?;
@@ -240,7 +242,8 @@ async fn kill_if_silent(local: &LocalCluster, node: &NodeName) -> Result<&'stati
     Ok("stopped answering")
 }
 
-/// Sets what happens to the nodes' syncs, and waits until it has happened to one of every node.
+/// Makes the nodes' syncs slow or failing, as `saves` says. Waits until one sync of every node was
+/// affected.
 async fn decide(group: &NodeGroup, saves: Saves, affected: fn(SaveCounts) -> u64) -> Seen {
     all(&group.nodes, |node| async move {
         let supervisor = supervisor(&group.local, node)?;

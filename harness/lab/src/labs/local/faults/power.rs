@@ -23,8 +23,8 @@ use crate::namespaces::disks::Loss;
 use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
 
-/// The disks answer no sync for so long before the nodes die. A sync otherwise takes microseconds,
-/// and a node that acknowledges just before it syncs would hardly ever be caught.
+/// How long all syncs block before a power loss kills the nodes. A sync otherwise takes
+/// microseconds, and a node that acknowledges just before it syncs would hardly ever be caught.
 const STALL: Duration = Duration::from_millis(100);
 /// Killed processes are gone within this time.
 const GONE_WITHIN: Duration = Duration::from_secs(3);
@@ -49,7 +49,8 @@ struct LatestLoss {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PowerStage {
-    /// The lab failed to put the folder back. A start from it could accuse a correct system.
+    /// The lab failed to roll the node's folder back. A start from that folder could make a correct
+    /// system look faulty.
     Damaged,
     Off,
     Started,
@@ -75,7 +76,8 @@ impl Injection for PowerLoss {
 }
 
 impl Power {
-    /// Verified when all processes of the nodes are gone and their folders are put back.
+    /// Simulates a power loss: blocks the nodes' syncs, kills their processes, and rolls back
+    /// unsynced changes in their folders.
     async fn cut(
         self: &Arc<Self>,
         injection: u64,
@@ -85,7 +87,8 @@ impl Power {
         if let Some(node) = nodes.iter().find(|node| !self.local.nodes.is_running(node)) {
             return Err(format!("{node} is not running"));
         }
-        // Setting a clock stops the node's threads, and one in a stalled sync would not stop.
+        // Lock the nodes against clock faults, which stop all threads: a thread in a blocked sync
+        // would never stop.
         let turns = join_all(nodes.iter().map(|node| self.local.turn(node))).await;
         for node in nodes {
             supervisor(&self.local, node)?.stall(true);
@@ -96,7 +99,8 @@ impl Power {
             let power = Arc::clone(self);
             let node = node.clone();
             let at = self.clock.now();
-            // The work goes on if the injection times out, so the heal waits for the turn.
+            // The rollback goes on if the injection times out, so it holds the node's lock, which
+            // the heal waits for.
             let work = spawn_blocking(move || {
                 let _turn = turn;
                 let outage = power.roll_back(injection, &node, at, written_back);
@@ -108,7 +112,8 @@ impl Power {
         self.verify(&outages?)
     }
 
-    /// Verified when the node answers again. One that has exited stays down for the restart check.
+    /// Restarts a node after a power loss, and waits until it answers. A node that has exited by
+    /// itself stays down, to be investigated after the run.
     async fn restore(&self, node: &NodeName) -> Result<(), String> {
         drop(self.local.turn(node).await);
         supervisor(&self.local, node)?.stall(false);
@@ -125,6 +130,7 @@ impl Power {
         Ok(())
     }
 
+    /// Whether the node has had a power loss.
     pub(crate) fn was_lost_by(&self, node: &NodeName) -> bool {
         self.latest().contains_key(node)
     }
@@ -176,7 +182,7 @@ impl Power {
         }
     }
 
-    /// Puts the folder of a dead node back, and records the difference. Blocks.
+    /// Rolls back unsynced changes in a killed node's folder, and records what was lost. Blocks.
     fn roll_back(
         &self,
         injection: u64,

@@ -63,7 +63,8 @@ impl Injection for Upgrade {
 pub(super) struct GracefulStop(pub(super) NodeGroup);
 
 impl Injection for GracefulStop {
-    /// Verified when every program has ended and the port refuses clients. The note says how.
+    /// Sends SIGTERM, and waits until the nodes have exited and their ports refuse clients.
+    /// Describes each exit.
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         let NodeGroup { local, nodes } = &self.0;
         let stops = nodes.iter().map(move |node| async move {
@@ -139,8 +140,9 @@ impl LocalCluster {
         self.verify_kill(node).await
     }
 
-    /// Verified when the main processes have ended and the node does not answer. If it does, the
-    /// lab has hit a wrapper that it does not know, or the children are workers that serve.
+    /// Kills the node's main processes, and spares their children. If the node still answers, kills
+    /// the children too: the main process was an unknown wrapper, or the children are workers that
+    /// serve.
     async fn kill_main(&self, node: &NodeName) -> Seen {
         let spared = self.nodes.kill_main(node).await.map_err(at(node))?;
         let status = timeout(ANSWER_WATCH, self.status(node)).await;

@@ -21,7 +21,8 @@ use crate::labs::local::cluster::LocalCluster;
 const PERIOD: Duration = Duration::from_millis(100);
 /// The longest single stop, however long the node ran before.
 const STOP_MAX: Duration = Duration::from_secs(1);
-/// The fault is verified after at least so many periods, and has failed after at most so many.
+/// The fewest cycles of stopping and continuing a node that can verify the fault. Verification
+/// fails after `PERIODS_MAX`.
 const PERIODS_MIN: u32 = 5;
 const PERIODS_MAX: u32 = 20;
 /// The node must have been stopped for this percentage of the intended time.

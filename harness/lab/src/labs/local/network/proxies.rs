@@ -14,13 +14,15 @@ use crate::lab::injection::{ALL_CUT, Injection, Prepared, UNSUPPORTED};
 use crate::lab::verification::{Seen, text};
 use crate::link::{Effect, LinkFault, LinkFaults, Links, Probe, Shape, Traffic};
 
-/// How long a cut is watched at its start. On a healthy link, a byte takes far less.
+/// How long to watch that a probe's byte does not cross a newly cut link. On a healthy link, a byte
+/// takes far less.
 const CUT_WATCH: Duration = Duration::from_millis(30);
 /// How long a byte may take on a healed link, beyond the delay of other faults.
 const PASS_DEADLINE: Duration = Duration::from_secs(2);
 /// How long to wait for a probe beyond its minimum delay. By then the delay is proven.
 const LATE_ENOUGH: Duration = Duration::from_secs(1);
-/// The probe of a throttled link is so many times what the link passes at once.
+/// The size of a probe for a throttled link, as a multiple of the bytes that the link passes at
+/// once.
 const THROTTLE_PIECES: u64 = 3;
 
 type Probes = BTreeMap<Link, Probe>;
@@ -81,7 +83,8 @@ struct ProxyCut {
     evidence: Option<CutEvidence>,
 }
 
-/// What the heal of a cut needs to verify the cut and itself.
+/// The counters and probes with which the heal verifies that the cut held, and that the links work
+/// again.
 #[derive(Default)]
 struct CutEvidence {
     /// The nodes' traffic when the cut began.
@@ -110,7 +113,8 @@ impl Injection for ProxyCut {
         })
     }
 
-    /// Verified when the waiting bytes have crossed. It heals and then fails if the cut leaked.
+    /// Heals the cut, and waits until the probes' bytes have crossed. Then fails if any byte had
+    /// passed during the cut.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
             let CutEvidence { traffic, probes } = self.evidence.take().unwrap_or_default();
@@ -121,8 +125,8 @@ impl Injection for ProxyCut {
     }
 }
 
-/// A cut without probes. A gate that is set passes no further byte, and the heal checks that
-/// against the nodes' traffic at the start.
+/// A cut that opens no probes. The proxies block at once, and the heal checks by their byte
+/// counters that nothing passed.
 struct CountedCut {
     proxies: Arc<Proxies>,
     fault: Arc<LinkFault>,
@@ -226,7 +230,8 @@ impl Proxies {
         effects.into_iter().try_for_each(set).map_err(text)
     }
 
-    /// Verified when the probes take as long as they must.
+    /// Sends bytes through each probe, and fails if they arrive sooner than the fault's delay and
+    /// rate allow.
     async fn verify_delay(&self, shape: Shape, probes: Probes) -> Seen {
         let bytes = shape.piece().map_or(1, |piece| piece * THROTTLE_PIECES);
         let bytes = usize::try_from(bytes).map_err(text)?;
@@ -245,7 +250,7 @@ impl Proxies {
                     "{link} {what} {bytes} bytes in {took} ms, not {least} ms or more"
                 ));
             }
-            // A link that another injection has cut meanwhile shows nothing.
+            // Ignore the measured time if another injection has cut the link meanwhile.
             Ok((!self.faults.is_cut(&link)).then_some(took))
         });
         match try_join_all(measures).await?.into_iter().flatten().min() {
@@ -295,7 +300,7 @@ impl Proxies {
     }
 }
 
-/// The link, if a byte crossed it.
+/// Sends a byte through the probe, and returns the link if the byte arrives within `CUT_WATCH`.
 async fn crosses(link: &Link, probe: &mut Probe) -> Option<Link> {
     probe.send(1).await.ok()?;
     probe.hear(1, CUT_WATCH).await.map(|_| link.clone())

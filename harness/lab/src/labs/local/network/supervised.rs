@@ -1,4 +1,4 @@
-//! The network of the box, whose supervisor carries every byte between two nodes itself.
+//! The network of the virtual lab, whose supervisor carries every byte between two nodes itself.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -178,7 +178,8 @@ fn conditions(effect: Effect) -> Conditions {
     conditions
 }
 
-/// Reads the supervisor's reports of traffic. Sends go to the triggers, and crossings to the story.
+/// Reads the supervisor's reports of traffic. Tells the triggers of each send, and records each
+/// delivery in `messages`.
 async fn listen(
     socket: UnixStream,
     nodes: Vec<NodeName>,

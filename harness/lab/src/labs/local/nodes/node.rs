@@ -36,7 +36,7 @@ pub(super) struct LocalNode {
     may_end: Arc<AtomicBool>,
 }
 
-/// Where a node lives.
+/// A node's folders, network namespace and sync supervisor.
 #[derive(Clone, Debug)]
 pub(crate) struct Place {
     /// Where the node's output is appended.
@@ -45,7 +45,8 @@ pub(crate) struct Place {
     pub(crate) data: PathBuf,
     /// The node's network namespace, if it has one of its own.
     pub(crate) net: Option<PathBuf>,
-    /// The supervisor of its saves, if it has one, and the supervisor's name for the node.
+    /// The supervisor that intercepts the node's syncs, if it has one, and the supervisor's name
+    /// for the node.
     pub(crate) supervisor: Option<(Arc<Supervisor>, NodeName)>,
 }
 
@@ -81,7 +82,7 @@ impl LocalNode {
         &self.place.folder
     }
 
-    /// The node's data folder, and the files that the target gives it.
+    /// The node's data folder, and the paths of its configuration files.
     pub(super) fn data(&self) -> (&Path, Vec<&Path>) {
         let files = self.spec.files.iter().map(|file| &*file.path);
         (&self.place.data, files.collect())
@@ -204,7 +205,7 @@ impl LocalNode {
         ends
     }
 
-    /// Kills and reaps all that is left, without the runtime.
+    /// Kills and reaps the node's remaining processes, without the async runtime.
     pub(super) fn destroy(&self) {
         self.orphans().clear();
         let children = std::mem::take(&mut *self.children());
@@ -272,7 +273,8 @@ impl LocalNode {
             .retain(|child| !is_gone(child) && !child.has_ended());
     }
 
-    /// Sets the programs of its next start, and notes a change in its `commands`.
+    /// Sets the programs of the node's next start. If they have changed, appends them to its
+    /// `commands` file.
     pub(super) fn replace(&self, programs: Vec<Program>, secrets: &Secrets) -> io::Result<()> {
         let mut current = self.programs();
         if *current == programs {

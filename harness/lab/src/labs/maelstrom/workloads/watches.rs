@@ -5,7 +5,8 @@ use testimony_engine::json::from_value;
 use testimony_engine::workload::watches;
 use testimony_history::{Answer, Call, Function};
 
-/// Every update is a `batch`, so that a program needs two handlers.
+/// The request for a call of the `watch` workload. Every update is sent as a `batch`, so that a
+/// program needs only two handlers.
 pub(super) fn request(call: &Call) -> Option<Json> {
     Some(match watches::changes(call) {
         Some(changes) => json!({ "type": "batch", "changes": changes }),

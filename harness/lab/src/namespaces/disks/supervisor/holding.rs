@@ -1,4 +1,4 @@
-//! Holds single syncs and renames until the run has decided on them, and fails single ones.
+//! Blocks single syncs and renames until a trigger releases them or makes them fail.
 
 use std::fmt;
 use std::os::fd::OwnedFd;
@@ -20,7 +20,7 @@ type Holder = Box<dyn Fn(u64, DiskCall, Vec<PathBuf>) -> bool + Send>;
 pub(super) struct Holding {
     pub(super) stops_renames: bool,
     holder: Option<Holder>,
-    /// The held calls, the oldest first.
+    /// The system calls that are blocked for triggers, the oldest first.
     calls: Vec<HeldCall>,
     fails_next_sync: bool,
 }
@@ -93,7 +93,7 @@ impl Supervisor {
     }
 
     /// Fails the oldest held call, or else the next sync. The run decides on calls in their order,
-    /// so the oldest is the one that was struck.
+    /// so the oldest is the one that triggered the fault.
     pub(crate) fn fail_one(&self) {
         self.change_holding(|holding| {
             let failed = holding
@@ -104,7 +104,7 @@ impl Supervisor {
         });
     }
 
-    /// Takes back a [failure](Self::fail_one) that has met no sync.
+    /// Cancels a [pending failure](Self::fail_one) of the next sync.
     pub(crate) fn fail_none(&self) {
         self.shared.orders().holding.fails_next_sync = false;
     }
@@ -120,7 +120,8 @@ impl Supervisor {
 }
 
 impl SupervisorThread {
-    /// Takes in a call that has just been stopped.
+    /// Handles a newly intercepted system call: marks it to fail, holds it for a trigger, or
+    /// applies the node's usual policy.
     pub(super) fn admit(&mut self, node: &NodeName, listener: &Arc<OwnedFd>, call: StoppedCall) {
         let kind = match (is_save(&call), is_rename(&call)) {
             (true, _) => DiskCall::Sync,
@@ -147,7 +148,7 @@ impl SupervisorThread {
         });
     }
 
-    /// Answers the calls that no longer wait.
+    /// Fails or passes on each held system call that has been released or marked to fail.
     pub(super) fn end_holds(&mut self) {
         let is_decided = |held: &mut HeldCall| held.fate != CallFate::Waits;
         let decided = Vec::from_iter(

@@ -10,13 +10,12 @@ const SOCK_DESTROY: u16 = 21;
 const AF_INET: u8 = 2;
 const AF_INET6: u8 = 10;
 const IPPROTO_TCP: u8 = 6;
-/// Established, SYN sent, SYN received, and the closing states in which one end may still send.
-/// Kernels refuse to destroy one that only waits for the other end's last word.
+/// A mask of TCP states: established, SYN sent, SYN received, and the closing states in which one
+/// end may still send. Kernels refuse to destroy a socket that only waits for the peer's FIN.
 const CONNECTED: u32 = (1 << 1) | (1 << 2) | (1 << 3) | (1 << 4) | (1 << 8) | (1 << 9);
 const LISTENING: u32 = 1 << 10;
 
-/// A socket, as the kernel names it: its family, and then ports, addresses, device, and a number
-/// of its own.
+/// A socket's identity in `sock_diag`: its family, and then ports, addresses, device and cookie.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct SocketId {
     family: u8,

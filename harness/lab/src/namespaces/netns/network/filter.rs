@@ -17,11 +17,11 @@ use tokio::process::{Child, Command};
 
 use crate::namespaces::netns::LinkCounts;
 
-/// The program that changes the rules; a person's path often lacks the folders of root's programs.
+/// Where to look for `nft`. An ordinary user's `PATH` often lacks the `sbin` folders.
 const NFT: [&str; 3] = ["nft", "/usr/sbin/nft", "/sbin/nft"];
 const TABLE: &str = "bridge testimony";
 
-/// The rules of the bridge.
+/// The bridge's nftables rules, which cut links and count their packets.
 #[derive(Debug)]
 pub(crate) struct Filter {
     links: BTreeMap<Link, String>,
@@ -91,7 +91,7 @@ impl Filter {
     }
 }
 
-/// The pair that an element of a set is about, and how many packets it has met.
+/// Reads the address pair and the packet count from an element of an nftables set.
 fn counter(element: &Value) -> Option<(String, u64)> {
     let element = &element["elem"];
     let pair = element["val"]["concat"].as_array()?;
@@ -113,7 +113,7 @@ fn rules(pairs: &[&str]) -> String {
         " }\n  chain between_nodes {\n    type filter hook forward priority 0; policy accept;\n    \
          ip saddr . ip daddr @cut drop\n    ip saddr . ip daddr @links accept\n  }\n}\n",
     );
-    // A run in the same namespaces may have been here before.
+    // Delete the table first, in case an earlier run in these namespaces has left it.
     format!("add table {TABLE}\ndelete table {TABLE}\n{text}")
 }
 

@@ -47,7 +47,7 @@ const NUD_PERMANENT: u16 = 0x80;
 const IFF_UP: u32 = 1;
 const AF_INET: u8 = 2;
 const HEADER_BYTES: usize = 16;
-/// More than the kernel puts into one answer.
+/// The size of the receive buffer, which exceeds the kernel's largest netlink reply.
 const ANSWER_BYTES: usize = 64 * 1024;
 
 /// A socket to the kernel.
@@ -145,7 +145,7 @@ impl Netlink {
         self.command(NetlinkMessage::link(RTM_NEWLINK, 0, index, IFF_UP))
     }
 
-    /// Removes a link; the other end of a cable goes with it.
+    /// Removes a network device. The other end of a veth pair goes with it.
     pub(crate) fn remove(&self, index: u32) -> io::Result<()> {
         self.command(NetlinkMessage::link(RTM_DELLINK, 0, index, 0))
     }

@@ -80,7 +80,7 @@ impl Prober {
 async fn receive_probes(socket: Arc<UdpSocket>, heard: watch::Sender<BTreeSet<u64>>) {
     let mut bytes = [0; 8];
     loop {
-        // Anything else that arrives here is not from us; an error is of a packet that we sent.
+        // A probe has 8 bytes. Ignore other packets, and errors, which concern probes sent earlier.
         if let Ok((8, _)) = socket.recv_from(&mut bytes).await {
             let number = u64::from_be_bytes(bytes);
             heard.send_modify(|heard| {

@@ -12,10 +12,10 @@ use rustix::thread::{LinkNameSpaceType, UnshareFlags, move_into_link_name_space}
 use super::netlink::{Device, Netlink};
 use crate::namespaces::packets::plain_frames;
 
-/// The number of `lo` in every namespace.
+/// The interface index of `lo` in every namespace.
 const LOOPBACK: u32 = 1;
-/// The number that `eth0` is given in a node's namespace; beyond those that a kernel may have
-/// taken for devices of its own.
+/// The interface index of `eth0` in a node's namespace. It is higher than any that the kernel gives
+/// its own devices.
 const DEVICE: u32 = 1_000;
 
 /// The sysctls of each namespace. The first, from Linux 6.15 on, caps TCP's backoff, which could
@@ -30,7 +30,7 @@ const SETTINGS: [(&str, &str); 5] = [
     ("net/ipv4/conf/all/arp_ignore", "1"),
 ];
 
-/// A namespace; it lives as long as this, and as the processes and sockets in it.
+/// A node's network namespace. It exists while this value does, or any process or socket in it.
 #[derive(Debug)]
 pub(crate) struct Space {
     file: File,
@@ -92,7 +92,7 @@ impl Space {
         thread::scope(|scope| scope.spawn(enter).join()).map_err(died)?
     }
 
-    /// Where a process of ours finds the namespace, to enter it.
+    /// The path by which a child process can enter this namespace.
     pub(crate) fn path(&self) -> PathBuf {
         let process = std::process::id();
         let number = self.file.as_raw_fd();

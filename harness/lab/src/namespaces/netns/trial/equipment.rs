@@ -1,4 +1,5 @@
-//! Tries what single faults need: the packet switch, clocks, intercepted syncs and small disks.
+//! Checks that this machine supports the packet switch, clock skews, intercepted syncs and small
+//! disks.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -15,7 +16,7 @@ use crate::namespaces::disks::{SmallDisk, Supervisor, VolatileDisk};
 use crate::namespaces::packets::Treatment;
 use crate::os::process::EXEC_SUBCOMMAND;
 
-/// The timeout of each wait in a trial.
+/// The timeout of each wait while checking that a feature works.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn treated_packets(names: &[NodeName; 2]) -> Support {

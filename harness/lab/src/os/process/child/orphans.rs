@@ -27,7 +27,8 @@ pub(crate) struct Orphans {
 }
 
 impl Orphans {
-    /// SIGKILL to the server that `leader` is or wraps, and to its wrappers.
+    /// Kills the server that `leader` is or wraps, and its wrappers. Returns the server's children,
+    /// which keep running.
     pub(crate) async fn by_killing(leader: Arc<Child>) -> io::Result<Self> {
         leader.expected_to_end.store(true, Ordering::SeqCst);
         leader.has_orphans.store(true, Ordering::SeqCst);
@@ -97,8 +98,8 @@ impl Drop for Orphans {
     }
 }
 
-/// Stops a process and all that it wraps, so that no script answers the death of its server.
-/// Returns them, parents first.
+/// Sends SIGSTOP to a process and, if it is a wrapper such as a shell, to the processes down to the
+/// server. No script can then react to the server's death. Returns them, parents first.
 fn stop_down_to_server(process: u32) -> io::Result<Vec<u32>> {
     family::signal(process, Signal::STOP)?;
     let mut stopped = vec![process];

@@ -11,7 +11,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use rustix::pty::{grantpt, ptsname, unlockpt};
 use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
 
-/// These tell a program that no person reads its terminal. A pager would wait for a key.
+/// Environment variables that turn off colours and pagers. A pager would wait for a key.
 pub(in crate::os::process) const VARIABLES: [(&str, &str); 3] =
     [("TERM", "dumb"), ("NO_COLOR", "1"), ("PAGER", "cat")];
 
@@ -62,7 +62,8 @@ impl ColourFilter {
                 (ColourFilter::AfterEscape, b'[') => ColourFilter::InSequence,
                 (ColourFilter::InSequence, b' '..=b'?') => ColourFilter::InSequence,
                 (ColourFilter::InSequence, b'@'..=b'~') => ColourFilter::InText,
-                // A sequence that breaks off takes no newline with it.
+                // Any other byte is text, so an incomplete escape sequence does not swallow a
+                // newline.
                 _ => {
                     text.push(byte);
                     ColourFilter::InText

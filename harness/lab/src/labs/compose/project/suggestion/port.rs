@@ -9,7 +9,7 @@ use super::{NamedService, command, words};
 const OF_CLIENTS: [&str; 8] = [
     "client", "http", "api", "listen", "bind", "port", "addr", "address",
 ];
-/// Words in the name of an option or a variable that gives some other port.
+/// Words that mark an option or variable as giving a port that is not for clients.
 const OF_OTHERS: [&str; 14] = [
     "peer", "peers", "raft", "cluster", "join", "gossip", "metrics", "debug", "admin", "jmx",
     "pprof", "master", "primary", "leader",
@@ -81,6 +81,7 @@ fn configured(service: &Value) -> Option<u16> {
     ranked.min().map(|(_, _, port)| port)
 }
 
+/// Whether the name of an option or variable suggests a port that is not for clients.
 fn is_of_others(name: &str) -> bool {
     words(name).any(|word| OF_OTHERS.contains(&word))
 }

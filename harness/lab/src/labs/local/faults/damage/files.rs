@@ -7,17 +7,18 @@ use std::path::{Path, PathBuf};
 
 use testimony_engine::Chance;
 
-/// A truncated file loses at most so many bytes of data.
+/// The most bytes of data that a truncation cuts off a file.
 const CUT_MAX: u64 = 4_096;
-/// So many bytes before the damage show whether the node has rewritten that place.
+/// How many bytes before the damage are compared too, to tell whether the node has rewritten that
+/// place.
 const CONTEXT: u64 = 64;
 static ZEROS: [u8; 1 << 16] = [0; 1 << 16];
 
 /// A file with data.
 pub(super) struct StoredFile {
     pub(super) path: PathBuf,
-    /// Its length without the zeros at its end. Logs are often allocated ahead, and damage to that
-    /// room would test little.
+    /// The file's length without trailing zeros. Logs are often preallocated, and damage to the
+    /// unused part would test little.
     used: u64,
 }
 

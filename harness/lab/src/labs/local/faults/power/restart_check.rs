@@ -20,13 +20,13 @@ use crate::namespaces::disks::{Image, Loss};
 use crate::os::process::{Exit, family};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// A node has started if it still runs so long after its first answer. An etcd with a short log
-/// answers, and panics at the leader's first heartbeat.
+/// How long a node must keep running after its first answer to count as started. An etcd with a
+/// short log answers, and panics at the leader's first heartbeat.
 const PROBATION: Duration = Duration::from_secs(2);
-/// The least idle time after which a silent node hangs.
+/// The least time that all nodes must be idle before a node that does not answer counts as hung.
 const PATIENCE_MIN: Duration = Duration::from_secs(30);
-/// A trial ends undecided after so many times the patience, and a hang counts only if the start
-/// from the other folder was so many times faster.
+/// A safety factor. A trial start ends undecided after this multiple of the idle limit. A hang
+/// counts only if the start from the data of before the power loss was faster by this factor.
 const MARGIN: u32 = 4;
 
 /// The result of one start.
@@ -34,7 +34,7 @@ const MARGIN: u32 = 4;
 enum StartResult {
     Answered(Duration),
     Exited(Exit),
-    /// The node stayed silent while no node had any work for so long.
+    /// The node did not answer, while all nodes were idle for this duration.
     Hung(Duration),
     /// The node stayed silent, but it or the machine may only be slow.
     Undecided,
@@ -48,6 +48,8 @@ struct RestartTrial {
 }
 
 impl Power {
+    /// Starts each node that is down since a power loss twice: from its data after the loss, and
+    /// before it. Records a failed restart if only the data after the loss keep it from starting.
     pub(super) async fn check_restarts(&self) -> io::Result<()> {
         let suspects = self.suspects().await;
         if suspects.is_empty() {
@@ -91,7 +93,7 @@ impl Power {
         Ok(())
     }
 
-    /// The nodes that have exited or have never answered since their latest loss.
+    /// The nodes that have exited or have never answered since their latest power loss.
     async fn suspects(&self) -> Vec<(NodeName, LatestLoss)> {
         let all = std::mem::take(&mut *self.latest());
         let mut suspects = Vec::new();
@@ -111,7 +113,8 @@ impl Power {
         suspects
     }
 
-    /// Starts the suspects together, since one may need the others. Returns their last lines too.
+    /// Starts the `suspects` from the chosen image of their data, all at once since one may need
+    /// the others. Returns each node's result and last log lines.
     async fn try_all(
         &self,
         suspects: &[(NodeName, LatestLoss)],
