@@ -1,5 +1,6 @@
-//! Decides a run. A run owes a list of proofs, which follows from its plan, and passes only if each
-//! was seen. An excuse may leave a proof open, but only one that is declared lets the run pass.
+//! Decides the outcome of a run. Its plan requires a list of *proofs*, such as verified faults and
+//! recovery, and it passes only if each was seen. A symptom with an excuse leaves its proof open,
+//! and only a declared excuse lets the run pass.
 //!
 //! [`decide`] serves every lab and command, a run in memory and a stored one. It is pure, its
 //! reasons are typed, and their sentences are made last. `decision/cases.txt` has a case for each
@@ -32,13 +33,14 @@ pub(crate) use reason::Reason;
 pub struct Evidence<'a> {
     /// The plan of the run.
     pub plan: &'a RunSpec,
-    /// The checker's verdict on its history.
+    /// The checker's verdict on the run's history.
     pub history: Standing,
     /// The summary of the run.
     pub summary: &'a RunSummary,
     /// The findings as the lab wrote them down.
     pub findings: &'a [Finding],
-    /// What the lab saw at the end. A lab before 0.1.4 wrote down only the steps that it missed.
+    /// The lab's record of the run's final checks. A lab before 0.1.4 recorded only the steps that
+    /// it missed.
     pub ending: Option<&'a EndRecord>,
     /// The lab's sentences about why the run broke off.
     pub remarks: &'a [String],
@@ -70,30 +72,32 @@ pub struct Decision {
     pub outcome: RunOutcome,
     /// The findings as a report shows them.
     pub findings: Vec<Finding>,
-    /// Each proof that the run owes, and what became of it.
+    /// The state of each requirement for a pass, such as verified faults or recovery.
     pub proofs: BTreeMap<Proof, ProofState>,
-    /// The proofs that the run would lack without its violations too, so that its plan could not
-    /// show a fix.
+    /// The requirements for a pass that the run would miss even without its violations. If there
+    /// are any, its plan cannot confirm a fix.
     pub missed: BTreeSet<Proof>,
-    /// Why proofs are open or thin. The later reasons mostly follow from the earlier ones.
+    /// Why requirements for a pass were not met. The later reasons mostly follow from the earlier
+    /// ones.
     pub(crate) gaps: Vec<Gap>,
 }
 
-/// What became of a proof.
+/// Whether a run met one requirement for a pass, such as verified faults or recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ProofState {
-    /// The run has given the proof.
+    /// The run met this requirement for a pass.
     Seen,
-    /// The run had too few calls or faults for the proof, but no symptom.
+    /// Nothing looked wrong, but the run had too few calls or faults to meet the requirement.
     Thin,
-    /// The run had a symptom that has an excuse.
+    /// Something went wrong, but the system may not be the cause, so the requirement is neither met
+    /// nor violated.
     Open(Blame),
     /// The run has shown that the system is wrong.
     Failed,
 }
 
-/// One reason why a proof is open or thin.
+/// One reason why a run did not meet a requirement for a pass.
 #[derive(Clone, Debug)]
 pub(crate) struct Gap {
     pub(crate) proof: Proof,
@@ -129,15 +133,15 @@ impl<'a> Evidence<'a> {
         fingerprint.is_some_and(|ran| !ran.unknown_calls.is_empty() || !ran.differences.is_empty())
     }
 
-    /// Whether the machine starved the end of the run.
+    /// Whether the machine was overloaded during the run's final checks.
     fn was_starved(&self) -> bool {
         self.ending.is_some_and(|ending| ending.starved)
     }
 }
 
 impl Decision {
-    /// The proof that the run's first symptom has left open, with what that is blamed on. `None`
-    /// for a run that is only thin.
+    /// The first requirement for a pass that stayed unmet because something went wrong, and the
+    /// suspected cause. `None` if the run at most tested too little.
     pub fn first_open(&self) -> Option<(Proof, Blame)> {
         self.gaps.iter().find_map(|gap| match gap.state {
             ProofState::Open(blame) => Some((gap.proof, blame)),
@@ -146,7 +150,8 @@ impl Decision {
     }
 }
 
-/// Decides a run.
+/// Derives a run's outcome from the checker's verdict, its findings, and the requirements for a
+/// pass (*proofs*) that follow from its plan. A run passes only if it met all of them.
 pub fn decide(evidence: &Evidence<'_>) -> Decision {
     let mut findings = findings::weighed(evidence);
     let mut gaps = gaps::of(evidence, &findings);
@@ -161,7 +166,8 @@ pub fn decide(evidence: &Evidence<'_>) -> Decision {
             None => drop(proofs.insert(proof, ProofState::Seen)),
         }
     }
-    // A proof takes the state of its first open gap. It is thin only if all of its gaps are.
+    // If a requirement is unmet for several reasons, the first real symptom decides its state. It
+    // is `Thin` (too little tested) only if all reasons are.
     for gap in gaps.iter().chain(&unseen).rev() {
         let state = proofs.entry(gap.proof).or_insert(gap.state);
         if gap.state != ProofState::Thin || *state == ProofState::Seen {

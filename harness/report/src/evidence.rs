@@ -121,7 +121,7 @@ pub(crate) fn excerpt(
 /// One event to be written, with its place in the order.
 struct Line {
     position: Position,
-    /// The operation it is about, in the order of calls.
+    /// The index of the event's operation, in the order of calls.
     operation: usize,
     event: Event,
 }
@@ -410,8 +410,8 @@ fn set_time_aside(event: &mut Event) {
     }
 }
 
-/// Adds the recorded fields where the counterexample says less: for an answer with elided elements,
-/// or for an anchor.
+/// Keeps the original function, value and result in `*_recorded` fields, where shrinking has
+/// changed them.
 fn add_recorded(event: &mut Event, original: Option<&Event>) {
     let Some(original) = original else {
         return;

@@ -23,7 +23,8 @@ pub(crate) use records::Route;
 const UNSEEN_MAX: usize = 3;
 /// The most operations that are shown; the file of the counterexample has them all.
 const OPERATIONS_MAX: usize = 60;
-/// For a violated promise, the updates behind its answers are shown only up to this number.
+/// For a violated promise, the operations that the explanation does not name are shown only if
+/// there are at most this many.
 const SOURCES_MAX: usize = 12;
 /// The most faults that are shown.
 const FAULTS_MAX: usize = 8;
@@ -33,31 +34,31 @@ const AFTERMATH: u64 = 1_000_000_000;
 /// One operation as it is shown.
 #[derive(Clone, Debug)]
 pub(crate) struct Shown {
-    /// Its number in the drawing and the table, from 1.
+    /// The operation's number in the drawing and the table, from 1.
     pub(crate) number: usize,
     /// The calling process.
     pub(crate) process: u64,
     pub(crate) call: Call,
     pub(crate) outcome: Outcome<Answer>,
-    /// How many elements of its answer are left out.
+    /// How many elements of the operation's answer are left out.
     pub(crate) left_out: usize,
-    /// Where in the order it was called.
+    /// The position of the operation's call in the order of events.
     pub(crate) called: Position,
-    /// Where in the order it returned, if it did.
+    /// The position of the operation's return in the order of events, if it returned.
     pub(crate) returned: Option<Position>,
-    /// When it was called, in nanoseconds.
+    /// When the operation was called, in nanoseconds.
     pub(crate) from: Option<u64>,
-    /// When it returned, or its client gave up, in nanoseconds.
+    /// When the operation returned, or its client gave up, in nanoseconds.
     pub(crate) to: Option<u64>,
     /// The node that was asked, and the one that answered if it was another, as far as is known.
     pub(crate) route: Route,
-    /// Whether it is one of those that contradict each other.
+    /// Whether the operation is one of those that contradict each other.
     pub(crate) marked: bool,
-    /// Its error, and the omitted operations that it stands for.
+    /// A note on the operation's error, and on the omitted operations that it stands for.
     pub(crate) note: Option<String>,
-    /// Its invocation in the recording.
+    /// Where the operation's invocation stands in the recording.
     pub(crate) invocation: Origin,
-    /// Its return, if there is one.
+    /// Where the operation's completion stands in the recording, if it has one.
     pub(crate) end: Option<Origin>,
 }
 
@@ -66,9 +67,9 @@ pub(crate) struct Shown {
 pub(crate) struct Because {
     /// The number of the earlier operation.
     pub(crate) from: usize,
-    /// The number of the later one.
+    /// The number of the later operation.
     pub(crate) to: usize,
-    /// The reason, in words.
+    /// Why the earlier operation must precede the later one, in words.
     pub(crate) why: String,
 }
 
@@ -79,16 +80,16 @@ pub(crate) struct Scene {
     pub(crate) headline: String,
     /// The contradiction in sentences.
     pub(crate) sentences: Vec<String>,
-    /// The prefix of an operation's number.
+    /// The prefix of an operation's number: `T` for transactions, and otherwise empty.
     pub(crate) letter: &'static str,
     /// The operations in the order of their calls.
     pub(crate) operations: Vec<Shown>,
     /// How many operations are not shown since their outcome is open and no answer shows their
     /// value.
     pub(crate) unseen: usize,
-    /// How many more are not shown since there are too many.
+    /// How many operations are not shown because there are too many.
     pub(crate) hidden: usize,
-    /// The cycle, if the contradiction is one.
+    /// The cycle of "must come before" edges, if the contradiction is one.
     pub(crate) cycle: Vec<Because>,
     /// Whether the cycle is only drawn, and not told in words as well.
     pub(crate) repeats_headline: bool,
@@ -309,7 +310,8 @@ fn chosen<'a>(found: &'a Counterexample, records: &Records<'_>) -> (Vec<&'a Reco
         .filter(|operation| unseen == 0 || !says_little(operation))
         .collect();
     chosen.sort_by_key(|operation| (!named.contains(&operation.call.index), operation.called));
-    // A sum that breaks a promise brings along every add, which would bury the contradiction.
+    // A counter's counterexample includes every add. If they are many, show only the operations
+    // that the explanation names.
     let is_buried = chosen.len() > named.len() + SOURCES_MAX;
     if found.confirmed_by == ConfirmedBy::SecondCheck && !named.is_empty() && is_buried {
         chosen.truncate(named.len());
@@ -358,7 +360,8 @@ fn is_unseen(operation: &Recorded, seen: &HashSet<&Value>) -> bool {
     }
 }
 
-/// The operations as they are shown, numbered, with the updates that are blamed.
+/// The numbered rows for the chosen operations, and for any failed updates that would explain the
+/// violation.
 fn shown(found: &Counterexample, chosen: &[&Recorded], records: &Records<'_>) -> Vec<Shown> {
     let marked: HashSet<u64> = found.explanation.marked.iter().copied().collect();
     let all = chosen.iter().copied().chain(&records.denied);

@@ -34,9 +34,10 @@ const TEXT_MAX: usize = 48;
 /// taken effect.
 #[derive(Clone, Debug)]
 pub struct Denied {
-    /// The latest of these updates, in the order of their calls.
+    /// The latest few failed updates that would explain the counterexample, in the order of their
+    /// calls.
     pub updates: Vec<Operation<Call, Answer>>,
-    /// The number of all such updates.
+    /// How many failed updates would explain the counterexample.
     count: usize,
     /// How the value was observed, such as "was read". `None` if another update may be its source.
     seen: Option<&'static str>,
@@ -81,7 +82,8 @@ impl Denied {
         })
     }
 
-    /// Adds these updates to the explanation of `found`. `events` must include their events.
+    /// Adds to the explanation of `found` that an update recorded as failed would explain it.
+    /// `events` must include the events of those updates.
     pub fn blame(&self, found: &mut Counterexample, events: &[Event]) {
         let Some(last) = self.updates.last() else {
             return;

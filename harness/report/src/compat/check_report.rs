@@ -17,7 +17,7 @@ use crate::formats::junit::Case;
 pub struct CheckReport<'a> {
     /// The file, as it was named.
     pub file: &'a str,
-    /// The model it was judged against.
+    /// The model that the history was judged against.
     pub model: Model,
     /// The value that each object started with.
     pub initial: Option<&'a Value>,
@@ -32,7 +32,7 @@ pub struct CheckReport<'a> {
     pub examination: Option<Result<&'a Examination, &'a str>>,
     /// How long judging took.
     pub timings: Option<Timings>,
-    /// The command that checks it again.
+    /// The command that checks the file again.
     pub command: &'a str,
 }
 

@@ -28,7 +28,7 @@ pub(super) fn weighed(evidence: &Evidence<'_>) -> Vec<Finding> {
     findings
 }
 
-/// The finding with the sentence of its excuse.
+/// Appends to a finding's text why it is excused, if it is.
 pub(super) fn in_words(mut finding: Finding) -> Finding {
     if let Some(excuse) = finding.excuse {
         finding.text = format!("{} {excuse}", finding.text);
@@ -36,8 +36,9 @@ pub(super) fn in_words(mut finding: Finding) -> Finding {
     finding
 }
 
-/// A node whose thread has died may spin, and so use up the virtual lab's time before the monitor
-/// has seen that it never serves again.
+/// Turns a node's finding into a crash if the node then spun and served no more calls. A node whose
+/// thread has died may use up the virtual lab's time before the monitor sees that it never serves
+/// again.
 fn crash_of_a_spinning_node(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
     let Some(node) = evidence.spinning else {
         return;
@@ -80,7 +81,8 @@ fn low_availability(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
     }
 }
 
-/// A correct program may crash or hang where the box does not behave like Linux.
+/// Excuses crashes, panics and stalls if the virtual lab did not behave like Linux, where even a
+/// correct program may crash or hang.
 fn excuse_if_lab_differed(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
     if !evidence.lab_differed() {
         return;
@@ -96,7 +98,8 @@ fn excuse_if_lab_differed(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) 
     }
 }
 
-/// A program that ran out of time on a starved machine may only have been slow.
+/// Attributes a timed-out wait to the machine if that was overloaded, since the program may only
+/// have been slow.
 fn excuse_starved_waits(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
     for finding in findings {
         if evidence.was_starved() && finding.excuse.is_some_and(Excuse::is_of_a_wait) {
@@ -119,8 +122,9 @@ fn no_start_after_power_loss(evidence: &Evidence<'_>, findings: &mut Vec<Finding
     findings.insert(0, finding.showing(Symptom::NoStart));
 }
 
-/// The first symptom of a run is a violation if it has recurred, and if neither the machine, the
-/// lab nor the test is to blame. Later symptoms mostly follow from the first.
+/// Turns the run's first excused symptom into a violation if an earlier run of the plan showed it
+/// too, unless the machine, the lab or the test caused it. Later symptoms mostly follow from the
+/// first.
 pub(super) fn accuse_recurrence(
     evidence: &Evidence<'_>,
     findings: &mut Vec<Finding>,
@@ -167,7 +171,7 @@ pub(super) fn accuse_recurrence(
         _ => {
             let text = "The simulation used up its events, as it does in a loop of messages.";
             let mut finding = stall(text.to_owned()).showing(Symptom::MessageLoop);
-            // The simulator names the busiest links and kinds of messages there.
+            // In its remarks, the simulator names the busiest links and kinds of messages.
             finding.lines = evidence.remarks.to_vec();
             finding
         }

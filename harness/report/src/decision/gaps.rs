@@ -1,4 +1,5 @@
-//! The rules that leave a proof open, or find it thin.
+//! Finds the reasons why a run cannot pass although it shows no violation, such as too few calls or
+//! an excused symptom.
 
 use std::collections::BTreeMap;
 
@@ -22,10 +23,11 @@ const RULES: [Rule; 7] = [
     shortcomings,
 ];
 
-/// All gaps that the evidence shows by itself.
+/// Applies all rules, and returns each reason why the run did not meet a requirement for a pass.
 pub(super) fn of(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let mut gaps = Vec::from_iter(RULES.iter().flat_map(|rule| rule(evidence, findings)));
-    // If the box behaved unlike Linux, it may have caused any symptom, so it takes the blame.
+    // If the virtual lab behaved unlike Linux, it may have caused any symptom, so attribute all to
+    // the lab.
     if evidence.lab_differed() {
         for gap in gaps.iter_mut().filter(|gap| gap.state != ProofState::Thin) {
             gap.state = ProofState::Open(Blame::Lab);
@@ -43,6 +45,7 @@ pub fn own_fault_name(plan: &RunSpec, action: &Action) -> Option<String> {
     is_own_removal.then(|| FaultKind::Membership.name().to_owned())
 }
 
+/// Rules out a pass if the run broke off, with one reason for each of the lab's remarks.
 fn broken_off(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     let blame = match evidence.broke_off {
         Some(BreakOff::EventLimit) => Blame::Unknown,
@@ -57,7 +60,8 @@ fn broken_off(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     evidence.remarks.iter().map(gap).collect()
 }
 
-/// A misspelt command fails like one that the cluster has refused, but it does so in every run.
+/// Rules out a pass if a command of the scenario could not be started. A misspelt command fails
+/// like one that the cluster refused, but it does so in every run.
 fn unstarted_command(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     let command = evidence.ending.and_then(|ending| ending.unstarted.clone());
     Vec::from_iter(command.map(|command| Gap {
@@ -67,7 +71,8 @@ fn unstarted_command(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     }))
 }
 
-/// A history that was cut may lack the wrong answer.
+/// Rules out a pass if the history and the run's summary count different numbers of completed
+/// operations. A history that was cut may lack the wrong answer.
 fn recording_differs(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     let counted = evidence.summary.completed();
     let recorded = evidence.completed.unwrap_or(counted);
@@ -81,7 +86,8 @@ fn recording_differs(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     }]
 }
 
-/// A history in which no answer shows an update keeps every property.
+/// Rules out a pass if no answer in the history shows an update, since such a history keeps every
+/// property.
 fn uninformative_history(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     let tells_nothing = evidence.warnings.contains(&Warning::NothingTold);
     let has_no_update = evidence.warnings.contains(&Warning::NoUpdateCompleted);
@@ -99,7 +105,8 @@ fn uninformative_history(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     vec![thin(Proof::Calls, reason)]
 }
 
-/// A fault of the user's that was tried has to take effect, since its commands may be wrong.
+/// Rules out a pass if a user-defined fault was tried and never took effect, since its commands may
+/// be wrong.
 fn ineffective_faults(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     // A fault fails on a node that has crashed, and is not to blame for that.
     if findings.iter().any(Finding::is_violation) {
@@ -108,7 +115,8 @@ fn ineffective_faults(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap>
     ineffective_own_faults(evidence.plan, evidence.injections)
 }
 
-/// A gap for each fault of the user's that has failed in all of these tries.
+/// One reason against a pass for each user-defined fault that none of `injections` brought into
+/// effect.
 pub(super) fn ineffective_own_faults(plan: &RunSpec, injections: &[InjectionRecord]) -> Vec<Gap> {
     // A hunt's chained triggers aim faults at cut-off nodes on purpose, where they may fail. So the
     // hunt as a whole has to show that the fault works, and this run does not.
@@ -132,6 +140,7 @@ pub(super) fn ineffective_own_faults(plan: &RunSpec, injections: &[InjectionReco
     gaps
 }
 
+/// One reason against a pass for each finding that is no violation, but marks the run as broken.
 fn excused_symptoms(_: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let gap = |finding: &Finding| Gap {
         proof: owed::contradicted_by(finding),
@@ -142,6 +151,8 @@ fn excused_symptoms(_: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     findings.iter().filter(is_open).map(gap).collect()
 }
 
+/// Maps each shortcoming in the run's summary, such as too few calls or a failed heal, to the
+/// requirement for a pass that it leaves unmet.
 fn shortcomings(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     let plan = evidence.plan;
     // The shrinker leaves only the calls that the bug needs, and a correct system may refuse them.
@@ -185,7 +196,8 @@ fn shortcomings(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     gaps
 }
 
-/// The blame for missing final reads. A node may rightly refuse to read what a fault has damaged.
+/// The suspected cause of missing final reads. A node may rightly refuse to read data that a fault
+/// has damaged.
 fn blame_for_unread_keys(evidence: &Evidence<'_>) -> Blame {
     let damages = |record: &InjectionRecord| !record.action.damaged().is_empty();
     if evidence.was_starved() {

@@ -1,7 +1,7 @@
-//! The proofs that a run with violations would lack even without them.
+//! Finds the requirements for a pass that a failed run would miss even without its violations.
 //!
-//! A finding takes many proofs with it: after a crash, heals fail and keys stay unread. Those say
-//! nothing about the run of a system that is fixed, but what went wrong before the finding does.
+//! A violation leaves many requirements unmet: after a crash, heals fail and keys stay unread. A
+//! fixed system would meet those, so only problems from before the violation count.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,8 @@ use testimony_engine::proof::{Blame, Proof};
 
 use super::{Evidence, ProofState, gaps};
 
-/// The proofs that this run lacks because of its plan, and not because of a violation.
+/// The requirements for a pass that this run misses because of its plan, and not because of a
+/// violation.
 pub(super) fn proofs(
     evidence: &Evidence<'_>,
     findings: &[Finding],
@@ -31,7 +32,8 @@ pub(super) fn proofs(
     if first.is_some_and(|first| lacks_faults_before(first, evidence)) {
         missed.insert(Proof::Faults);
     }
-    // The lab's own clients go on until the nodes serve, but a program may be slow to start.
+    // A workload program that is slow to start may complete no call. The lab's own clients go on
+    // until the nodes serve.
     if counts_calls_of_program(evidence.plan) && evidence.summary.completed() == 0 {
         missed.insert(Proof::Calls);
     }
@@ -46,7 +48,7 @@ fn lacks_faults_before(finding: &Finding, evidence: &Evidence<'_>) -> bool {
         tries.retain(|record| record.requested_at <= finding.time);
     }
     tries.sort_by_key(|record| record.requested_at);
-    // A request that makes its node crash fails for that reason.
+    // A fault's request fails if it crashes its node, so count that last try as effective.
     if let Some(last) = tries.last_mut()
         && finding.kind == FindingKind::Crash
         && finding.time <= last.requested_at + evidence.plan.verify_timeout

@@ -1,4 +1,4 @@
-//! The proofs that a plan owes, and what counts as having seen each.
+//! Lists the requirements for a pass (*proofs*) that follow from a plan, and says when each is met.
 
 use testimony_engine::finding::{Finding, FindingKind, Symptom};
 use testimony_engine::proof::{Blame, Proof};
@@ -6,7 +6,8 @@ use testimony_engine::{FaultKind, Recovery, RunSpec};
 
 use super::{Evidence, Gap, ProofState, Reason};
 
-/// The proofs that a run of this plan owes.
+/// The requirements that a run of this plan must meet to pass, such as verified faults and
+/// recovery.
 pub(super) fn by(plan: &RunSpec) -> Vec<Proof> {
     let keys = plan.keys();
     let rules = &keys.findings;
@@ -42,7 +43,8 @@ pub(super) fn by(plan: &RunSpec) -> Vec<Proof> {
     owed.map(|(proof, _)| proof).collect()
 }
 
-/// The gap of a proof whose step the run has not carried out to its end.
+/// The reason against a pass if the run did not finish the step that checks the requirement
+/// `proof`.
 pub(super) fn gap_in(proof: Proof, evidence: &Evidence<'_>) -> Option<Gap> {
     let ending = evidence.ending?;
     let summary = evidence.summary;
@@ -75,7 +77,7 @@ pub(super) fn gap_in(proof: Proof, evidence: &Evidence<'_>) -> Option<Gap> {
     })
 }
 
-/// The proof that a finding speaks against.
+/// The requirement for a pass that a finding contradicts, as a crash contradicts uptime.
 pub(super) fn contradicted_by(finding: &Finding) -> Proof {
     match (finding.kind, finding.symptom()) {
         (_, Some(Symptom::Outside)) => Proof::Members,

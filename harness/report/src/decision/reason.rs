@@ -1,4 +1,4 @@
-//! The reasons why a proof is open or thin, and their sentences.
+//! The reasons why a run did not meet a requirement for a pass, and their sentences.
 
 use std::fmt;
 
@@ -26,13 +26,13 @@ pub(crate) enum Reason {
     NothingTold,
     IneffectiveFault {
         name: String,
-        /// Why its first try failed.
+        /// Why the first try to inject the fault failed.
         note: Option<String>,
     },
-    /// A finding with an excuse.
+    /// A finding that is no violation, because something other than the system may have caused it.
     Symptom(Box<Finding>),
     Shortcoming(Shortcoming),
-    /// The step that gives the proof was not carried out.
+    /// The run did not carry out the step that checks this requirement for a pass.
     Unseen(Proof),
 }
 

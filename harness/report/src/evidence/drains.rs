@@ -20,7 +20,8 @@ pub(super) fn joined(operations: &[Recorded]) -> Vec<Recorded> {
         }
         places.push(u32::try_from(joined.len()).unwrap_or(u32::MAX));
         joined.push(Recorded {
-            // The outcome of the rest of a drain may have been left open.
+            // A dequeue of the drain that was not joined, as one of unknown outcome, is not ordered
+            // after that drain.
             after: if drain.is_none() { before } else { None },
             ..operation.clone()
         });

@@ -248,7 +248,8 @@ fn unexplained(number: u64) -> String {
     format!(", and {answers} cannot have been right at any time")
 }
 
-/// Whether the least Δ says more than the worst stale answer does.
+/// Whether Δ, the least staleness that would explain all reads, adds anything to the lag of the
+/// worst stale read.
 pub(crate) fn delta_tells_more(examination: &Examination) -> bool {
     let worst = examination.staleness.reads.first().map(|read| read.lag);
     match examination.delta {
@@ -298,7 +299,7 @@ pub(crate) fn lag(lag: u64, unit: Unit) -> String {
     }
 }
 
-/// The object `consistency`.
+/// The JSON field `consistency`: how stale the answers were, and which weaker guarantees hold.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 pub(crate) enum Consistency {

@@ -31,7 +31,8 @@ pub(crate) struct Errors {
     answer: Option<String>,
 }
 
-/// The operations that did not complete, by their errors. Those that differ in ids are still apart.
+/// The operations that did not complete, grouped by error text. Texts that differ only in ids are
+/// not merged yet.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ErrorCounts(BTreeMap<String, Vec<ErrorCount>>);
 
@@ -55,7 +56,8 @@ impl ErrorCounts {
         let known = counts.iter().position(|count| count.function == event.f);
         let place = known.unwrap_or(counts.len());
         if known.is_none() {
-            // An error with an id in it comes only once.
+            // Allocate no spare room: an error text with an id in it occurs only once, and there
+            // may be many.
             counts.reserve_exact(1);
             counts.push(ErrorCount {
                 function: event.f.clone(),

@@ -37,7 +37,7 @@ pub struct Report<'a> {
     pub recording: &'a Recording,
     /// The figures of all events of a run. Without them, they are taken from `recording`.
     pub figures: Option<&'a Figures>,
-    /// The model of its objects.
+    /// The model of the history's objects, such as a register or a queue.
     pub model: Model,
     /// The value that each object started with.
     pub initial: Option<&'a Value>,
@@ -87,7 +87,8 @@ pub struct Detail {
     pub losses: Option<Losses>,
     /// The counts of a promise that is judged in one pass, such as eventual consistency.
     pub census: Option<Census>,
-    /// The harm that a counterexample's file quotes of its recording, as JSON.
+    /// The summary of the harm in the original recording, as a counterexample's file stores it in
+    /// JSON.
     pub(crate) quoted_harm: Option<serde_json::Value>,
 }
 
@@ -138,8 +139,8 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// Why it is no pass, for a list of many runs: a kind such as `linearizability`, `invariant` or
-    /// `broken`, and a few words.
+    /// Why the outcome is not a pass, for a list of many runs: a kind such as `linearizability`,
+    /// `invariant` or `broken`, and a few words.
     pub fn cause(&self) -> Option<(&'static str, String)> {
         let outcome = self.outcome().name();
         match (self.verdict()?, self.finding()) {
@@ -180,13 +181,15 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// The first reason why a history that keeps its property would say too little.
+    /// The first reason why too little was tested for a pass, even if the history keeps its
+    /// property.
     fn untested(&self) -> Option<String> {
         let Some(run) = &self.run else {
             return self.untested_file();
         };
         let mut gaps = run.gaps();
-        // A symptom is a more useful reason than too few calls or faults, so thin gaps come last.
+        // Something that went wrong is a more useful reason than too few calls or faults, so those
+        // come last.
         gaps.sort_by_key(|gap| gap.state == ProofState::Thin && gap.proof != Proof::Recording);
         Some(gaps.first()?.reason.to_string())
     }

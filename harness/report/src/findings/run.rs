@@ -43,7 +43,7 @@ const SCHEDULE_MAX: usize = 60;
 pub struct RunFacts<'a> {
     /// The plan of the run.
     pub plan: &'a Plan,
-    /// The typed form of that plan.
+    /// The run's plan in typed form.
     pub(crate) spec: RunSpec,
     /// The summary of the run.
     pub summary: &'a RunSummary,
@@ -72,7 +72,7 @@ pub struct RunFacts<'a> {
     pub files: &'a [&'a str],
     /// How much longer than planned the schedule took.
     pub stretch: Option<&'a Stretch>,
-    /// What each node lost with its power.
+    /// The data that each node lost in each power loss.
     pub outages: &'a [Outage],
     /// The nodes' losses to the rules of a stricter disk, if the lab recorded them.
     pub rule_effects: Option<&'a [RuleEffect]>,
@@ -86,7 +86,7 @@ pub struct RunFacts<'a> {
     pub assertions: Option<&'a Assertions>,
     /// The declared faults that the run has not tried.
     pub untried_faults: Vec<String>,
-    /// What the lab saw at the end, if it wrote that down.
+    /// The lab's record of the run's final checks, if it wrote one.
     pub ending: Option<&'a EndRecord>,
     /// The decision from all evidence. If it is absent, the run is decided from these facts alone.
     pub(crate) decision: Option<&'a Decision>,
@@ -238,7 +238,8 @@ impl<'a> RunFacts<'a> {
         Cow::Owned(decide(&evidence))
     }
 
-    /// Why proofs are open or thin, whatever the history says.
+    /// The reasons why the run did not meet requirements for a pass, apart from the verdict on its
+    /// history.
     pub(super) fn gaps(&self) -> Vec<Gap> {
         self.decision_with(Standing::Holds).gaps.clone()
     }

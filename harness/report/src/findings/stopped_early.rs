@@ -8,13 +8,13 @@ use serde_json::value::Value as Json;
 /// The event that made the history illegal while it was being written.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StoppedEarly {
-    /// Its index in the history.
+    /// The index of the event that made the history illegal.
     pub event: u64,
-    /// Its line in `history.jsonl`.
+    /// The line of the violating event in `history.jsonl`.
     pub line: u32,
     /// The key of the object; null if there is one object only.
     pub key: Json,
-    /// When it was recorded, in seconds since the run's start.
+    /// When the violating event was recorded, in seconds since the run's start.
     pub seconds: f64,
 }
 

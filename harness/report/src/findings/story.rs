@@ -44,15 +44,15 @@ struct Turn {
     time: u64,
     weight: Weight,
     text: String,
-    /// The process that calls an operation here.
+    /// The calling process, if this sentence tells of a call.
     calls: Option<String>,
-    /// The process whose operation ends here.
+    /// The calling process, if this sentence tells of an operation's end.
     ends: Option<String>,
     /// The outcome of the operation that ends here, in words.
     ending: Option<String>,
 }
 
-/// The importance of a turn. Later variants are left out first.
+/// How important a sentence of the story is. Later variants are left out first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Weight {
     /// The finding, or an operation of the counterexample.
@@ -168,6 +168,8 @@ impl Turn {
     }
 }
 
+/// Turns the run's events up to the violation into sentences. Lost messages are counted between
+/// them, and repeated remarks are dropped.
 fn turns(moments: &[Moment], cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Vec<Turn> {
     let mut turns = Vec::new();
     // A node reports a step only once it is on disk, a little after the audit of invariants saw it.
@@ -196,7 +198,8 @@ fn turns(moments: &[Moment], cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> V
         if turn.weight == Weight::Remark && !remarks.insert(turn.text.clone()) {
             continue;
         }
-        // One cut would otherwise be told again before each remark.
+        // Do not report lost messages before a remark or a late message, or one partition would be
+        // told many times.
         if !matches!(moment.what, Happening::Says { .. } | Happening::Late { .. }) {
             turns.extend(loss(moment.time.0, &std::mem::take(&mut lost)));
         }
@@ -240,6 +243,7 @@ fn loss(time: u64, lost: &BTreeMap<(&str, &str), u64>) -> Option<Turn> {
     Some(Turn::new(time, Weight::Loss, text))
 }
 
+/// The sentence for one event of the run, with its importance; `None` if the story leaves it out.
 fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Option<Turn> {
     let time = moment.time.0;
     let mut calls = None;

@@ -1,4 +1,5 @@
-//! Remarks on a run in the virtual lab: whether it is repeatable, and what the box did not do.
+//! Remarks on a run in the virtual lab: whether it is repeatable, and where that lab differed from
+//! Linux.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +11,7 @@ use crate::decision::outcome::RunOutcome;
 
 const UNEXPLORED: &str = "code between two system calls of a thread is not interleaved";
 
-/// The object `virtual` of a verdict.
+/// Whether a run in the virtual lab is repeatable. It is the JSON field `virtual` of a verdict.
 #[derive(Debug, Serialize)]
 pub(crate) struct Repetition {
     pub(crate) interleaving: u64,
@@ -44,7 +45,8 @@ impl Repetition {
         })
     }
 
-    /// Labelled rows that say whether the run repeats, and where the box differed from Linux.
+    /// Labelled rows that say whether the run repeats, and where the virtual lab differed from
+    /// Linux.
     pub(crate) fn remarks(&self, outcome: RunOutcome) -> Vec<(&'static str, String)> {
         let listed = |all: &BTreeSet<String>| Vec::from_iter(all.iter().cloned()).join(", ");
         let repetition = match self.repeated {

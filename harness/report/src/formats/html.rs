@@ -141,6 +141,8 @@ fn guarantees(report: &Report<'_>) -> Markup {
     }
 }
 
+/// A plot of how long each element of a set took to become visible to all reads, with the faults
+/// shaded.
 fn spread(report: &Report<'_>, spread: &Spread) -> Markup {
     let end = spread
         .points

@@ -133,7 +133,7 @@ struct Shrunk<'a> {
 
 #[derive(Debug, Serialize)]
 struct FailedUpdate<'a> {
-    /// The `index` of its invocation, which is not among the operations of the counterexample.
+    /// The `index` of the failed update's invocation. The update is not part of the counterexample.
     operation: u64,
     process: String,
     f: &'a str,

@@ -12,11 +12,11 @@ use crate::formats::text::Layout;
 pub struct Case {
     /// The name of the test case, such as `raft, seed 42`.
     pub name: String,
-    /// How long it took, in seconds.
+    /// How long the run or the check took, in seconds.
     pub seconds: f64,
     /// The outcome of the test case.
     pub outcome: RunOutcome,
-    /// One line that says why, unless it passed.
+    /// One line that says why the case did not pass; empty if it passed.
     pub message: String,
     /// The full text of the report.
     pub text: String,

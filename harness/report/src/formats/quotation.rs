@@ -1,7 +1,8 @@
 //! Keeps the explanation of a violation in the file of its counterexample.
 //!
-//! That file lacks every operation that the proof does without, such as the write of a stale value.
-//! Explained by itself, it would tell of another bug. Its verdict never rests on the quotation.
+//! A counterexample's file lacks every operation that the proof does not need, such as the write of
+//! a stale value. An explanation made from that file alone would describe another bug. The stored
+//! explanation never affects the verdict.
 
 use std::io;
 
@@ -13,7 +14,7 @@ use crate::evidence;
 use crate::findings::report::{Detail, Report};
 use crate::overview::harm::Harm;
 
-/// The key of the header.
+/// The header key under which a counterexample's file stores its explanation.
 const KEY: &str = "explanation";
 
 #[derive(Serialize, Deserialize)]

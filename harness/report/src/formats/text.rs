@@ -45,7 +45,7 @@ impl Report<'_> {
             .map_or(0, |run| run.leading_shortcomings());
         let mut untested_reasons =
             Vec::from_iter(shortcomings.drain(..leading.min(shortcomings.len())));
-        // A node that cannot start says so at every try.
+        // A node that cannot start gives the same reason at every try, so print it once.
         untested_reasons.dedup();
         for reason in untested_reasons {
             page.ranked(Rank::Remark).sentences(&reason);

@@ -15,7 +15,8 @@ use crate::findings::report::Report;
 /// - the operations that the report shows, and all others on their keys, among which it looks for
 ///   their neighbours and for the reads that still had a lost update.
 ///
-/// With these and the [`Figures`](crate::Figures), a report is the same as with all events.
+/// With the kept events and the [`Figures`](crate::Figures), a report is the same as with all
+/// events.
 #[derive(Debug, Default)]
 pub struct Abridger {
     nodes: Vec<Arc<str>>,
@@ -32,7 +33,7 @@ pub struct Abridger {
 struct LastEvent {
     event: Event,
     line: u32,
-    /// How many events were kept before it.
+    /// How many events were kept before this event, which is where it is inserted at the end.
     place: usize,
 }
 

@@ -21,13 +21,13 @@ pub struct CampaignPage {
     pub shards: Vec<ShardEntry>,
     /// The counts of all shards, if they are not simply the sums.
     pub total: Option<ShardEntry>,
-    /// What to read first, in sentences.
+    /// The sentences that sum up the campaign at the top of the page.
     pub sentences: Vec<String>,
     /// For how many percent of the time the cluster served.
     pub availability: Option<u64>,
     /// The findings of earlier hunts that this one lacks.
     pub earlier: PageTable,
-    /// What the runs covered, and what they never did.
+    /// The tables of the campaign's coverage, including what no run exercised.
     pub tables: Vec<PageTable>,
 }
 
@@ -35,13 +35,13 @@ pub struct CampaignPage {
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct PageTable {
-    /// Its heading.
+    /// The table's heading.
     pub title: String,
-    /// The heads of its columns, if they have any.
+    /// The heads of the table's columns; empty if it has none.
     pub heads: Vec<String>,
     /// The cells of each row.
     pub rows: Vec<Vec<String>>,
-    /// Whether the other columns hold counts, among which a zero stands out.
+    /// Whether the columns after the first hold counts, so that a zero is highlighted.
     pub has_counts: bool,
 }
 
@@ -49,13 +49,13 @@ pub struct PageTable {
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct KnownEntry {
-    /// The entry as a table of its own.
+    /// The `hunt.known` entry as a TOML table, to append to a scenario.
     pub table: String,
-    /// The entry as an element of a list.
+    /// The `hunt.known` entry in inline form, to add to an existing `known = [...]` list.
     pub inline: String,
-    /// How many of the finding's runs it would cover.
+    /// How many of the finding's runs the suggested entry would match.
     pub covers: u64,
-    /// What to know before pasting it, in sentences.
+    /// Warnings for the user to read before pasting the entry into a scenario.
     pub warnings: Vec<String>,
 }
 
@@ -63,19 +63,19 @@ pub struct KnownEntry {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct CauseEntry {
-    /// The outcome of these runs.
+    /// The outcome of the runs that have this cause.
     pub outcome: RunOutcome,
-    /// Their kind, such as `linearizability` or `crash`.
+    /// The kind of cause, such as `linearizability` or `crash`.
     pub kind: String,
-    /// The number of these runs.
+    /// How many runs did not pass for this cause.
     pub count: u64,
-    /// The run with the fewest operations.
+    /// Of the runs with this cause, the one with the fewest operations.
     pub smallest: RunEntry,
-    /// Some of the other runs.
+    /// Some further runs with this cause, besides the smallest.
     pub others: Vec<RunEntry>,
-    /// What the runs of a finding have in common.
+    /// The text by which runs are grouped into this finding.
     pub signature: Option<String>,
-    /// Single words such as `new` or `open`.
+    /// One-word labels of the finding, such as `new` or `open`.
     pub marks: Vec<String>,
     /// The rate of a finding, in a sentence.
     pub rate: Option<String>,
@@ -83,15 +83,15 @@ pub struct CauseEntry {
     pub history: Option<String>,
     /// The settings of the smallest run, in a sentence.
     pub drawn: Option<String>,
-    /// What its runs have and passing runs lack.
+    /// The circumstances that the runs with this cause share and passing runs lack.
     pub shared: PageTable,
-    /// The command that leads on towards a fix.
+    /// The command that the user should run next to investigate the finding.
     pub next: Option<String>,
-    /// The entry of `hunt.known` that covers these runs.
+    /// The entry of `hunt.known` that marks this finding as a known bug.
     pub known_as: Option<String>,
     /// The link to the issue that the entry of `hunt.known` names.
     pub issue: Option<String>,
-    /// An entry for `hunt.known` that would cover these runs.
+    /// A suggested entry for `hunt.known`, which would mark this finding as a known bug.
     pub suggestion: Option<KnownEntry>,
 }
 
@@ -99,19 +99,19 @@ pub struct CauseEntry {
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct RunEntry {
-    /// Its seed.
+    /// The run's seed.
     pub seed: u64,
     /// The name of an extra run that precedes the campaign's seeds.
     pub name: Option<String>,
-    /// How many operations it completed, if that is known.
+    /// How many operations the run completed, if that is known.
     pub operations: Option<u64>,
     /// A description of the result.
     pub what: String,
-    /// The command that repeats it.
+    /// The command that repeats the run.
     pub command: String,
-    /// The path of its report, from the folder of the campaign's page.
+    /// The path of the run's report, relative to the campaign's page.
     pub page: Option<String>,
-    /// The path of the shrunk run's report, from the same folder.
+    /// The path of the shrunk run's report, relative to the campaign's page.
     pub shrunk_page: Option<String>,
 }
 
@@ -119,24 +119,24 @@ pub struct RunEntry {
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct ShardEntry {
-    /// Which shard it is.
+    /// The shard's name.
     pub name: String,
-    /// Whether it made all of its runs.
+    /// Whether the shard made all of its runs.
     pub is_finished: bool,
-    /// How many runs it made.
+    /// How many runs the shard made.
     pub runs: u64,
     /// How many runs passed, had a finding, were undecided and were broken.
     pub outcomes: [u64; 4],
-    /// How many runs had a finding that the scenario knows.
+    /// How many runs had a finding that the scenario lists as known.
     pub known: u64,
-    /// How many operations they completed.
+    /// How many operations the shard's runs completed.
     pub operations: u64,
-    /// How many faults took effect in them.
+    /// How many faults took effect in the shard's runs.
     pub faults: u64,
 }
 
 impl ShardEntry {
-    /// The order of its [`outcomes`](Self::outcomes).
+    /// The outcome that each element of [`outcomes`](Self::outcomes) counts.
     pub const OUTCOMES: [RunOutcome; 4] = [
         RunOutcome::Pass,
         RunOutcome::Violation,
@@ -178,7 +178,7 @@ impl CauseEntry {
         }
     }
 
-    /// Whether it is a finding that the scenario does not know.
+    /// Whether this cause is a violation that the scenario does not list as known.
     pub(crate) fn is_red(&self) -> bool {
         self.outcome == RunOutcome::Violation && self.known_as.is_none()
     }

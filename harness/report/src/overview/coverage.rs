@@ -19,7 +19,7 @@ use crate::overview::outages::Outages;
 use crate::overview::proposals;
 use crate::words::phrase::{self, count, counted};
 
-/// The object `coverage` of a verdict.
+/// How much a run exercised: leader changes, restarts and outages. It is the JSON field `coverage`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Coverage {
     /// The changes of leader; `None` if no node ever said whether it leads.
@@ -37,15 +37,16 @@ pub(crate) struct Coverage {
 
 #[derive(Debug, Serialize)]
 pub(crate) struct Leaders {
-    /// How often another node took over.
+    /// How often another node took over as the leader.
     pub(crate) changes: u64,
-    /// How many of those changes came during a fault, or right after one.
+    /// How many leader changes came during a fault, or right after one.
     changes_by_faults: u64,
     /// The faults that cut off, stopped or ended the leader.
     faults_on_leader: u64,
-    /// How often another node took over from a leader that such a fault had hit.
+    /// How often another node took over from a leader that a fault had hit.
     failovers: u64,
-    /// How many of those faults left a majority running, and lasted as long as the plan said.
+    /// How many faults on the leader could have forced a failover: they stopped at most half of the
+    /// nodes, and were no exits with an immediate restart.
     #[serde(skip)]
     chances: u64,
     #[serde(skip)]
@@ -88,7 +89,7 @@ impl Coverage {
         let outage = coverage.longest_outage.map(Outage::in_words);
         coverage.lines.extend(outage.map(|words| ("outage", words)));
         if report.outcome() == RunOutcome::Pass {
-            // A promise of delivery and a census have a row of their own for this.
+            // Skip the row on missing updates if the promise's own counts already report them.
             if report.detail.undelivered.is_none()
                 && report.detail.census.is_none()
                 && report.has_history()
@@ -164,7 +165,8 @@ impl Leaders {
                 }
             }
         }
-        // A fault caused a change if it or its aftermath overlaps the gap between two reigns.
+        // A fault caused a leader change if it, or the second after its heal, overlaps the gap
+        // between two leaders.
         let changes_by = |faults: &[&InjectionRecord]| {
             let is_caused = |pair: &&[Reign<'_>]| {
                 let mut spans = faults.iter().map(|fault| span(run, fault));

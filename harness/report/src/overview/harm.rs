@@ -25,7 +25,7 @@ pub enum HarmKind {
     Invented,
 }
 
-/// The object `harm` of a verdict.
+/// The damage of a violation, such as lost updates or stale reads. It is the JSON field `harm`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Harm {
     kind: HarmKind,

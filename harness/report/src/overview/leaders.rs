@@ -12,7 +12,7 @@ pub(super) const AFTERMATH: u64 = 1_000_000_000;
 /// One node's time as the leader, until another node took over.
 pub(super) struct Reign<'a> {
     pub(super) node: &'a NodeName,
-    /// When it was first and last seen to lead.
+    /// When the node was first and last seen to lead.
     pub(super) from: u64,
     pub(super) to: u64,
 }
@@ -51,7 +51,7 @@ pub(super) fn reigns(samples: &[StatusSample]) -> Vec<Reign<'_>> {
     reigns
 }
 
-/// The latest reign that had begun by then.
+/// The latest period of leadership that had begun by `time`.
 pub(super) fn reign_at<'a, 'b>(reigns: &'b [Reign<'a>], time: u64) -> Option<&'b Reign<'a>> {
     reigns[..reigns.partition_point(|reign| reign.from <= time)].last()
 }

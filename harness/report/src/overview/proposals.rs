@@ -13,7 +13,8 @@ const NOT_FOUND: u16 = 404;
 /// These statuses ask the client to send the same request elsewhere (RFC 9110, 15.4.8 and 15.4.9).
 const REDIRECTS: [u16; 2] = [307, 308];
 
-/// A sentence for each status that came back, usually has one meaning, and is not listed.
+/// Suggests a line for the scenario for each HTTP redirect, and each 404 on a read, that came back
+/// and that the scenario does not list.
 pub(super) fn of(figures: &Figures, run: &RunFacts<'_>) -> Vec<String> {
     let Some(system) = run.plan.description() else {
         return Vec::new();

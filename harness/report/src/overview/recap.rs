@@ -67,10 +67,12 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     {
         steps.extend(fault_steps(run, latest, answer.node.as_deref(), last));
     }
-    // The last sighting may be an operation of the counterexample.
+    // Add the last read that still showed the lost update, unless the counterexample already has
+    // it.
     steps.extend(seen.filter(|seen| times().all(|time| time != seen.time_ns)));
     steps.extend(answers);
-    // The title names a failed assertion even beside a wrong answer.
+    // The report's title names a failed assertion even if there is also a wrong answer, so add its
+    // step.
     steps.extend(report.failed_assertion().map(finding_step));
     steps.sort_by_key(|step| step.time_ns);
     quote(&mut steps, read_log);
@@ -118,7 +120,7 @@ fn finding_step(finding: &Finding) -> Step {
     Step::new(finding.time.0, node, &finding_in_brief(finding))
 }
 
-/// What was seen at the time of a finding. Its sentences stand above the story.
+/// A few words on a finding, for its step in the timeline. The report prints the full text above.
 fn finding_in_brief(finding: &Finding) -> String {
     let mut nodes = Vec::from_iter(finding.nodes.iter().map(NodeName::as_str)).join(", ");
     if nodes.is_empty() {

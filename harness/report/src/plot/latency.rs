@@ -87,7 +87,7 @@ fn function(frame: &Frame, name: &str, samples: &[&Sample], scale: &Log) -> Mark
     }
 }
 
-/// A path for each ending and strength: its class and its points.
+/// The CSS class and SVG path of the latency points, for each outcome and level of opacity.
 fn points(frame: &Frame, samples: &[&Sample], scale: &Log) -> Vec<(String, String)> {
     let columns = frame.sheet.share(GRID_COLUMNS) as usize;
     let mut cells: BTreeMap<(Ending, usize, usize), u32> = BTreeMap::new();

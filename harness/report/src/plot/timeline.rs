@@ -84,7 +84,8 @@ impl Axis {
             places: Vec::new(),
         };
         let labelled = |shown: &Shown| width(&shown.label(VALUE_MAX), 12.0) + BESIDE;
-        // On a sheet that is too narrow, the marked operations are the last to lose their room.
+        // If the drawing is too narrow for all labels, the contradicting operations are the last to
+        // lose theirs.
         let wishes = [
             axis.rooms(scene, &labelled),
             axis.rooms(scene, &|shown| {
@@ -212,7 +213,7 @@ fn events(scene: &Scene) -> Vec<AxisEvent> {
 /// operation, or if its labels need the room.
 struct Row {
     process: u64,
-    /// Whether it is the first row of its process.
+    /// Whether this row is the first of its process, and so shows the process's name.
     first: bool,
     operations: Vec<usize>,
 }

@@ -3,13 +3,13 @@
 /// A stretch of time shaded behind a plot.
 #[derive(Clone, Debug)]
 pub(crate) struct Band {
-    /// When it began, in nanoseconds.
+    /// When the fault began, in nanoseconds.
     pub(crate) from: u64,
-    /// When it ended.
+    /// When the fault ended.
     pub(crate) to: u64,
     /// The text on the band.
     pub(crate) label: String,
-    /// Whether it was seen to take effect.
+    /// Whether the fault was seen to take effect.
     pub(crate) verified: bool,
     /// The tooltip.
     pub(crate) title: String,

@@ -27,15 +27,16 @@ const ERROR_MAX: usize = 60;
 
 /// The operations of a counterexample as they were recorded.
 pub(super) struct Records<'a> {
-    /// The events of these operations, by index.
+    /// The events of the counterexample's operations, by index.
     events: HashMap<u64, &'a Event>,
     /// The recorded operations, by the index of the invocation.
     operations: HashMap<u64, Recorded>,
     /// The invocation of the drain that a dequeue was unfolded from, by the index of the dequeue.
     drains: HashMap<u64, u64>,
-    /// Where each event stands among them, by its index.
+    /// The rank of each event in the counterexample's order, by the event's index.
     positions: HashMap<u64, Position>,
-    /// The updates that are blamed and were recorded as failed.
+    /// The updates that were recorded as failed, but would explain the violation if they took
+    /// effect.
     pub(super) denied: Vec<Recorded>,
 }
 
@@ -165,7 +166,7 @@ impl<'a> Records<'a> {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Route {
     asked: Option<String>,
-    /// Absent if it is the node that was asked.
+    /// The node that answered; `None` if that is unknown or is the node that was asked.
     answered: Option<String>,
 }
 

@@ -18,12 +18,12 @@ struct Window {
     after: usize,
 }
 
-/// The neighbours, which fit into one drawing with the contradiction.
+/// How many neighbouring calls fit into one drawing with the contradiction.
 const NEAR: Window = Window {
     before: 18,
     after: 5,
 };
-/// The history of the key, as far as a page has room for it.
+/// How many calls around the contradiction the drawing of the key's history shows.
 const WIDE: Window = Window {
     before: 400,
     after: 200,
@@ -99,6 +99,8 @@ impl Scene {
         self.widened(WIDE, found, model, recording)
     }
 
+    /// A scene of the contradicting operations and the other calls on their key within `window`,
+    /// without failed ones. `None` if that adds no operation.
     fn widened(
         &self,
         window: Window,

@@ -161,6 +161,8 @@ struct Earlier<'a> {
 }
 
 impl Earlier<'_> {
+    /// The failed updates that would explain the observation, if neither the initial value nor
+    /// another update does.
     fn denied(&self, observation: &Observation) -> Vec<usize> {
         match observation {
             Observation::Whole(Value::Str(text)) if self.has_appends() => self.of_text(text),

@@ -43,11 +43,11 @@ impl Ending {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Sample {
     pub(crate) f: Function,
-    /// When it was called.
+    /// When the operation was called.
     pub(crate) called: u64,
     /// When the operation completed, failed or was given up.
     pub(crate) returned: u64,
-    /// How it ended.
+    /// Whether the operation completed, failed or has an unknown outcome.
     pub(crate) ending: Ending,
 }
 

@@ -17,7 +17,7 @@ pub(crate) const SUSPICIOUS: u64 = 3_000_000_000;
 pub(crate) struct Outage {
     pub(crate) from_ns: u64,
     pub(crate) length_ns: u64,
-    /// False if it lasted to the end of the run.
+    /// False if the outage lasted to the end of the run.
     ended: bool,
     /// Until when clients kept asking. After that they paused, and the system may have been well.
     #[serde(skip)]
@@ -46,7 +46,7 @@ pub(crate) struct Waits {
 
 impl Waits {
     pub(super) fn add(&mut self, event: &Event) {
-        // A watch is open for as long as nothing changes.
+        // Skip watches: one stays open for as long as nothing changes, which is no outage.
         if !matches!(event.process, Process::Client(_)) || event.f == Function::Watch {
             return;
         }

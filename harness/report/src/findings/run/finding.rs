@@ -15,9 +15,9 @@ use crate::words::phrase;
 pub struct Violation {
     /// The name of a property or of a finding, such as `linearizability` or `crash`.
     pub kind: String,
-    /// What happened in this run.
+    /// A short description of the violation in this run.
     pub what: String,
-    /// What the violation has in common with those of other runs.
+    /// The text by which violations of the same bug are grouped across runs.
     pub signature: String,
 }
 
@@ -65,7 +65,7 @@ impl Report<'_> {
         violations
     }
 
-    /// The signatures of all its violations, also of those that follow from another.
+    /// The signatures of all violations in the report, including those that follow from another.
     pub fn signatures(&self) -> BTreeSet<String> {
         let findings = self.findings().filter(|finding| finding.is_violation());
         let mut signatures = BTreeSet::from_iter(findings.map(|finding| finding.cause.clone()));
@@ -107,7 +107,7 @@ impl Report<'_> {
 
 /// The finding as a phrase to follow the system's name in a title.
 pub(crate) fn claim(finding: Option<&Finding>) -> &'static str {
-    // The facade lets a program call a run a violation without a finding.
+    // A caller of the released `RunReport` may declare a violation without giving a finding.
     let Some(finding) = finding else {
         return "did not recover";
     };

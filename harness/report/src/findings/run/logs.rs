@@ -18,9 +18,9 @@ const KEYWORDS: [&str; 14] = [
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct LogFile {
-    /// The node.
+    /// The node that wrote the file.
     pub node: String,
-    /// Its path within the run's folder.
+    /// The file's path within the run's folder.
     pub path: String,
 }
 
@@ -38,13 +38,13 @@ pub struct LogLine {
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Step {
-    /// When it happened.
+    /// When the step happened.
     pub time_ns: u64,
-    /// The node that it is about, if that is known.
+    /// The node that the step is about, if that is known.
     pub node: Option<String>,
     /// A description of the event.
     pub text: String,
-    /// The node's log lines at that time.
+    /// The lines that the node logged around the time of the step.
     pub log: Vec<LogLine>,
 }
 
@@ -58,12 +58,13 @@ impl Step {
         }
     }
 
-    /// Its time, as reports say it.
+    /// The step's time in seconds, such as `1.903 s`.
     pub(crate) fn at(&self) -> String {
         seconds(self.time_ns)
     }
 
-    /// Its log lines, each with its own time, since a line may be from before or after the step.
+    /// The step's log lines, each with its own time, since a line may be from before or after the
+    /// step.
     pub(crate) fn quotes(&self) -> impl Iterator<Item = String> {
         let node = self.node.as_deref().unwrap_or_default();
         let lines = self.log.iter();

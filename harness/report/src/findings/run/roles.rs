@@ -11,9 +11,11 @@ use testimony_engine::{Happening, Moment, Nanos, NodeName, NodeStatus, Role, Sta
 use super::RunFacts;
 
 impl<'a> RunFacts<'a> {
-    /// The samples of the nodes' status, and one more for each change that the story dates.
+    /// The samples of the nodes' status. A simulation gets an extra sample at the exact time of
+    /// each change of role.
     pub(crate) fn roles(&self) -> Cow<'a, [StatusSample]> {
-        // The story of real servers takes its roles from the samples.
+        // Only a simulation knows the exact times of role changes. For real servers they come from
+        // the samples.
         if self.spec.lab_kind().is_simulated() && self.is_led() {
             Cow::Owned(with_role_changes(self.status, self.story))
         } else {
@@ -26,7 +28,7 @@ impl<'a> RunFacts<'a> {
 struct RoleChange {
     time: Nanos,
     node: NodeName,
-    /// Absent if the node stops.
+    /// The node's new role; `None` if it crashes or is paused.
     role: Option<Role>,
     term: Option<u64>,
 }

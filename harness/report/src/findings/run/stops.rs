@@ -13,7 +13,7 @@ const VALUE_MAX: usize = 40;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct NumberedOperation {
-    /// Its number in the table, from 1.
+    /// The operation's number in the counterexample's table, from 1.
     pub number: usize,
     /// The calling process.
     pub process: u64,
@@ -21,12 +21,12 @@ pub struct NumberedOperation {
     pub label: String,
     /// The node that answered, or else the one that was asked.
     pub node: Option<String>,
-    /// When it was called, in nanoseconds.
+    /// When the operation was called, in nanoseconds.
     pub called: u64,
-    /// When it returned; `None` if its outcome is unknown.
+    /// When the operation returned; `None` if its outcome is unknown.
     pub returned: Option<u64>,
-    /// Whether its answer is the one that the headline blames, or else the last of those that
-    /// contradict each other.
+    /// Whether this operation has the wrong answer: the one that the headline names, or else the
+    /// last of those that contradict each other.
     pub is_wrong: bool,
 }
 
@@ -49,7 +49,8 @@ impl Report<'_> {
             .filter(|shown| returned(shown).is_some());
         let wrong = answered.max_by_key(|shown| {
             let is_blamed = blamed.is_some_and(|blamed| blamed.operation == shown.invocation.index);
-            // A slow write may return after the read that contradicts it, and tells no value.
+            // Prefer an operation that returns a value: a slow write may return after the read that
+            // contradicts it.
             let is_blind = matches!(
                 shown.call.f,
                 Function::Write | Function::Append | Function::Enqueue

@@ -69,18 +69,18 @@ impl Cast {
         cast
     }
 
-    /// Whether `process` calls an operation of the cast at `time`.
+    /// Whether `process` calls, at `time`, an operation that the story tells.
     pub(crate) fn calls(&self, process: &str, time: u64) -> bool {
         self.called.contains(&(process.to_owned(), time))
     }
 
-    /// Whether an operation of the cast ends for `process` at `time`.
+    /// Whether an operation of `process` that the story tells ends at `time`.
     pub(crate) fn ends(&self, process: &str, time: u64) -> bool {
         self.ended.contains(&(process.to_owned(), time))
     }
 
-    /// Whether a node or a process takes part: every node does, and every process with such an
-    /// operation.
+    /// Whether a node or a client process appears in the story. Every node does, and each process
+    /// with an operation that the story tells.
     pub(crate) fn has(&self, name: &str) -> bool {
         !name.starts_with('p') || self.called.iter().any(|(process, _)| process == name)
     }

@@ -36,6 +36,8 @@ pub(crate) struct Focus {
 }
 
 impl Focus {
+    /// Finds when the violation showed, and the nodes' remarks and late messages that may explain
+    /// it.
     pub(crate) fn of(report: &Report<'_>, story: &[Moment], cast: &Cast) -> Self {
         let window = report.counterexample().and_then(|_| cast.window());
         let wrong_answer_at = window.map(|(_, end)| end);
@@ -78,7 +80,8 @@ impl Focus {
         }
     }
 
-    /// When the story ends, if before its run does.
+    /// The time of the violation, at which the story ends; `None` if it goes on to the end of the
+    /// run.
     pub(crate) fn end(&self) -> Option<u64> {
         self.times.last().copied()
     }

@@ -6,7 +6,8 @@ use testimony_engine::{Happening, Moment};
 
 use crate::words::phrase::Instants;
 
-/// Every election lets some messages cross a term, so those that cross a restart say more.
+/// The most messages to tell that were in flight during a restart. They say more than those in
+/// flight during a change of term, which every election has.
 const ACROSS_RESTARTS_MAX: usize = 6;
 const ACROSS_TERMS_MAX: usize = 3;
 

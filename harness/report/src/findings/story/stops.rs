@@ -7,9 +7,9 @@ use testimony_engine::{Action, DeclaredExit, Happening, InjectionRecord, Moment}
 /// Why a node stopped, with the number of the injection.
 #[derive(Clone, Copy)]
 pub(super) enum Stop {
-    /// The injection killed or paused it.
+    /// The injection with this number killed or paused the node.
     Injected(u64),
-    /// It exited, as a declared fault allows.
+    /// The node exited by itself, as the user-declared fault with this injection number allows.
     Allowed(u64),
 }
 
@@ -52,7 +52,8 @@ impl<'a> Stops<'a> {
                 _ => continue,
             }
             for node in action.lives() {
-                // A kill has taken effect when the last of its nodes is dead.
+                // A kill is recorded when its last node is dead, so attribute this node's earlier
+                // crash to it too.
                 if let Action::Kill { .. } = action
                     && let Some(crash) = last_crashes.get(node.as_str())
                     && *crash >= fault.requested_at

@@ -11,8 +11,8 @@ use crate::words::phrase;
 const ROWS_MAX: usize = 50;
 
 impl CampaignPage {
-    /// The page in brief, in GitHub's Markdown. What the runs share stays out, because it quotes
-    /// the nodes' logs, and more people can read a step's summary.
+    /// A summary of the campaign in GitHub's Markdown. It omits the circumstances that failing runs
+    /// share, because those quote the nodes' logs, and more people can read a step's summary.
     pub fn to_markdown(&self) -> String {
         let mut out = heading(self.outcome, &self.title());
         let _ = writeln!(out, "{}\n", plain(&self.what));

@@ -1,6 +1,7 @@
 //! The page of a step, which GitHub shows whole or not at all.
 
-/// Its limit in bytes (`_attachmentSizeLimit` in actions/runner, `FileCommandManager.cs`).
+/// GitHub's size limit for a step summary, in bytes (`_attachmentSizeLimit` in actions/runner,
+/// `FileCommandManager.cs`).
 const MAX: usize = 1 << 20;
 
 const FULL: &str = "\n\n**This page is full: GitHub shows no more than 1 MiB.** All runs are in the \

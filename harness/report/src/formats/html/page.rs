@@ -16,7 +16,7 @@ pub(crate) struct Banner {
     pub(crate) what: String,
     /// The outcome in a few words.
     pub(crate) title: String,
-    /// One or two sentences that say what that means.
+    /// One or two sentences that explain the outcome.
     pub(crate) meaning: Vec<String>,
     /// The caveats of a pass.
     pub(crate) warnings: Vec<String>,

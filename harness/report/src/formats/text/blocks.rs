@@ -16,16 +16,16 @@ pub(crate) const MARGIN: usize = 13;
 const LABEL_WIDTH: usize = MARGIN - INDENT - 1;
 /// The most characters of a value in the table.
 const VALUE_MAX: usize = 32;
-/// This many operations or log lines rank as proof, which a brief report keeps before its timeline.
+/// How many operations or log lines a shortened report keeps in preference to its timeline.
 pub(super) const PROOF_MAX: usize = 6;
 
 /// Lines of text, and how they are painted. Each call writes one passage.
 pub(crate) struct Screen {
-    /// Whether to paint.
+    /// Whether to use terminal colours.
     pub(crate) paint: Paint,
     columns: usize,
     passages: Vec<Passage>,
-    /// The rank of what is written next.
+    /// The importance of the next passages, which decides if a shortened report keeps them.
     rank: Rank,
 }
 

@@ -1,6 +1,6 @@
 //! Fits a report into a number of lines, by leaving out its least important passages.
 
-/// The lines that a claim keeps at each of its ends if it does not fit.
+/// How many lines an essential passage keeps at its start and at its end if it has to be cut.
 const ENDS: usize = 2;
 /// The line that stands for passages of the proof that were left out.
 const ELLIPSIS: &str = "  ...";
@@ -10,7 +10,7 @@ const ELLIPSIS: &str = "  ...";
 pub(super) enum Rank {
     /// The notice that passages were left out. Only a shortened report has it.
     Notice,
-    /// What is wrong, and where the rest is. It is never left out.
+    /// A passage that says what is wrong or where to read more. It is never left out.
     Claim,
     /// The first operations that contradict each other, or the log lines that show a finding.
     Proof,
@@ -24,7 +24,7 @@ pub(super) enum Rank {
     Remark,
     /// The other log lines of the finding.
     Log,
-    /// The first log line of each step.
+    /// The first log line that is quoted for each step of the timeline.
     Quote,
     /// What else went on in the run.
     Background,
@@ -33,7 +33,7 @@ pub(super) enum Rank {
 }
 
 impl Rank {
-    /// Whether its passages form a sequence, in which a silent gap would mislead.
+    /// Whether the passages of this rank form a sequence, in which an unmarked gap would mislead.
     fn is_sequence(self) -> bool {
         matches!(
             self,
@@ -63,7 +63,7 @@ pub(super) fn whole(passages: &[Passage]) -> Vec<&str> {
     lines
 }
 
-/// The claims, and as many of the other passages as fit into `room` lines.
+/// The essential passages ([`Rank::Claim`]), and as many of the others as fit into `room` lines.
 ///
 /// Passages are added greedily, the most important first. Once a passage of a sequence does not
 /// fit, the rest of that sequence is skipped too.
@@ -71,7 +71,8 @@ pub(super) fn fitted(passages: &[Passage], room: usize) -> Vec<&str> {
     let mut is_kept = vec![false; passages.len()];
     let mut candidates = Vec::from_iter(0..passages.len());
     candidates.retain(|&place| passages[place].rank != Rank::Detail);
-    // The middle of a long claim ranks just below the proof.
+    // The proof gets room first. An essential passage always keeps its ends, so its middle can come
+    // second.
     candidates.sort_by_key(|&place| (passages[place].rank != Rank::Proof, passages[place].rank));
     let mut ended_sequence = None;
     for place in candidates {
@@ -90,7 +91,8 @@ pub(super) fn fitted(passages: &[Passage], room: usize) -> Vec<&str> {
     excerpt(passages, &is_kept)
 }
 
-/// The lines of the kept passages and the ends of all claims, with an ellipsis for each gap.
+/// The lines of the kept passages and the ends of all essential ones, with an ellipsis for each
+/// gap.
 fn excerpt<'a>(passages: &'a [Passage], is_kept: &[bool]) -> Vec<&'a str> {
     let mut lines = Vec::new();
     for (passage, &is_kept) in passages.iter().zip(is_kept) {
@@ -100,7 +102,7 @@ fn excerpt<'a>(passages: &'a [Passage], is_kept: &[bool]) -> Vec<&'a str> {
             continue;
         }
         if passage.lines.is_empty() {
-            // A paragraph of which nothing is left needs no mark.
+            // A paragraph that is left out entirely needs no ellipsis.
             if lines.ends_with(&["", ELLIPSIS]) {
                 lines.pop();
             }

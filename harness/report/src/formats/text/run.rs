@@ -39,7 +39,8 @@ fn evidence(page: &mut Screen, finding: &Finding) {
     let is_expected = finding.kind == FindingKind::Crash && finding.severity == Severity::Warning;
     let lines = if is_expected { &[] } else { &finding.lines[..] };
     for (number, line) in lines.iter().enumerate() {
-        // A log ends with the reason, and a backtrace begins with it.
+        // Prefer the first and last lines: a log ends with the reason for a crash, and a backtrace
+        // begins with it.
         let from_an_end = number.min(lines.len() - 1 - number);
         let rank = if from_an_end < PROOF_MAX / 2 {
             Rank::Proof

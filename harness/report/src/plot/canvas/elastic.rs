@@ -12,7 +12,7 @@ pub(crate) struct Room {
     pub(crate) from: usize,
     /// Rank of the right event.
     pub(crate) to: usize,
-    /// Pixels needed between them.
+    /// The pixels needed between the two events.
     pub(crate) width: f64,
 }
 
@@ -70,8 +70,9 @@ pub(crate) fn places(start: f64, gaps: &[f64], rooms: &[Room]) -> Vec<f64> {
 
 /// The pixel of each event, with the gaps stretched as far as fits between `start` and `end`.
 ///
-/// `wishes` are alternative sets of rooms, the best first. This takes the first that fits while the
-/// gaps keep a quarter of the width, or else no rooms. Bisection then finds the stretch factor.
+/// `wishes` are alternative sets of minimum distances between events, the best first. The first set
+/// that fits while the gaps keep a quarter of the width is used, or else none. Bisection then finds
+/// the stretch factor.
 pub(crate) fn fitted(start: f64, end: f64, gaps: &[f64], wishes: &[Vec<Room>]) -> Vec<f64> {
     const STRETCH_MAX: f64 = 6.0;
     let stretched = |factor: f64, rooms: &[Room]| {

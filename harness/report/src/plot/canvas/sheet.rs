@@ -14,7 +14,7 @@ pub(crate) enum Sheet {
 }
 
 impl Sheet {
-    /// A drawing on each sheet, if there is anything to draw.
+    /// Draws a plot twice, for a wide and for a narrow window; `None` if there is nothing to draw.
     pub(crate) fn both(draw: impl Fn(Sheet) -> Option<Markup>) -> Option<Markup> {
         Some(html! { (draw(Sheet::Wide)?) (draw(Sheet::Narrow)?) })
     }
@@ -40,8 +40,8 @@ impl Sheet {
         }
     }
 
-    /// Its class in the style sheet. Also part of every `id`: a gradient or a marker of the
-    /// drawing that is hidden paints nothing.
+    /// The layout's CSS class. It is also part of every SVG `id`, because a gradient or a marker
+    /// that is defined in the hidden drawing paints nothing.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Sheet::Wide => "wide",
