@@ -13,7 +13,7 @@ use testimony_sim::Simulator;
 pub(crate) struct NextStep {
     /// The words after `testimony`, quoted for a shell.
     words: String,
-    /// What a person has to do first.
+    /// A task that the user has to do before running the command, such as fixing the bug.
     before: Option<&'static str>,
 }
 

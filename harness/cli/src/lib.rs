@@ -1,10 +1,11 @@
 //! Tests replicated systems from `cargo test`, with the outcomes and guards of the command line.
 //!
-// The first guide's test needs the feature.
+// The doctest in the guide to async protocols needs the feature `async`.
 #![cfg_attr(any(feature = "async", not(doctest)), doc = include_str!("../manual/appendix/async-protocol.md"))]
 //!
 #![doc = include_str!("../manual/test/your-protocol.md")]
-// Much of the lower floors serves only the commands. The full build finds what nothing uses.
+// Without the feature `cli`, much code that only the commands use is unused. The full build still
+// reports dead code.
 #![cfg_attr(
     not(feature = "cli"),
     expect(unused, reason = "the commands are left out")

@@ -1,4 +1,4 @@
-//! The functions that a Rust test calls. They stand beside the commands, on the same lower floors.
+//! The functions that a Rust test calls. They build on the same modules as the commands.
 
 pub(crate) mod checking;
 pub(crate) mod operations;

@@ -28,8 +28,8 @@ pub(crate) struct Account {
     pub(crate) planned: Option<u64>,
     /// Whether the shard made all planned runs, or used up its time.
     pub(crate) finished: bool,
-    /// How many of the shard's seeds were run. A hunt's first runs are not counted here, although
-    /// they may be among the causes.
+    /// How many of the shard's seeds were run. The first runs of a hunt are not counted here,
+    /// although they may be in `causes`.
     pub(crate) runs: u64,
     pub(crate) passed: u64,
     pub(crate) operations: u64,
@@ -37,7 +37,8 @@ pub(crate) struct Account {
     pub(crate) virtual_micros: u64,
     /// The causes of the runs that did not pass, in the order in which they were found.
     pub(crate) causes: Vec<Cause>,
-    /// The first run with each panic that changed no outcome, by the panic's cause.
+    /// For each panic that changed no run's outcome: its text and the first run that had it, by the
+    /// panic's cause.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) panics: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "OwnCoverage::is_empty")]
@@ -51,7 +52,8 @@ pub(crate) struct Account {
     /// Whether the hunt may use faults, but all its runs so far were planned without any.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_faults: bool,
-    /// What became of a hunt's first runs. Those that did not pass have a cause too.
+    /// The outcomes of the first runs that a hunt makes before its seeds. The failed ones are also
+    /// in `causes`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) first_runs: BTreeMap<FirstRun, RunOutcome>,
     /// The seeds whose runs the end of a hunt has cut short before they showed any symptom.
@@ -60,15 +62,17 @@ pub(crate) struct Account {
     /// Whether the user has interrupted the shard.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) interrupted: bool,
-    /// How often each signature showed in runs that count for another finding.
+    /// For each failure signature, how many runs showed it but were grouped under another finding.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) further_signatures: Counts,
-    /// How many broken runs of a repeated plan only completed too few of their listed calls.
+    /// How many runs of a repeated plan are broken only because too few of the plan's scripted
+    /// calls completed.
     #[serde(skip)]
     pub(crate) unserved: u64,
     #[serde(default, skip_serializing_if = "Activity::is_empty")]
     pub(crate) activity: Activity,
-    /// The activity of a hunt's first runs. Every shard makes those, so it is not added up.
+    /// The activity of a hunt's first runs. Every shard repeats those runs, so it is not summed
+    /// over shards.
     #[serde(default, skip_serializing_if = "Activity::is_empty")]
     pub(crate) first_activity: Activity,
     /// The settings, faults, workloads and log lines of a hunt's passing runs.
@@ -110,7 +114,7 @@ impl Account {
         self.causes.iter_mut().chain(&mut self.known_causes)
     }
 
-    /// Adds runs to the cause that they belong to.
+    /// Merges failed runs into the existing group with the same cause, or starts a new group.
     pub(crate) fn note(&mut self, cause: Cause) {
         let causes = match &cause.known {
             Some(known) => {
@@ -125,7 +129,8 @@ impl Account {
         }
     }
 
-    /// Drops the counts by which failing and passing runs are compared. They are most of its size.
+    /// Drops the counts by which failing and passing runs are compared. They take most of the
+    /// account's size.
     pub(crate) fn forget_circumstances(&mut self) {
         self.passing = CircumstanceCounts::default();
         for cause in self.all_causes_mut() {
@@ -133,12 +138,12 @@ impl Account {
         }
     }
 
-    /// One account of several attempts at a shard, in which each seed counts once. A violation,
-    /// an undecided or an open run of any attempt stands. A thin run gives way to a pass of the
-    /// same seed.
+    /// Merges the accounts of several attempts at a shard, so that each seed counts once. A
+    /// violation, an undecided run or an unexplained symptom of any attempt is kept. A run that
+    /// only tested too little is replaced by a pass of the same seed.
     pub(crate) fn of_attempts(mut attempts: Vec<Account>) -> Option<Account> {
         if attempts.len() > 1 {
-            // The text only settles ties, so that the order of the files changes nothing.
+            // The debug text only breaks ties, so that the order of the files changes nothing.
             attempts.sort_by_cached_key(|attempt| {
                 (
                     attempt.runs,
@@ -173,7 +178,8 @@ impl Account {
         Some(best)
     }
 
-    /// Counts a thin run as passed if `other`, a complete attempt, has passed its seed.
+    /// Counts a run that only tested too little as passed if `other`, a complete attempt, has
+    /// passed the same seed.
     fn clear_broken_runs(&mut self, other: &Account) {
         let names_all =
             |cause: &Cause| (cause.seeds.len() + cause.first_runs.len()) as u64 == cause.count;
@@ -188,7 +194,8 @@ impl Account {
         }
     }
 
-    /// Takes over a cause from another attempt, for the seeds whose outcome here is milder.
+    /// Copies a group of failed runs from another attempt, for the seeds that had a better outcome
+    /// in this attempt.
     fn adopt(&mut self, cause: &Cause) {
         let is_as_bad = |known: &&Cause| known.outcome >= cause.outcome && known.stands();
         let as_bad = self.causes.iter().filter(is_as_bad);
@@ -208,7 +215,8 @@ impl Account {
             .sum();
         let count = new.len() as u64;
         self.passed = self.passed.saturating_sub(count.saturating_sub(moved));
-        // The circumstances of a cause cannot be split by seed.
+        // The counts of settings, faults and log lines cannot be split by seed, so they are copied
+        // only if all seeds are.
         let mut circumstances = CircumstanceCounts::default();
         if new.len() == cause.seeds.len() {
             circumstances.add(&cause.circumstances);

@@ -1,4 +1,4 @@
-//! A campaign on the cluster of a scheduler that is already there.
+//! Runs a campaign on an existing Kubernetes or Slurm cluster.
 //!
 //! An [`engine`] runs a [`job`] with one task for each shard. A task writes its results and its red
 //! runs into its own [`log`], so nothing else has to reach the submitting machine.

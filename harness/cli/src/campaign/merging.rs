@@ -67,7 +67,8 @@ impl Merger {
         let mut whole = self.whole.context("there are no shards to merge")?;
         let attempts = self.attempts.into_values();
         whole.accounts = Vec::from_iter(attempts.filter_map(Account::of_attempts));
-        // Filter the earlier hunts again, since a shard may have taken one of its siblings for one.
+        // Filter the earlier hunts again: a shard may have mistaken another shard of this hunt for
+        // an earlier hunt.
         if let Some(hunts) = whole.earlier.take() {
             whole.remember(hunts);
         }
@@ -83,7 +84,7 @@ impl Merger {
         let causes = whole.accounts.iter().flat_map(|account| &account.causes);
         let troubled =
             Vec::from_iter(causes.filter(|cause| cause.outcome != RunOutcome::Violation));
-        // Another attempt may have settled the seed.
+        // List a seed as broken or undecided only if it still is after merging the attempts.
         let is_troubled = |seed: &u64| troubled.iter().any(|cause| cause.seeds.contains(seed));
         whole.troubles.retain(|seed, _| is_troubled(seed));
         Ok(whole)

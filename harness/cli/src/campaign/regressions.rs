@@ -24,7 +24,7 @@ use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, program};
 
-/// The folder of the regressions, in the folder where the commands are typed.
+/// The folder of the regressions, relative to the working directory.
 pub(crate) const FOLDER: &str = "testimony-regressions";
 /// The environment variable that names another folder of regressions. A shard sets it for the
 /// regressions that its job has carried.
@@ -68,7 +68,7 @@ pub(crate) struct Regressions<'a> {
     pub(crate) usual: &'a RunSpec,
     pub(crate) overrides: &'a Overrides,
     pub(crate) jobs: Option<u16>,
-    /// Of the shards of a campaign, only the first tries them.
+    /// This process's shard. Only a campaign's first shard runs the regressions.
     pub(crate) shard: Option<Shard>,
     /// The command's stopwatch, and the time on it after which no run begins.
     pub(crate) time_limit: Option<(Stopwatch, Duration)>,

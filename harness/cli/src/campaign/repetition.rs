@@ -1,4 +1,4 @@
-//! Runs one plan many times, each time with other chances, and counts how often it shows a finding.
+//! Runs one plan many times with different randomness, and counts how often it shows a finding.
 //!
 //! Any change to a server changes its random numbers and the order of its threads. So the runs
 //! differ in both: in the seed, which also aims the triggers anew, and in the interleaving. A rate
@@ -35,7 +35,8 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
-/// The number of runs that may test nothing, on top of the share that a hunt forgives.
+/// How many runs may test nothing before the repetition gives up, in addition to the share that a
+/// hunt tolerates.
 const UNTESTED_SPARE: u64 = 3;
 
 /// A plan that is to be repeated.
@@ -43,7 +44,7 @@ pub(crate) struct Repetition<'a> {
     pub(crate) plan: &'a RunSpec,
     /// The signature of the finding; `None` if every finding counts.
     pub(crate) finding: Option<&'a str>,
-    /// The run whose copy of the project stands in for a missing one.
+    /// The original run. Its saved copy of the project's files is used if they are missing here.
     pub(crate) earlier: Option<RunFolder>,
     /// The number of the first run. Run 0 is the plan as it stands.
     pub(crate) first: u64,
@@ -61,7 +62,8 @@ pub(crate) struct Repetition<'a> {
 /// What ends a repetition.
 #[derive(Clone, Copy)]
 pub(crate) enum Goal {
-    /// Measure the rate until it has enough hits, counting these earlier runs too.
+    /// Stop once the finding has shown often enough to estimate its rate. Holds the counts of
+    /// earlier runs, which are included.
     Rate(Rate),
     /// Stop after this many passes, or at the first violation.
     Passes(u64),
@@ -77,9 +79,9 @@ pub(crate) struct Repeated {
     pub(crate) rate: Rate,
     /// How many runs were made, whatever became of them.
     pub(crate) made: u64,
-    /// How many runs had another finding.
+    /// How many runs had a finding other than the one that is looked for.
     pub(crate) others: u64,
-    /// The first of those findings.
+    /// The description of the first finding other than the one that is looked for.
     pub(crate) other_finding: Option<String>,
     /// The run with a violation that ended the repetition.
     pub(crate) red: Option<JudgedRun>,
@@ -97,7 +99,7 @@ impl Repetition<'_> {
     /// Repeats the plan until the goal is reached or the time is up.
     ///
     /// # Errors
-    /// If too many runs test nothing, or the user has to change something.
+    /// If too many runs test nothing, or on a usage error.
     pub(crate) fn until(&self, goal: Goal) -> Result<Repeated, Failure> {
         let mut sweep = self.sweep()?;
         fs::create_dir_all(self.out)?;
@@ -171,7 +173,8 @@ impl Repetition<'_> {
         ))
     }
 
-    /// What a run counts as among the others, if not as its own outcome.
+    /// Why a run of the repetition is counted differently from its own outcome: it lacked the
+    /// assertion SDK, completed too few scripted calls, or was disturbed by the machine.
     fn settlement(&self, run: &RunResult) -> Option<Settlement> {
         let blame = run.proofs.open.map(|open| open.blame);
         if self.lacks_sdk(run) {
@@ -206,7 +209,8 @@ impl Repetition<'_> {
         self.finding.is_none() || self.finding == signature
     }
 
-    /// Removes the folder of a run, unless it is the first `red` one that ends the repetition.
+    /// Keeps the first run whose violation ends the repetition, and stores it in `red`. Deletes the
+    /// folder of any other run.
     fn keep_or_remove(
         &self,
         run: &RunResult,
@@ -229,6 +233,8 @@ impl Repetition<'_> {
         Ok(())
     }
 
+    /// Sums up the runs so far: the finding's rate, other findings, and the runs that tested
+    /// nothing.
     fn read(&self, results: &Results, goal: Goal) -> Repeated {
         let is_other = |cause: &&Cause| {
             cause.outcome == RunOutcome::Violation && !self.is_the_finding(Some(&cause.signature))
@@ -249,7 +255,8 @@ impl Repetition<'_> {
         let unserved = results.sum(|account| account.unserved).min(rate.runs);
         rate.runs += unserved;
         let causes = || results.accounts.iter().flat_map(|account| &account.causes);
-        // Report the main reason for untested runs: an open one first, and then the most frequent.
+        // Report the main reason for untested runs: an unexplained symptom if there is one, or else
+        // the most frequent reason.
         let obstacle = causes()
             .filter(is_untested)
             .max_by_key(|cause| (cause.open, cause.count));
@@ -272,8 +279,8 @@ impl Repetition<'_> {
 }
 
 impl Repeated {
-    /// How many passes show that the rate `was` has fallen. `None` if the runs that tested nothing
-    /// could hide it.
+    /// How many passes show that the finding's rate has fallen below `was`. `None` if the runs that
+    /// tested nothing could hide the finding.
     pub(crate) fn passes_needed(&self, was: Rate) -> Option<u64> {
         if self.has_open_run {
             return None;
@@ -287,8 +294,8 @@ impl Repeated {
         self.red.is_none() && needed.is_some_and(|needed| self.rate.runs >= needed)
     }
 
-    /// After how many passes the goal is reached. If no number of them is a proof, the usual ones
-    /// are still made, since one of those runs may be red.
+    /// How many passes reach the goal. If untested runs make a proof impossible, the usual number
+    /// of runs is still made, since one may show the violation.
     fn passes_wanted(&self, goal: Goal) -> Option<u64> {
         match goal {
             Goal::Rate(_) => None,
@@ -319,6 +326,7 @@ impl Repeated {
         is_reached || self.is_interrupted || self.is_hopeless()
     }
 
+    /// Whether so many runs have tested nothing that the repetition should give up.
     fn is_hopeless(&self) -> bool {
         self.untested > UNTESTED_SPARE + self.made / FORGIVEN_SHARE
     }

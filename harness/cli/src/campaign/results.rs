@@ -23,15 +23,15 @@ const TROUBLES_TOLD: usize = 10;
 /// The most different panics that are reported.
 const PANICS_KEPT: usize = 10;
 
-/// The runs of some shards.
+/// The results of all runs of one or more shards.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Results {
     pub(crate) subject: Subject,
     /// The wall-clock time that the runs took.
     pub(crate) seconds: f64,
-    /// One for each shard, in their order.
+    /// Each shard's run counts and causes of failure, in shard order.
     pub(crate) accounts: Vec<Account>,
-    /// The first violations.
+    /// The runs with a violation, up to [`LISTED`] of them.
     pub(crate) findings: BTreeMap<RunId, Found>,
     /// Why the first broken or undecided runs did not pass, by seed.
     pub(crate) troubles: BTreeMap<u64, String>,
@@ -68,7 +68,8 @@ impl Results {
         self.accounts.first_mut().expect("`new` has made one")
     }
 
-    /// Why the coverage of a hunt is too small for a pass. One shard of several cannot tell.
+    /// The reasons why a hunt covered too little to pass. Empty for a single shard of several,
+    /// which does not see the whole coverage.
     pub(crate) fn gaps(&self) -> Vec<String> {
         let is_whole = self.is_whole || self.accounts.iter().all(|account| account.part.of == 1);
         if is_whole && self.subject.method == Method::Hunt {
@@ -91,7 +92,8 @@ impl Results {
         had_none.then(|| "no run had a fault; hunt with more seeds or more time".to_owned())
     }
 
-    /// Lists a violation. Of two with one seed, that with a recording stays.
+    /// Adds a violation to `findings`. Of two entries for the same run, the one with a recording is
+    /// kept.
     pub(crate) fn list(&mut self, found: Found) {
         let id = found.id();
         let is_late = |(last, _): (&RunId, _)| id > *last;
@@ -107,6 +109,7 @@ impl Results {
         }
     }
 
+    /// Records why a seed was broken or undecided. Only the lowest seeds are kept.
     pub(crate) fn list_trouble(&mut self, seed: u64, why: String) {
         let known = self.troubles.entry(seed).or_default();
         *known = why.max(std::mem::take(known));
@@ -138,7 +141,8 @@ impl Results {
         }
     }
 
-    /// Points to where the recordings are now. `find` returns nothing for one that is gone.
+    /// Updates the paths of recordings that have moved. `find` maps an old path to the new one, or
+    /// to `None` if the recording is gone.
     pub(crate) fn relocate(&mut self, find: &dyn Fn(&str) -> Option<String>) {
         self.change_runs(&|found| {
             if found.folder.is_empty() {
@@ -181,7 +185,7 @@ impl Results {
         })
     }
 
-    /// The outcome of the ruling, or a worse one that `doubts` force.
+    /// The combined outcome of all runs, or a worse one that an entry of `doubts` forces.
     pub(crate) fn outcome(&self) -> RunOutcome {
         let doubts = self.doubts.iter().map(|doubt| doubt.outcome);
         doubts.fold(self.ruling().outcome(), RunOutcome::worse)
@@ -220,7 +224,8 @@ impl Results {
     }
 }
 
-/// Says that the siblings of `any` after the part `before`, up to the part `last`, are missing.
+/// A sentence saying that the shards `before + 1..=last` of the campaign of `any` are missing.
+/// `None` if that range is empty.
 fn absence(any: Part, before: u64, last: u64) -> Option<String> {
     let of = any.of;
     let seeds = any.seeds();

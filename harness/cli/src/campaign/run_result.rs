@@ -29,46 +29,50 @@ use crate::shell::limits::Limits;
 #[derive(Serialize, Deserialize)]
 pub(crate) struct RunResult {
     pub(crate) id: RunId,
-    /// Whether it is none of the campaign's seeds, like the run that measures the failover.
+    /// Whether the run is in addition to the campaign's seeds, like the run that measures the
+    /// failover.
     pub(crate) is_extra: bool,
-    /// Whether the end of its hunt has cut it short before any symptom. It is not counted.
+    /// Whether the hunt ended this run early, before it showed any symptom. Such a run is not
+    /// counted.
     pub(crate) is_unfinished: bool,
-    /// The outcome of the run by itself. Among many it [counts as](Self::counts_as) another.
+    /// The run's own outcome. A campaign may [count it](Self::counts_as) differently.
     pub(crate) outcome: RunOutcome,
     pub(crate) proofs: Proofs,
     /// How the run counts in view of the other runs of its plan.
     pub(crate) settlement: Option<Settlement>,
-    /// See [`testimony_report::Report::cause`].
+    /// The kind and the text of the run's failure. See [`testimony_report::Report::cause`].
     pub(crate) cause: Option<(String, String)>,
-    /// See [`testimony_report::Report::signature`].
+    /// The key that groups runs with the same failure. See [`testimony_report::Report::signature`].
     pub(crate) signature: Option<String>,
-    /// See [`testimony_report::Report::signatures`].
+    /// The signatures of all the run's violations. See [`testimony_report::Report::signatures`].
     pub(crate) signatures: BTreeSet<String>,
-    /// See [`testimony_report::Report::separate_violations`]. A hunt removes the known ones.
+    /// The run's distinct violations, from [`testimony_report::Report::separate_violations`]. A
+    /// hunt removes those that `hunt.known` covers.
     pub(crate) violations: Vec<Violation>,
     /// The entry of `hunt.known` that explains the run's violations. The run then ends no sweep, as
     /// if it had passed, and is counted apart.
     pub(crate) known_cause: Option<KnownAs>,
     pub(crate) served: Served,
-    /// See [`testimony_report::Report::harm`]. A run in memory has none.
+    /// The kind of damage that the violation shows, from [`testimony_report::Report::harm`]. `None`
+    /// for a run in memory.
     pub(crate) harm: Option<HarmKind>,
     /// The cause and the text of each panic that is only a warning.
     pub(crate) panics: Vec<(String, String)>,
     pub(crate) summary: RunSummary,
     pub(crate) coverage: OwnCoverage,
     pub(crate) strikes: StrikeLog,
-    /// The number of strikes, if the run ended before it wrote their log.
+    /// How many faults were triggered by events, if the run ended before it wrote their log.
     pub(crate) unlogged_strikes: u64,
     /// How long a simulated run took.
     pub(crate) virtual_micros: u64,
     /// How long the cluster took to replace a leader that was cut off.
     pub(crate) failover: Option<Duration>,
     pub(crate) is_interrupted: bool,
-    /// Whether it broke off because the system does not store values of the plan's `value_size`.
+    /// Whether the run aborted because the system does not store values of the plan's `value_size`.
     pub(crate) refuses_value_size: bool,
     /// The run's folder and reports. A run in memory has none, nor one that broke off.
     pub(crate) rendered: Option<Rendered>,
-    /// The run's plan, unless its seed gave none.
+    /// The run's plan. `None` if no valid plan could be drawn from the seed.
     #[serde(skip)]
     pub(crate) plan: Option<RunSpec>,
     /// The different lines that the nodes of a run in memory have logged.
@@ -78,7 +82,7 @@ pub(crate) struct RunResult {
     pub(crate) drawn: Option<Drawn>,
 }
 
-/// What a hunt knows of one of its runs, beside the result.
+/// The settings that a hunt drew for a run, and the run's circumstances.
 pub(crate) struct Drawn {
     /// The settings of the system and its lab that a hunt might vary.
     pub(crate) settings: BTreeMap<String, String>,
@@ -120,7 +124,8 @@ impl RunResult {
         }
     }
 
-    /// A seed whose draws gave no plan that could test anything. It is thin, and has no symptom.
+    /// The result for a seed from which no useful plan could be drawn. It counts as a run that
+    /// tested too little, without a symptom.
     pub(crate) fn without_plan(id: RunId, why: String) -> Self {
         RunResult {
             proofs: Proofs::default(),
@@ -128,7 +133,7 @@ impl RunResult {
         }
     }
 
-    /// The outcome with which it is counted among many runs.
+    /// The outcome with which a campaign counts this run.
     pub(crate) fn counts_as(&self) -> RunOutcome {
         if self.known_cause.is_some() {
             return RunOutcome::Pass;
@@ -136,7 +141,7 @@ impl RunResult {
         self.settlement.map_or(self.outcome, Settlement::outcome)
     }
 
-    /// Whether it had a symptom that nothing has explained, so that it may hide a bug.
+    /// Whether the run had an unexplained symptom, and so may hide a bug.
     pub(crate) fn is_open(&self) -> bool {
         let is_untested = matches!(self.outcome, RunOutcome::Broken | RunOutcome::Undecided);
         let is_forgiven = self.settlement.is_some_and(Settlement::forgives);
@@ -148,7 +153,7 @@ impl RunResult {
         self.summary.completed() > 0 || self.is_judged()
     }
 
-    /// Whether it has passed or has a finding.
+    /// Whether the run passed or has a finding.
     pub(crate) fn is_judged(&self) -> bool {
         matches!(self.outcome, RunOutcome::Pass | RunOutcome::Violation)
     }
@@ -209,7 +214,8 @@ impl RunResult {
         activity
     }
 
-    /// Simulates a plan in memory. Only a run that `measures` looks for its failover.
+    /// Simulates a plan in memory, and judges it. With `measures`, it also measures the failover
+    /// time.
     pub(crate) fn simulated(
         simulator: Simulator,
         id: RunId,

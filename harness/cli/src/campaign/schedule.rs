@@ -14,7 +14,7 @@ use crate::campaign::schedule::shard::Shard;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Part {
     pub(crate) first: u64,
-    /// [`u64::MAX`] if only the time limits the seeds.
+    /// The end of the range of seeds, exclusive. [`u64::MAX`] if only the time limits the seeds.
     pub(crate) end: u64,
     /// The number of shards.
     pub(crate) of: u64,
@@ -27,7 +27,7 @@ pub(crate) struct Part {
 pub(crate) struct RunId {
     pub(crate) seed: u64,
     pub(crate) interleaving: Option<u64>,
-    /// Present if it is none of the campaign's seeds, but comes before them.
+    /// Which of a hunt's first runs this is. `None` for the run of an ordinary seed.
     pub(crate) first_run: Option<FirstRun>,
 }
 
@@ -102,7 +102,7 @@ pub(crate) struct Schedule<T> {
     is_closed: bool,
     begun: u64,
     counted: u64,
-    /// The results that wait for an earlier one, by ticket.
+    /// Results that arrived out of order and wait for an earlier run, by the run's sequence number.
     waiting: BTreeMap<u64, WaitingResult<T>>,
     has_counted_the_last: bool,
 }
@@ -247,7 +247,8 @@ impl<T> Schedule<T> {
         Some((self.begun - 1, id))
     }
 
-    /// Takes back a result, which may end the sweep. Returns the results that count now.
+    /// Accepts a run's result, and returns the results that can be counted now. If `is_last`, no
+    /// further run begins.
     pub(crate) fn finish(&mut self, ticket: u64, result: T, is_last: bool) -> Vec<T> {
         self.is_closed |= is_last;
         if !self.is_ordered {

@@ -14,7 +14,8 @@ use crate::judge::judged_run::REPLAY;
 use crate::shell::program;
 use caller::{Caller, SEED};
 
-/// The options that say which runs are made and where they go, but not what a run is.
+/// The options that are left out of the command that repeats one run, because they only select runs
+/// or direct the output.
 const WITH_A_VALUE: [&str; 15] = [
     "--color",
     "--earlier",
@@ -81,7 +82,8 @@ impl Method {
 }
 
 impl Subject {
-    /// The subject of this process's command line, of whose runs `plan` is one.
+    /// Describes the campaign that this process's command line asks for. `plan` is the plan of any
+    /// of its runs.
     pub(crate) fn here(method: Method, plan: &RunSpec, scenario: Option<&Path>) -> Self {
         let words = program::words().into_iter();
         let text = scenario.and_then(|path| fs::read_to_string(path).ok());

@@ -24,7 +24,7 @@ use crate::shell::{console, pool};
 /// for a few seconds.
 const SAVED_AT_ONCE: u64 = 100;
 const BAR_STEPS: u32 = 1_000;
-/// How often a job that waits for the processor looks again.
+/// How often a waiting job checks whether the CPU has spare capacity.
 const POLL: Duration = Duration::from_millis(100);
 
 /// The runs of one shard: those that are made, and those that are left.
@@ -35,7 +35,7 @@ pub(crate) struct Sweep {
     pub(crate) files: ResultFiles,
     pub(crate) watch: Stopwatch,
     schedule: Schedule<Result<RunResult, Failure>>,
-    /// Whether the files could not be written, which is said only once.
+    /// Whether the warning that the result files cannot be written was printed already.
     has_complained: bool,
 }
 
@@ -53,18 +53,19 @@ pub(crate) struct Jobs {
 pub(crate) struct StopRule {
     /// No run but the first begins after this time.
     pub(crate) duration: Option<Duration>,
-    /// A run with this outcome or a worse one is the last.
+    /// The sweep stops after a run with this outcome or a worse one.
     pub(crate) outcome: Option<RunOutcome>,
 }
 
 /// Where the runs are made.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Place {
-    /// They are simulated and leave no folder, and count in the order of their seeds.
+    /// The runs are simulated in memory, leave no folder, and are counted in seed order.
     Memory,
-    /// One after the other in this process. Each has its own bar and its own way to be interrupted.
+    /// The runs are made one after the other in this process. Each shows its own progress bar and
+    /// handles interrupts itself.
     Here,
-    /// Each in a process of its own.
+    /// Each run has a worker process of its own.
     Workers,
 }
 
@@ -86,7 +87,8 @@ struct Shared<'a, 'b> {
     bar: Option<Bar>,
     /// How many runs the results had when the jobs began.
     runs_before: u64,
-    /// When the jobs began, when a line is next due, and when the files are, in seconds.
+    /// When the jobs began, when the next progress line is due, and when the next save is due, in
+    /// seconds.
     begun_at: f64,
     line_due: f64,
     file_due: f64,
@@ -101,7 +103,7 @@ impl Jobs {
         }
     }
 
-    /// Up to so many workers, as long as the processor has room for them.
+    /// Runs up to `count` worker processes at once, while the CPU has spare capacity.
     pub(crate) fn while_idle(count: usize) -> Self {
         Jobs {
             count,
@@ -140,13 +142,14 @@ impl Sweep {
         self.schedule.end_after(more);
     }
 
-    /// Whether its time is up. The first run is made however late it is.
+    /// Whether the sweep's time is up. Always false before the first run has begun.
     pub(crate) fn is_late(&self) -> bool {
         let is_over = |time: Duration| self.watch.left_of(time).is_zero();
         self.schedule.begun() > 0 && self.stop.duration.is_some_and(is_over)
     }
 
-    /// Enters a run into the ledger. A command does so only for a run that is none of the seeds.
+    /// Adds a run to the results. Commands call this directly only for runs outside the range of
+    /// seeds.
     pub(crate) fn count(&mut self, run: &RunResult) {
         self.results.add(run);
         self.results.seconds = self.watch.seconds();
@@ -317,7 +320,8 @@ impl Shared<'_, '_> {
         }
         if now >= self.file_due {
             self.sweep.save();
-            // However long the files get, a hundredth of the time goes into writing them.
+            // Space the saves so that writing takes at most 1% of the time, however large the files
+            // get.
             self.file_due = now + (100.0 * (self.sweep.watch.seconds() - now)).max(1.0);
         }
     }

@@ -1,7 +1,7 @@
 //! Makes recorded runs: in this process, or each in a process of its own if several go on at once.
 //!
-//! Such a process enters namespaces of its own if its lab has any, so runs share nothing but the
-//! machine. It gets its order and leaves its answer or its failure in a temporary folder.
+//! A worker process enters its own namespaces if the lab uses any, so runs share only the machine.
+//! It reads its task from a temporary folder, and writes its result or failure there.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -33,7 +33,7 @@ use crate::shell::{console, interrupts, limits, program};
 const ORDER: &str = "order.json";
 const ANSWER: &str = "answer.json";
 const STDERR: &str = "stderr";
-/// How often a worker is looked at.
+/// How often the parent checks whether a worker has exited.
 const POLL: Duration = Duration::from_millis(10);
 
 /// Makes the recorded runs of one sweep.
@@ -61,7 +61,7 @@ pub(crate) enum StopRequest {
     Kill,
 }
 
-/// So long after `--for`, a run in progress is told to heal and end.
+/// How long after the end of `--for` a run in progress is told to heal its faults and end.
 pub(crate) const GRACE: Duration = Duration::from_secs(60);
 /// How long a run that was told to end may take before it is killed.
 const KILL_AFTER: Duration = Duration::from_secs(30);
@@ -136,7 +136,7 @@ impl<'a> Workers<'a> {
     /// Runs a plan and judges it. A run that breaks off is a result, too.
     ///
     /// # Errors
-    /// If the user has to change something, so that no other run would do better.
+    /// On a usage error, which every other run would hit too.
     pub(crate) fn perform(&self, id: RunId, plan: RunSpec) -> Result<RunResult, Failure> {
         self.perform_until(id, plan, &|| StopRequest::None)
     }
@@ -175,6 +175,7 @@ impl<'a> Workers<'a> {
         self.runner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Runs a plan in a worker process, forwards its warnings, and reads back its result.
     fn delegate(
         &self,
         id: RunId,
@@ -288,9 +289,8 @@ pub(crate) fn work(folder: &Path, inside: bool) -> Result<u8, Failure> {
     Ok(0)
 }
 
-/// Pins this worker to its share of the cores. The box of the virtual lab stays on the core on
-/// which it starts. Two boxes that happened to start on one core would share it, however idle the
-/// others are.
+/// Pins this worker to its share of the cores. A run in the virtual lab stays on the core on which
+/// it starts, so two runs could otherwise share one core while the others are idle.
 #[cfg(target_os = "linux")]
 fn keep_to_own_cores(job: usize, jobs: usize) {
     use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};

@@ -89,8 +89,8 @@ pub fn main() -> ExitCode {
 /// The file in which the parent process expects this one's failure, if it expects one.
 fn failure_file(arguments: &Arguments) -> Option<PathBuf> {
     let words = match &arguments.command {
-        // The harness in the box uses a fixed path, since a further argument would change the runs
-        // of stored plans.
+        // The harness inside the virtual lab uses a fixed path, since an extra argument would
+        // change how stored plans replay.
         Command::Virtual => return Some(Path::new(paths::FOLDER).join(stored::FILE)),
         Command::Enter(wrapper) => &wrapper.words,
         Command::First(wrapper) => &wrapper.words,
@@ -183,8 +183,8 @@ fn exec(arguments: &ExecArguments) -> Result<u8, Failure> {
     Err(Failure::Broken(error.into()))
 }
 
-/// Diagnostics go to stderr. They are plain warnings, unless `RUST_LOG` chooses them or they are a
-/// node's log.
+/// Sends `tracing` events to stderr. They appear as plain warnings, or as full log lines if
+/// `RUST_LOG` is set or this process is a node.
 fn subscribe(command: &Command) {
     let chosen: Option<Targets> = std::env::var("RUST_LOG")
         .ok()

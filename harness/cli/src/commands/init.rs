@@ -53,7 +53,8 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
     };
     create(path, &text)?;
     let mut files = vec![path.display().to_string()];
-    // Commands run in the present folder, wherever the scenario is.
+    // Write the client into the working directory, where the scenario's commands run, and not
+    // beside the scenario.
     if matches!(kind, InitKind::Client) && !Path::new(PROGRAM_FILE).exists() {
         create(PROGRAM_FILE.as_ref(), PROGRAM)?;
         files.push(PROGRAM_FILE.to_owned());
@@ -89,7 +90,7 @@ fn first_step(kind: InitKind) -> &'static str {
     }
 }
 
-/// The scenario, and what its user has to do first.
+/// Builds a scenario from Compose files. Returns its text, and advice on what to fill in.
 fn from_compose_files(files: &[String], kind: InitKind) -> Result<(String, String), Failure> {
     let calls = match kind {
         InitKind::Own => HTTP,

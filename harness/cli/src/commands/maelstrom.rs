@@ -49,7 +49,7 @@ fn run_arguments(arguments: &MaelstromTest) -> Result<RunArguments, Failure> {
     Ok(run)
 }
 
-/// Where the run differs from what the options ask of Maelstrom.
+/// Notes for the user on the options that behave differently here than in Maelstrom.
 fn remarks(arguments: &MaelstromTest) -> impl Iterator<Item = String> {
     let numbers = node_numbers(arguments);
     let rate = rate(arguments);
@@ -136,7 +136,7 @@ fn workload(arguments: &MaelstromTest) -> WorkloadDraft {
         operations_per_key: retires_keys.then_some(arguments.max_writes_per_key),
         // In Maelstrom a client stays with its node.
         roam: Some(0),
-        // Its transactions write registers without reading them first.
+        // Maelstrom's transactions write registers without reading them first.
         mix: (kind == WorkloadKind::RwRegister).then(|| Mix {
             read: 50,
             write: 50,

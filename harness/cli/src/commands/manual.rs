@@ -26,7 +26,8 @@ macro_rules! pages {
 /// The path and the text of a page.
 type Page = (&'static str, &'static str);
 
-/// The parts that a user reads, in reading order. The README's table lists the same pages.
+/// The sections and pages of the user guide, in reading order. The README's table lists the same
+/// pages.
 const GUIDE: &[(&str, &[Page])] = &[
     (
         "start",
@@ -80,7 +81,7 @@ const GUIDE: &[(&str, &[Page])] = &[
     ),
 ];
 
-/// The parts for looking things up. `docs/appendix.md` lists them too.
+/// The sections and pages of the manual's appendix. `docs/appendix.md` lists them too.
 const APPENDIX: &[(&str, &[Page])] = &[
     ("appendix", pages!["manual/appendix"]),
     (

@@ -55,7 +55,8 @@ fn as_json(targets: &[TargetInfo]) -> String {
             faults: target.faults.iter().map(|kind| kind.name()).collect(),
             settings: &target.settings,
         };
-        // Any other target needs a scenario or an installed server.
+        // Suggest a command only for bundled targets, since the others need a scenario or an
+        // installed server.
         let is_bundled = target
             .labs
             .iter()

@@ -95,8 +95,8 @@ pub(crate) fn answer(text: &str) -> Result<(), Failure> {
     beside_the_bar(|| verbatim(|out| out.write_all(text.as_bytes())))
 }
 
-/// Has a history or a table written to stdout. Escapes would change a table's values, so it is only
-/// escaped on its way to a terminal, or to a pipe that GitHub's runner may read.
+/// Writes a history or a table to stdout. Escaping would change its values, so it is escaped only
+/// for a terminal, or for a pipe that GitHub's runner may read.
 pub(crate) fn answer_with(
     write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> Result<(), Failure> {
@@ -119,8 +119,8 @@ pub(crate) fn text_of(
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// Has our own text written to stdout as it is. A reader that stops early changes nothing: the exit
-/// code is still that of the verdict.
+/// Writes to stdout without escaping. A broken pipe is ignored, so that the exit code stays that of
+/// the verdict.
 pub(crate) fn verbatim(
     write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> Result<(), Failure> {
@@ -133,7 +133,8 @@ pub(crate) fn verbatim(
     }
 }
 
-/// Writes a verdict to stdout. If that is a file on a full disk, the exit code still tells it.
+/// Writes a verdict to stdout, and only warns if that fails, so that the exit code still gives the
+/// verdict.
 pub(crate) fn verdict(text: &str) {
     console::warn_on_error(answer(text));
 }
@@ -194,7 +195,7 @@ impl Write for Diagnostics {
     }
 }
 
-/// One of our own commands to GitHub's runner, on stderr.
+/// Prints a GitHub Actions workflow command to stderr.
 pub(crate) fn workflow_command(line: &str) {
     // Everything after the leading `::` is escaped.
     let rest = escaped(line.trim_start_matches(':'), Destination::here(false));

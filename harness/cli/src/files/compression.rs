@@ -16,7 +16,7 @@ use rust_zstd::RustDecoder as ZstdDecoder;
 #[cfg(feature = "cli")]
 type ZstdDecoder<R> = zstd::Decoder<'static, io::BufReader<R>>;
 
-/// Whether the name says that the file is to be packed.
+/// Whether the file name ends in `.zst`, which asks for compression.
 pub(crate) fn is_packed_name(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "zst")
 }
@@ -33,7 +33,7 @@ pub(crate) fn pack<W: Write>(
     packed.finish().map(|_| ())
 }
 
-/// What a source holds, unpacked if it is packed.
+/// Wraps `source` in a decompressor if it begins like zstd or gzip data.
 pub(crate) fn unpacked(mut source: impl Read + Send + 'static) -> io::Result<Box<dyn Read + Send>> {
     let mut start = Vec::new();
     source.by_ref().take(4).read_to_end(&mut start)?;
@@ -59,7 +59,7 @@ pub(crate) fn is_packed(start: &[u8]) -> bool {
     Packing::of(start.get(..4).unwrap_or(start)).is_some()
 }
 
-/// A way to pack a file.
+/// A compression format.
 #[derive(Clone, Copy)]
 enum Packing {
     Zstd,
@@ -91,11 +91,11 @@ enum Unpacker<R: Read> {
     Gzip(MultiGzDecoder<R>),
 }
 
-/// A packed file while it is unpacked.
+/// A reader that decompresses a file, and refuses decompression bombs.
 struct Unpacked<R: Read> {
     unpacker: Unpacker<Counted<R>>,
     packing: Packing,
-    /// How many bytes have come out.
+    /// How many decompressed bytes have been read.
     bytes: u64,
 }
 

@@ -30,37 +30,39 @@ use crate::shell::stopwatch::Stopwatch;
 pub(crate) use hints::{draft, refuse_idle, refused, unread};
 pub(crate) use transactions::Database;
 
-/// A first event later than this, in nanoseconds, is by a clock that did not start with the test.
+/// If the first timestamp is at least this many nanoseconds, the clock did not start with the test,
+/// and all times are shifted to start at zero.
 const LATE: u64 = 60_000_000_000;
 
 /// A history that can be judged.
 pub(crate) struct HistoryFile {
-    /// The path, as it was typed.
+    /// The file's path, as the user gave it.
     pub(crate) name: String,
     /// The header, the warnings, and the events that a report needs: those of the nemesis, and
     /// after [`recall`](HistoryFile::recall) those of a counterexample.
     pub(crate) recording: Recording,
-    /// Empty if the history is one of transactions.
+    /// The operations on objects. Empty for a history of transactions, which are in `database`.
     pub(crate) history: CompactHistory,
     pub(crate) database: Option<Database>,
     pub(crate) initial: Option<Value>,
-    /// The command of the model, as typed. A file never names one: reading must run nothing.
+    /// The command of `--model-program`. It never comes from the file, because reading a history
+    /// must not run a program.
     pub(crate) model_program: Option<String>,
     /// What is known about the initial value.
     pub(crate) beginning: Beginning,
     /// The user's other options for reading the file, as command-line arguments.
     pub(crate) typed: Vec<String>,
-    /// Whether values that are written alike count as the same.
+    /// Whether values are compared as text, so that 523 equals `"523"`.
     pub(crate) compares_text: bool,
     /// Whether the events are ordered by the timestamps of clocks that may disagree.
     pub(crate) is_by_clocks: bool,
     /// How many operations completed.
     pub(crate) completed: u64,
-    /// Seconds spent on reading and pairing.
+    /// The seconds spent on parsing the file and pairing its events into operations.
     pub(crate) seconds: f64,
-    /// The only key that is judged, if one was typed.
+    /// The only key that is judged, if `--key` names one.
     pub(crate) key: Option<Value>,
-    /// How a foreign file was read.
+    /// How the fields of another tool's file were interpreted, and what stayed ambiguous.
     pub(crate) account: Account,
     /// Whether reading was given up at the memory limit. The history is then empty.
     pub(crate) is_too_large: bool,
@@ -94,7 +96,8 @@ impl HistoryFile {
             file = HistoryFile::of(name, source, &options, &watch).or(file);
         }
         let file = file?;
-        // One reading serves all files of a command, so an entry is unused only if no file uses it.
+        // The reading options apply to all files of the command, so an option is unused only if no
+        // file uses it.
         let mut idle = file.account.idle.clone();
         let mut others = file.others();
         while !idle.is_empty()
@@ -111,7 +114,7 @@ impl HistoryFile {
         Ok(HistoryFile { typed, ..file })
     }
 
-    /// Reads a source that is open already. It warns of nothing.
+    /// Reads a history from `source`, and prints no warnings.
     pub(crate) fn of_source(
         name: &str,
         source: &Source,
@@ -132,7 +135,8 @@ impl HistoryFile {
             .extend(examples(&self.source, &self.account));
     }
 
-    /// Reads JSON lines that have no path: those that were followed, or those of a simulation.
+    /// Reads a history in JSON lines from `source`, such as the input of `--follow` or a
+    /// simulation's output.
     pub(crate) fn of_lines(
         name: String,
         source: Source,
@@ -222,7 +226,8 @@ impl HistoryFile {
         Ok(file)
     }
 
-    /// The first call that is not judged only because its process has a name.
+    /// The first call by a process that has a name instead of a number, and is therefore not judged
+    /// as a client's.
     pub(crate) fn named_call(&self) -> Option<&Event> {
         self.recording
             .events
@@ -244,7 +249,7 @@ impl HistoryFile {
         self.reading.model_folder.as_deref()
     }
 
-    /// Whether it is written as Jepsen writes its histories.
+    /// Whether the file is in EDN, the format of Jepsen's histories.
     pub(crate) fn is_edn(&self) -> bool {
         matches!(self.source.format(&self.understood), Ok(Format::Edn))
     }
@@ -280,12 +285,12 @@ impl HistoryFile {
         self.source.clone()
     }
 
-    /// All events of a source that is read with the same options.
+    /// Reads the events of another source with this file's options.
     pub(crate) fn read_alike(&self, name: &str, source: Source) -> Option<Unpaired> {
         Unpaired::of(name.to_owned(), source, &self.understood).ok()
     }
 
-    /// The same file with other operations on objects.
+    /// A copy of this file with its operations replaced by `history`.
     pub(crate) fn with_history(&self, history: &RecordedHistory) -> Self {
         HistoryFile {
             history: CompactHistory::of(self.model(), history),
@@ -357,7 +362,7 @@ impl HistoryFile {
         }
     }
 
-    /// Forgets the operations on all keys but the one that was typed.
+    /// Drops the operations on all keys except the one that `--key` names.
     pub(crate) fn keep_key(&mut self, typed: &str) -> Result<(), Failure> {
         if self.database.is_some() || self.model() == Model::Watch {
             return Err(Failure::usage(anyhow!(
@@ -380,14 +385,13 @@ impl HistoryFile {
         Ok(())
     }
 
-    /// The model that it is judged against.
+    /// The model against which the history is judged.
     pub(crate) fn model(&self) -> Model {
         self.history.model()
     }
 
-    /// Reads the events of some operations again, for what columns do not keep: which node was
-    /// asked, what the error was. A report can do without them, so it is no failure if the file is
-    /// gone.
+    /// Rereads the events of `operations` for the details that the compact history drops, such as
+    /// the node and the error text. A report can do without them, so a missing file is no error.
     pub(crate) fn recall<'a>(
         &mut self,
         operations: impl IntoIterator<Item = &'a Operation<Call, Answer>>,
@@ -470,7 +474,8 @@ impl Unpaired {
     }
 }
 
-/// The names of a history in a folder: ours, Jepsen's with the most exact first, and dbcop's.
+/// The file names under which a folder's history is looked for: ours, Jepsen's with the most exact
+/// first, and dbcop's.
 const HISTORIES: [&str; 5] = [
     "history.jsonl",
     "history.edn",

@@ -11,7 +11,7 @@ pub(crate) fn only(history: &CompactHistory, key: Option<&Value>) -> CompactHist
     CompactHistory::of(history.model(), &history.select(&history.on_key(key)))
 }
 
-/// The key that was typed as JSON, or as a text without its quotes.
+/// Finds the history's key that `--key` names, either as JSON or as a string without quotes.
 pub(crate) fn named(history: &CompactHistory, typed: &str) -> anyhow::Result<Value> {
     let keys: Vec<Value> = history.by_key().into_iter().map(|(key, _)| key).collect();
     if keys.is_empty() {

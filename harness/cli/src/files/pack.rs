@@ -17,7 +17,7 @@ use crate::files::run_folder::{RunEnd, SUMMARY};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// The end of a pack's name.
+/// The file extension of a packed run.
 pub(crate) const EXTENSION: &str = ".tar.gz";
 /// The most bytes and files that a pack may hold once it is unpacked.
 const BYTES_MAX: u64 = 4_000_000_000;
@@ -49,7 +49,8 @@ impl Contents {
                 let is_hidden = name.as_encoded_bytes()[0] == b'.';
                 let is_data = name == "data" && folder.parent() == Some(Path::new("nodes"));
                 match fs::symlink_metadata(&entry) {
-                    // The hidden files at the top are this program's own marks.
+                    // Skip the nodes' data and the hidden top-level files, which are Testimony's
+                    // own bookkeeping.
                     _ if is_data || (is_hidden && folder == Path::new("")) => {}
                     Ok(metadata) if metadata.is_dir() && !is_hidden => folders.push(path),
                     Ok(metadata) if metadata.is_file() && !is_hidden => contents.files.push(path),
@@ -115,7 +116,8 @@ pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
             EntryType::Directory | EntryType::XGlobalHeader => continue,
             _ => bail!("{name:?} is not a regular file"),
         }
-        // Hidden files at the top of a run are this program's own marks, and may name any folder.
+        // Skip hidden top-level files. They are Testimony's own bookkeeping, and a foreign one
+        // could point to any folder.
         let mut inside = name.iter().filter(|part| *part != ".").skip(1);
         if inside
             .next()
@@ -191,7 +193,7 @@ fn unpack(pack: &Path, out: &Path) -> Result<PathBuf> {
     let fresh = tempfile::tempdir_in(out)?;
     let mut source = GzDecoder::new(io::BufReader::new(File::open(pack)?));
     extract(&mut source, fresh.path())?;
-    // The checksum of gzip follows the end of the archive.
+    // Read past the end of the archive, so that gzip verifies its checksum.
     io::copy(&mut source.take(HEADER_BYTES * 128), &mut io::sink())?;
     let runs = disk::entries(fresh.path()).filter(|folder| folder.join("plan.toml").is_file());
     let [inside] = &Vec::from_iter(runs)[..] else {

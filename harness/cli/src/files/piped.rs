@@ -16,7 +16,7 @@ use crate::files::source::{CHUNK, DiskCopy};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// How many chunks are read ahead of the verdict.
+/// How many chunks of standard input are buffered ahead of the checker.
 const AHEAD: usize = 16;
 
 /// The level of zstd. It is low, to keep up with the program that writes the history.
@@ -48,7 +48,8 @@ impl Piped {
         mut timeout: Duration,
         mut take: impl FnMut(&[u8]) -> Result<bool, Failure>,
     ) -> Result<bool, Failure> {
-        // A writer that never pauses would otherwise keep the caller from seeing Ctrl-C.
+        // Limit the chunks per call, or a writer that never pauses would keep the caller from
+        // seeing Ctrl-C.
         for number in 0..AHEAD {
             let chunk = match self.chunks.recv_timeout(timeout) {
                 Ok(chunk) => chunk.context("standard input cannot be read"),

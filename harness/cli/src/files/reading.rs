@@ -1,4 +1,4 @@
-//! How a file is to be read, from what a person typed.
+//! Converts the command-line options for reading a history into the reader's settings.
 
 pub(crate) mod examples;
 pub(crate) mod options;
@@ -49,7 +49,7 @@ impl Reading {
         &**name != "nemesis" && !self.not_client.iter().any(|other| **other == **name)
     }
 
-    /// The model that was typed.
+    /// The model that `--model` or `--model-program` selects.
     pub(crate) fn model(&self) -> Result<Option<Model>, Failure> {
         match (model_named(self.model.as_deref())?, &self.model_program) {
             (named, None) => Ok(named),
@@ -162,7 +162,7 @@ fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
     for (table, (key, value)) in
         operations.chain(reading.outcomes.iter().map(|pair| ("outcomes", pair)))
     {
-        // In `ret=-110=failed`, the word has an equals sign of its own.
+        // Split at the last `=`, since the outcome's word may contain one, as in `ret=-110=failed`.
         let whole = format!("{key}={value}");
         let (key, value) = whole.rsplit_once('=').unwrap_or((key, value));
         entries.push(Entry::parse(&[table, key], &Value::str(value)));
@@ -236,8 +236,8 @@ pub(crate) enum Beginning {
 /// The value of `--initial` that means [`Beginning::Any`].
 const UNKNOWN: &str = "unknown";
 
-/// The key of the header under which `convert` keeps doubts: a list of pairs of a word and a
-/// sentence.
+/// The header key under which `convert` records the original file's ambiguities, as pairs of a kind
+/// and a sentence.
 pub(crate) const DOUBTS: &str = "doubts";
 
 pub(crate) fn doubts_in(header: &Header) -> &[Value] {
@@ -248,8 +248,8 @@ pub(crate) fn doubts_in(header: &Header) -> &[Value] {
 }
 
 impl Beginning {
-    /// What the options say about the initial value, or else the file, or the doubts that `convert`
-    /// left in its header.
+    /// Determines whether the initial value is known: from the options, or else from the file,
+    /// including the notes that `convert` left in its header.
     pub(crate) fn of(reading: &Reading, header: &Header, states_initial: bool) -> Self {
         match reading.initial.as_deref() {
             Some(UNKNOWN) => Beginning::Any,
@@ -264,7 +264,8 @@ impl Beginning {
         }
     }
 
-    /// The header's doubt by which a converted file remembers that its initial value is not known.
+    /// The entry for the header's `doubts` with which a converted file records that its initial
+    /// value is unknown.
     pub(crate) fn as_doubt(self) -> Option<Value> {
         let pair = match self {
             Beginning::Known => return None,
@@ -274,6 +275,8 @@ impl Beginning {
         Some(Value::list(pair.map(Value::str)))
     }
 
+    /// Parses an entry of the header's `doubts` that says the initial value is unknown. `None` for
+    /// any other entry.
     pub(crate) fn of_doubt(doubt: &Value) -> Option<Self> {
         let Value::List(pair) = doubt else {
             return None;
@@ -286,7 +289,7 @@ impl Beginning {
     }
 }
 
-/// The value that each object starts with: what was typed, else what the header says.
+/// The value that each object starts with: from `--initial`, or else from the header.
 pub(crate) fn initial(header: &Header, reading: &Reading) -> Result<Option<Value>, Failure> {
     match &reading.initial {
         None => Ok(header.initial.clone()),
@@ -301,7 +304,8 @@ pub(crate) fn initial(header: &Header, reading: &Reading) -> Result<Option<Value
 /// What elle-cli calls the workloads of the model `txn`.
 const ELLE_MODELS: [&str; 4] = ["list-append", "rw-register", "bank", "long-fork"];
 
-/// What other tools call a model together with its promise. A number may follow the name.
+/// Other tools' model names, each with the model and the consistency promise that it means here. A
+/// number may follow the name.
 const PROMISING_MODELS: [(&str, Model, &str); 9] = [
     ("set-full", Model::Set, "set-full"),
     ("broadcast", Model::Set, "eventual"),

@@ -40,7 +40,7 @@ pub(crate) const DISTRUST: &str = "client/distrust.txt";
 /// The file that names the run with the smallest plan of this run's finding, which may be this run.
 pub(crate) const SHRUNK: &str = ".shrunk";
 
-/// How the name of a run's folder begins.
+/// The format of the timestamp with which the name of a run's folder begins.
 const TIME: &str = "%Y%m%dT%H%M%SZ";
 
 /// A run's folder.
@@ -58,14 +58,15 @@ pub(crate) struct RunEnd {
     /// while the run goes on.
     #[serde(skip)]
     pub(crate) findings: Vec<Finding>,
-    /// Further reasons why the run cannot count as a test. Runs before 0.1.2 have their crashes
-    /// here.
+    /// Further reasons why the run cannot count as a test. Releases before 0.1.2 stored node
+    /// crashes in this field.
     #[serde(rename = "deaths")]
     pub(crate) untested_reasons: Vec<String>,
     /// The kind of reason that `untested_reasons` gives, if it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) broke_off: Option<BreakOff>,
-    /// What the lab saw at the end. It is stored in a file of its own, and not in the summary.
+    /// What the lab observed at the end of the run. It has its own file, and is not in
+    /// `summary.json`.
     #[serde(skip)]
     pub(crate) ending: Option<EndRecord>,
     /// The violation at which the run was stopped early.
@@ -77,14 +78,14 @@ pub(crate) struct RunEnd {
     /// The messages, elections and latencies that a simulation counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) costs: Option<Costs>,
-    /// Whether a simulation has silent nodes that its monitor did not accuse. Without this mark
-    /// it would look like one from before 0.1.2, whose silent nodes are its finding.
+    /// Whether a simulation ended with unresponsive nodes that were not reported as a finding.
+    /// Without this flag it would look like a run from before 0.1.2, where such nodes imply one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) silence_is_excused: bool,
     /// The node that used up the real time of a run in the virtual lab.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) spinning: Option<NodeName>,
-    /// The folder that relative commands of the plan were meant for.
+    /// The working directory of the original run, to which the plan's relative paths refer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) called_in: Option<String>,
 }
@@ -134,8 +135,8 @@ pub(crate) struct RunArtifacts {
     pub(crate) story: Vec<Moment>,
     pub(crate) outages: Vec<Outage>,
     pub(crate) failed_restarts: Vec<FailedRestart>,
-    /// The effects of the disk's stricter rules. `None` unless a run with such rules came to its
-    /// end.
+    /// What the scenario's stricter `disk` rules for power losses did. `None` unless a run with
+    /// such rules came to its end.
     pub(crate) rule_effects: Option<Vec<RuleEffect>>,
 }
 
@@ -162,7 +163,7 @@ impl RunFolder {
         Ok(folder)
     }
 
-    /// Whether a name has the shape of those that are given here: the time, a target, a number.
+    /// Whether `name` has the form of a run folder's name: `TIME-TARGET-NUMBER`.
     pub(crate) fn is_name(name: &str) -> bool {
         let number = without_the_time(name).and_then(|rest| rest.rsplit_once('-'));
         number.is_some_and(|(target, number)| {
@@ -213,7 +214,7 @@ impl RunFolder {
 
     /// Notes the run to which `shrink` has reduced this one.
     pub(crate) fn note_shrunk(&self, shrunk: &Path) {
-        // Without the note, `keep` only shrinks again.
+        // Errors are ignored: without this file, `keep` just shrinks the run again.
         if let Ok(shrunk) = shrunk.canonicalize() {
             let _ = self.write(SHRUNK, shrunk.as_os_str().as_bytes());
         }
@@ -240,7 +241,7 @@ impl RunFolder {
         write_to(&self.file(name), |out| out.write_all(content))
     }
 
-    /// Writes a file anew. On a full disk the old one stays.
+    /// Replaces a file atomically, so that a full disk leaves the old one intact.
     pub(crate) fn replace(&self, name: &str, content: &[u8]) -> Result<(), Failure> {
         let fresh = format!(".{name}");
         self.write(&fresh, content)?;
@@ -346,8 +347,8 @@ impl RunFolder {
         self.lines(Finding::FILE, |line| serde_json::from_slice(line))
     }
 
-    /// Whether the run's only violation is a finding, in a lab that can run its plan again. Such a
-    /// run has no counterexample, so `shrink` works on its plan.
+    /// Whether the run failed only by a finding such as a crash, in a lab that can run its plan
+    /// again. It then has no counterexample, so `shrink` works on its plan.
     pub(crate) fn has_only_a_finding(&self) -> bool {
         let is_found = |findings: Vec<Finding>| findings.iter().any(Finding::is_violation);
         let Ok(plan) = self.plan() else {
@@ -392,7 +393,8 @@ impl RunFolder {
         }
     }
 
-    /// Replaces only a link to a run beside it; anything else of that name is the user's.
+    /// Points `link` at this run. It replaces only a link to a sibling run, since anything else of
+    /// that name is the user's.
     fn move_link(&self, link: &Path) -> anyhow::Result<()> {
         // Check for absence before reading the link, because another job may create it in between.
         let is_absent = fs::symlink_metadata(link).is_err();

@@ -40,8 +40,8 @@ pub(crate) struct Runs {
     /// The most bytes for all runs together. `None` keeps every run.
     limit: Option<u64>,
     keeps_data: bool,
-    /// The bytes of the marked runs at the last scan, plus those of our runs since. It saves a scan
-    /// of all folders after each run.
+    /// The size of the prunable runs at the last scan, plus the runs added since, in bytes. It
+    /// saves a scan of all folders after each run.
     taken: Option<u64>,
     /// Whether this is a worker process, which leaves pruning to its parent.
     is_of_a_worker: bool,
@@ -148,7 +148,7 @@ impl Runs {
         });
     }
 
-    /// The runs with a mark, the oldest first: their names begin with the time.
+    /// The run folders that may be pruned, oldest first. Their names begin with the time.
     fn marked(&self) -> Vec<PathBuf> {
         let is_marked = |path: &PathBuf| {
             let name = path.file_name().unwrap_or_default().to_string_lossy();

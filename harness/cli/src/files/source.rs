@@ -166,7 +166,8 @@ impl Source {
         if path.as_os_str() == "-" {
             io::stdin().lock().read_to_end(&mut bytes)?;
         } else if path.metadata().is_ok_and(|file| file.file_type().is_fifo()) {
-            // A pipe gives its bytes once, and another reading of them may have to be tried.
+            // Keep a named pipe's bytes in memory: it can be read only once, and the history may
+            // have to be parsed again.
             File::open(path)?.read_to_end(&mut bytes)?;
         } else {
             return Ok(Source::File(path.to_path_buf()));
@@ -198,7 +199,7 @@ impl Source {
         Ok(bytes)
     }
 
-    /// The format that was typed, or else the one that its start suggests.
+    /// The format that `--format` names, or else the one detected from the first bytes.
     pub(crate) fn format(&self, understood: &ReadSettings) -> io::Result<Format> {
         let mut start = Vec::new();
         self.open()?.take(4096).read_to_end(&mut start)?;
@@ -216,7 +217,8 @@ impl Source {
     ) -> io::Result<Vec<(Event, u32)>> {
         origins.sort_by_key(|origin| (origin.line, origin.index));
         let indices: BTreeSet<u64> = origins.iter().map(|origin| origin.index).collect();
-        // The dequeues of a drain share its line, and only the first has its index.
+        // Read each line once. A drain of a queue yields several dequeues on one line, and only the
+        // first has the drain's index.
         origins.dedup_by_key(|origin| origin.line);
         let lines: BTreeSet<u32> = origins.iter().map(|origin| origin.line).collect();
         let format = self.format(understood)?;

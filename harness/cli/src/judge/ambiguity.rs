@@ -1,4 +1,4 @@
-//! Doubts a verdict that rests on what a file leaves open.
+//! Withholds a verdict that depends on an ambiguity of the history file.
 //!
 //! A foreign file may not say what an object started as, or whether 523 and `"523"` are the same.
 //! How it is read never depends on the verdict. But if another plausible reading changes the
@@ -38,18 +38,20 @@ use contradictions::contradictions_of;
 use first_values::Seeded;
 use trial::{Closest, Trial};
 
-/// Judges a history, and doubts a verdict that rests on how its file was read.
+/// Judges a history, and makes the verdict undecided if another plausible interpretation of the
+/// file would change it.
 ///
 /// # Errors
-/// Where the violation would rest on what was recorded in a way that cannot be judged.
+/// Refuses the file if a flaw in the recording may explain the violation, such as an update by a
+/// process without a number.
 pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Failure> {
     let mut first = AsRead::of(file, limits)?;
     let watch = Stopwatch::start();
     let subject = first.subject(file, limits);
     let mut alternatives = trial::all(&subject);
     if let Verdict::Undecided(why) = &first.judged.judgement.verdict {
-        // An undecided verdict is doubted only if nothing was tested: timestamps that are read in
-        // the wrong unit can hide the quiet time.
+        // For an undecided verdict, try only other units of time, and only if nothing was tested. A
+        // wrong unit can hide the quiet period before the final reads.
         let lacks_reads = matches!(why.reason, Reason::Untested(_));
         alternatives.retain(|other| lacks_reads && other.concern == Concern::Durations);
     }
@@ -88,13 +90,15 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, F
     Ok(judged)
 }
 
-/// The judgement of a file before any alternative is tried.
+/// The judgement of a file as it was first read, before other interpretations are tried.
 struct AsRead {
     judged: Judged,
     from_any: Option<AnyBeginning>,
 }
 
 impl AsRead {
+    /// Judges the file as it was read. After a violation, it also searches for initial values that
+    /// would explain it, if those are unknown.
     fn of(file: &mut HistoryFile, limits: &Limits) -> Result<Self, Failure> {
         let mut judged = properties::judge(file, limits, certainty)?;
         if file.is_too_large {
@@ -116,6 +120,8 @@ impl AsRead {
         Ok(AsRead { judged, from_any })
     }
 
+    /// Bundles the file and its verdict as the baseline with which other interpretations are
+    /// compared.
     fn subject<'a>(&'a self, file: &'a HistoryFile, limits: &'a Limits) -> Doubted<'a> {
         let verdict = &self.judged.judgement.verdict;
         let from_any = self.from_any.as_ref();
@@ -165,14 +171,16 @@ impl AsRead {
     }
 }
 
-/// Proves a violation under the reading that leaves the fewest contradictions, and makes that the
-/// file's. Under the first reading, the proof might blame an answer that was only misread.
+/// Judges the violation again under the interpretation with the fewest contradictions, and replaces
+/// `file` by it. Under the first interpretation, the counterexample might blame an answer that was
+/// only misread.
 fn judge_closest(file: &mut HistoryFile, closest: Closest, limits: &Limits) -> Option<Judged> {
     let mut other = closest.file;
     let mut judged = limits.after_verdict(|limits| {
         let first = AsRead::of(&mut other, limits).ok()?;
         let judged = first.into_proof(&mut other, limits);
-        // A proof that was cut short is worse than the first one.
+        // Discard the result if time ran out, since a half-shrunk counterexample is worse than the
+        // first one.
         (!limits.time().is_zero()).then_some(judged)
     })?;
     let Verdict::Illegal(found) = &mut judged.judgement.verdict else {
@@ -189,13 +197,15 @@ fn judge_closest(file: &mut HistoryFile, closest: Closest, limits: &Limits) -> O
     Some(judged)
 }
 
-/// Whether there is a verdict that only the reader's doubts can change.
+/// Whether the file has a verdict that holds under all other interpretations of its operations,
+/// such as other initial values. Ambiguous fields are not considered.
 fn is_decided(subject: &Doubted<'_>) -> bool {
     let alternatives = trial::of_operations(subject);
     subject.standing != Standing::Undecided && Trial::default().run(subject, alternatives).is_none()
 }
 
-/// The doubts about a file that change its verdict, alone or together; `None` if it has no verdict.
+/// The ambiguities of a file that change its verdict, alone or together. `None` if it has no
+/// verdict.
 pub(crate) fn decisive(file: &mut HistoryFile, limits: &Limits) -> Option<Vec<Doubt>> {
     let first = AsRead::of(file, limits).ok()?;
     let subject = Some(first.subject(file, limits)).filter(is_decided)?;
@@ -216,7 +226,8 @@ pub(crate) fn decisive(file: &mut HistoryFile, limits: &Limits) -> Option<Vec<Do
     Some(doubts.flatten().collect())
 }
 
-/// Tries the alternatives on one of several illegal keys, before a report shows or names that key.
+/// Tests whether the violation on one key holds under other interpretations, such as another
+/// initial value, before a report shows or names that key.
 fn certainty(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Certainty {
     let limits = &Limits {
         step_limit: Some(budget.steps),
@@ -232,7 +243,8 @@ fn certainty(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Cer
         found: Some(found),
         from_any: None,
     };
-    // Most files leave nothing open, and a copy of a long key takes much memory.
+    // Return early if nothing is ambiguous, as in most files, since copying a key's long history
+    // takes much memory.
     if file.beginning == Beginning::Known && trial::of_operations(&subject).is_empty() {
         return Certainty::Certain;
     }
@@ -241,7 +253,8 @@ fn certainty(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Cer
     }
     let numbers = file.history.on_key(found.key.as_ref());
     let mut part = file.with_history(&file.history.select(&numbers));
-    // A value that is implausible for one key becomes plausible if another key needs it too.
+    // Allow any initial value: one that is implausible for this key alone becomes plausible if
+    // another key needs it too.
     let may_share = matches!(
         file.model().contents(),
         Contents::Value | Contents::Number | Contents::Set

@@ -26,7 +26,7 @@ use crate::shell::memory;
 pub(crate) struct Checked {
     pub(crate) file: HistoryFile,
     pub(crate) judged: Judged,
-    /// The share of the operations that has to complete, in millionths, if one was typed.
+    /// The share of the operations that has to complete, in millionths, from `--min-completed`.
     pub(crate) least_completed: Option<u32>,
     tally: Option<Tally>,
     /// The limits of the check, as command-line options.
@@ -58,7 +58,8 @@ impl Checked {
     /// Judges a file.
     ///
     /// # Errors
-    /// Where a violation would rest on what cannot be judged as it was recorded.
+    /// Refuses the file if a flaw in the recording may explain the violation, such as an update by
+    /// a process without a number.
     pub(crate) fn of(mut file: HistoryFile, limits: &Limits) -> Result<Self, Failure> {
         let tally = match &file.database {
             Some(database) => Tally::of_transactions(&database.transactions),
@@ -118,7 +119,7 @@ impl Checked {
     /// Passes every event to `note`, and keeps in memory only those that the report of a run needs.
     pub(super) fn abridge(&mut self, note: &mut dyn FnMut(&Event)) -> Result<(), Failure> {
         let mut abridger = Abridger::new(&self.report());
-        // The events of an earlier pass would otherwise be held twice.
+        // Free the events that were loaded earlier, or they would be in memory twice.
         self.file.recording.events = Vec::new();
         self.file.for_each_event(&mut |event, line| {
             note(&event);
@@ -145,6 +146,7 @@ impl Checked {
         file.recall(operations.iter().chain(found.operations.operations()));
     }
 
+    /// Counts the updates that the history shows as lost, for the report.
     pub(super) fn count_losses(&mut self, has_final_reads: bool) {
         // A one-pass check has already counted the losses by the rules of its promise.
         if self.file.promise().is_some_and(one_pass::covers) {
@@ -224,7 +226,8 @@ fn with_progress(
     judge: fn(&mut HistoryFile, &Limits) -> Result<Judged, Failure>,
 ) -> Result<Judged, Failure> {
     let limits = limits.for_next_history();
-    // A campaign judges thousands of histories in this way, and shows its own progress.
+    // Show no progress if only the verdict is wanted: a campaign judges thousands of histories, and
+    // shows its own.
     if limits.verdict_only {
         return judge(file, &limits);
     }
@@ -254,7 +257,8 @@ fn command(file: &HistoryFile, limits: &[String]) -> String {
     if let Property::Isolation(Some(level)) = file.property() {
         words.push(format!("--level {level}"));
     }
-    // With its model named, a broadcast would be judged as a linearizable set.
+    // Add the implied promise, or `--model` would have a broadcast history judged as a linearizable
+    // set.
     let is_typed = file
         .typed
         .iter()

@@ -57,7 +57,8 @@ impl Judged {
         }
     }
 
-    /// The online check found a violation. If this full check passes, one of the two is wrong.
+    /// Cross-checks the violation that the online check `found`. If this full check passed, one of
+    /// the two is wrong, and the verdict becomes undecided.
     pub(crate) fn compare_with_online(&mut self, found: &str) {
         if self.judgement.verdict.holds() {
             self.withdraw(Exhausted::because(Reason::EvidenceFailed(format!(

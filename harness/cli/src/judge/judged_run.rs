@@ -50,7 +50,7 @@ pub(crate) struct JudgedRun {
     artifacts: RunArtifacts,
     has_page: bool,
     recap: Vec<recap::Step>,
-    /// The nodes' log files. Older runs lack the files behind this and the following fields.
+    /// The nodes' log files. Runs of older releases may have none.
     logs: Vec<LogFile>,
     linked_files: Vec<&'static str>,
     stretch: Option<Stretch>,
@@ -74,7 +74,7 @@ pub(crate) struct Objection {
     pub(crate) case: Case,
     /// The run's report for the terminal.
     pub(crate) text: String,
-    /// The run's verdict.
+    /// The run's report as JSON.
     pub(crate) json: String,
 }
 
@@ -112,8 +112,8 @@ impl JudgedRun {
         mut checked: Checked,
     ) -> Result<Self, Failure> {
         let end = &mut artifacts.run_end;
-        // A harness that was killed wrote no summary. Only `interrupted` may have been set, by the
-        // box, so the rest is counted from the history.
+        // A harness that was killed wrote no summary, so recount it from the history. Only
+        // `interrupted` may have been set, by the virtual lab's supervisor.
         let interrupted = end.summary.interrupted;
         let unwritten = RunSummary {
             interrupted,
@@ -255,7 +255,7 @@ impl JudgedRun {
         NextStep::after_red_run(self.plan(), folder)
     }
 
-    /// The object of `--json`.
+    /// The object that `--json` prints for this run.
     pub(crate) fn json(&self) -> WithNext<RunJson<'_>> {
         self.json_for(self.folder())
     }
@@ -268,7 +268,7 @@ impl JudgedRun {
         WithNext::new(fields, self.next_for(folder))
     }
 
-    /// The report with the folder as it is called on this machine.
+    /// The run's report, with the folder's path on this machine in its name and commands.
     pub(crate) fn report_here(&self) -> Report<'_> {
         let artifacts = &self.artifacts;
         let mut report = self.checked.report();
@@ -292,7 +292,7 @@ impl JudgedRun {
         run.rule_effects = artifacts.rule_effects.as_deref();
         report.run = Some(run);
         report.figures = Some(&self.figures);
-        // No file of a run in virtual time depends on a clock.
+        // Omit the timings, so that a deterministic run always writes the same bytes.
         if has_fixed_bytes(&artifacts.plan) {
             report.timings = None;
         }

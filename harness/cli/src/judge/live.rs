@@ -24,7 +24,7 @@ pub(crate) struct Live {
     reader: EventReader,
     /// The online check. `None` until the header has been read.
     judge: Option<Judge>,
-    /// Operations that completed.
+    /// How many operations have completed so far.
     completed: u64,
     shows_an_update: bool,
     /// Whether a named process has made a call. Only the full check takes such calls into account.
@@ -40,7 +40,8 @@ struct Judge {
 }
 
 enum OnlineCheck {
-    /// The check of objects, and the tickets of the operations that are open or have just ended.
+    /// The streaming check of objects, and its handles for the operations that are pending or have
+    /// just ended.
     Objects(Stream, Tickets),
     Transactions(Box<Follower>),
 }
@@ -193,7 +194,7 @@ impl Live {
     }
 }
 
-/// Why a history in another format is not followed.
+/// The error for `--follow` on a format other than JSON lines.
 pub(crate) fn not_followed(what: &str, format: Format) -> Failure {
     let name = format.name();
     Failure::usage(anyhow!(
@@ -223,7 +224,8 @@ impl Judge {
         if reading.excerpt {
             return Err(refuse("an excerpt"));
         }
-        // A typed `--promise linearizable` has overruled any promise of the header.
+        // Ignore the header's promise: a weaker one was refused above, unless `--promise
+        // linearizable` overrides it.
         let property = Property::of(model, &Header::default());
         let check = match property {
             Property::Isolation(_) => follower(header.clone(), reading, initial.as_ref()),
@@ -242,6 +244,8 @@ impl Judge {
     }
 }
 
+/// Starts the online check of transactions. It gives up at once if the history has no real-time
+/// order, starts with values, or is compared as text.
 fn follower(
     mut header: Header,
     reading: &Reading,
@@ -258,8 +262,8 @@ fn follower(
     Ok(OnlineCheck::Transactions(Box::new(follower)))
 }
 
-/// Whether an answer differs from what an untouched object gives. In doubt it does not, which only
-/// costs a full check.
+/// Whether an answer differs from what an untouched object would give. If unsure it returns false,
+/// which only costs a full check.
 fn shows_an_update(event: &Event, initial: Option<&Value>) -> bool {
     let is_new = |value: &Value| {
         let is_empty = matches!(value, Value::List(elements) if elements.is_empty());

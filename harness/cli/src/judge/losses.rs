@@ -8,8 +8,9 @@ use testimony_history::{Event, Kind, Process};
 
 use crate::judge::checked::Checked;
 
-/// Counts the losses at the end of the run, or those of the restart before its wrong answer. The
-/// recording has to have the events of the nemesis, and the last call.
+/// Counts the updates that are lost at the end of the run, or those lost in the restart before the
+/// wrong answer if they are more. The recording must hold the events of the nemesis, and the last
+/// call.
 pub(super) fn count(checked: &mut Checked, summary: &RunSummary, faults: &[InjectionRecord]) {
     let has_final_reads = summary.final_reads.completed > 0;
     if has_final_reads || calls_after_the_last_heal(&checked.file.recording.events) {

@@ -30,7 +30,8 @@ pub(super) trait Check {
     /// Judges a counterexample that was read back; `None` if it is found illegal again.
     fn recheck(&self, written: &Recording, budget: &Budget) -> Result<Option<Judgement>, String>;
 
-    /// Why the check itself failed, which is never a verdict.
+    /// The error if the checker itself failed, for example because a model program died. That never
+    /// counts as a verdict.
     fn failure(&self) -> Option<Failure> {
         None
     }
@@ -102,7 +103,8 @@ fn recheck(
     }
 }
 
-/// Writes `counterexample.jsonl`. That of transactions names the weakest level that it breaks.
+/// Writes `counterexample.jsonl`. For transactions, the file names the weakest isolation level that
+/// is violated.
 pub(super) fn write_counterexample(
     found: &Counterexample,
     detail: &Detail,

@@ -11,9 +11,11 @@ const HITS_ENOUGH: u64 = 10;
 const TAIL: f64 = 0.025;
 /// The chance that a finding which is still there is called fixed.
 const FALSE_FIX_CHANCE: f64 = 0.01;
-/// The largest factor by which runs that test nothing can raise the passes that prove a fix.
+/// The largest factor by which untested runs may increase the number of passes needed to prove a
+/// fix.
 const STRETCH_MAX: u64 = 5;
-/// The passes that prove a fix may always rise to this number, even beyond [`STRETCH_MAX`].
+/// The number of passes needed to prove a fix may always grow to this, even beyond [`STRETCH_MAX`]
+/// times the usual number.
 const STRETCHED_PASSES: u64 = 50;
 /// The cap on a count of runs. No machine makes more, and larger counts make the statistics slow.
 pub(crate) const RUNS_MAX: u64 = 100_000_000;
@@ -28,7 +30,7 @@ pub(crate) struct Rate {
 }
 
 impl Rate {
-    /// The rate of counts from a file, which may be damaged.
+    /// Makes a rate, and clamps the counts because they may come from a damaged file.
     pub(crate) fn of(hits: u64, runs: u64) -> Self {
         let runs = runs.min(RUNS_MAX);
         Rate {
@@ -37,7 +39,7 @@ impl Rate {
         }
     }
 
-    /// The rate over the runs of both.
+    /// Pools the hits and the runs of two rates.
     pub(crate) fn and(self, other: Rate) -> Self {
         Rate::of(self.hits + other.hits, self.runs + other.runs)
     }

@@ -7,7 +7,8 @@ use testimony_sim::Costs;
 use super::checked::Checked;
 use crate::files::run_folder::RunEnd;
 
-/// The evidence that every run has, in memory or in a folder.
+/// Collects the inputs for deciding a run's outcome that exist both for runs in memory and for runs
+/// in a folder.
 pub(super) fn evidence<'a>(
     plan: &'a RunSpec,
     end: &'a RunEnd,

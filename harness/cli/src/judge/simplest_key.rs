@@ -23,22 +23,24 @@ pub(crate) enum Certainty {
     /// The key is illegal, but its counterexample assumes an initial value that the file does not
     /// state.
     FromAnotherBeginning,
-    /// Another reading may explain the key, so the report must not call it illegal.
+    /// Another interpretation of the file may explain the key's history, so the report must not
+    /// call it illegal.
     Doubted,
 }
 
 /// Finds how certain it is that the key of a counterexample is illegal.
 pub(crate) type Scrutiny = fn(&HistoryFile, &Counterexample, &Budget) -> Certainty;
 
-/// The outcome of comparing the keys.
+/// The result of checking the other keys of an illegal history for a simpler counterexample.
 #[derive(Debug, Default)]
 pub(crate) struct Comparison {
     /// Whether the chosen counterexample was found to be [`Certainty::Certain`].
     pub(super) is_certain: bool,
-    /// Whether each key is linearizable, and only the clients' orders across keys contradict.
+    /// Whether each key alone is linearizable, and the violation lies in the order of the clients'
+    /// calls across keys.
     pub(super) is_across_keys: bool,
     illegal: Vec<Value>,
-    /// Keys that got no verdict within the bounds.
+    /// How many keys got no verdict within the limits.
     unchecked: usize,
 }
 
@@ -153,7 +155,8 @@ struct Difficulty {
 }
 
 fn difficulty(found: &Counterexample, has_preface: bool) -> Difficulty {
-    // A headline that begins after another operation asks the reader to follow that one too.
+    // A headline that begins with an earlier operation ("after ...") is harder to follow, and
+    // counts as two more operations.
     let preface = usize::from(has_preface);
     Difficulty {
         lacks_plain_explanation: !found.explanation.is_plain(),

@@ -23,13 +23,13 @@ use crate::shell::limits::Limits;
 /// The parts of a run's report that a campaign keeps.
 pub(crate) struct Assessed {
     pub(crate) outcome: RunOutcome,
-    /// See [`testimony_report::Report::cause`].
+    /// The kind and the text of the run's failure. See [`testimony_report::Report::cause`].
     pub(crate) cause: Option<(&'static str, String)>,
-    /// See [`testimony_report::Report::signature`].
+    /// The key that groups runs with the same failure. See [`testimony_report::Report::signature`].
     pub(crate) signature: Option<String>,
-    /// See [`testimony_report::Report::separate_violations`].
+    /// The run's distinct violations. See [`testimony_report::Report::separate_violations`].
     pub(crate) violations: Vec<Violation>,
-    /// See [`testimony_report::Report::signatures`].
+    /// The signatures of all the run's violations. See [`testimony_report::Report::signatures`].
     pub(crate) signatures: BTreeSet<String>,
     pub(crate) proofs: Proofs,
 }
@@ -61,7 +61,8 @@ fn history_of(plan: &RunSpec, run: &Simulated) -> Option<HistoryFile> {
     HistoryFile::of_lines(String::new(), source, &as_recorded(plan)).ok()
 }
 
-/// The kind of harm that the report of this run would name. It takes longer than the verdict.
+/// The kind of damage, such as a lost write, that this run's report would name. Finding it takes
+/// longer than the verdict.
 pub(crate) fn harm(plan: &RunSpec, run: &Simulated, limits: &Limits) -> Option<HarmKind> {
     let mut checked = Checked::of_run(history_of(plan, run)?, &limits.for_fixed_bytes()).ok()?;
     checked.file.recall_all().ok()?;
@@ -116,7 +117,8 @@ fn check(file: HistoryFile, limits: &Limits) -> Result<Checked, Failure> {
     if limits.verdict_only || file.property() == Property::Linearizable {
         return Checked::of_run(file, &as_asked);
     }
-    // The other checks would try further levels and promises even after a pass.
+    // Get only the verdict first. A full check would try further isolation levels and promises even
+    // after a pass.
     let checked = Checked::of_run(file, &limits.for_verdict())?;
     if checked.judged.judgement.verdict.counterexample().is_none() {
         return Ok(checked);

@@ -16,7 +16,8 @@ use testimony_sim::{Completed, Operation, OwnOperations, Simulator};
 use super::watchdog::{self, OwnCall};
 use crate::shell::limits::TestModel;
 
-/// A state machine of your own, with what its clients do and what they may be told.
+/// A state machine of your own, with a generator of its clients' operations and a model of the
+/// correct responses.
 pub trait Operations: StateMachine {
     /// Says which responses are right. The operations of each [key](Model::key) are checked apart,
     /// from [`Model::init`]. Without keys the check of a long run may end undecided.
@@ -26,7 +27,8 @@ pub trait Operations: StateMachine {
     /// Makes a client's next operation, from the arguments alone. `last` is the last operation that
     /// this client has completed, for a response that the next one needs, such as a lock's token.
     ///
-    /// A run ends with the queries that this function makes for each key without `last`.
+    /// A run's final reads are the queries that `generate` makes for each key when `last` is
+    /// `None`.
     fn generate(
         draw: &mut Draw<'_>,
         last: Option<Completed<Self>>,
@@ -70,7 +72,7 @@ impl<M: Operations> Testable for M {
     }
 }
 
-/// The operations as the simulator sees them, which must not know the checker.
+/// Adapts [`Operations`] to the simulator, which must not depend on the checker.
 struct Simulated<M>(PhantomData<M>);
 
 impl<M: Operations> OwnOperations for Simulated<M> {

@@ -17,7 +17,8 @@ pub struct Options {
 }
 
 impl Options {
-    /// The name appears in reports, and tells the protocol's regressions from those of others.
+    /// The default options for the protocol called `name`. The name appears in reports, and tells
+    /// its regressions from those of other protocols.
     pub fn new(name: &str) -> Self {
         Options {
             name: name.to_owned(),
@@ -46,7 +47,7 @@ impl Options {
         self
     }
 
-    /// Makes so many runs, from a random seed on; 256 by default.
+    /// Sets the number of runs, which start at a random seed; 256 by default.
     #[must_use]
     pub fn runs(mut self, runs: u64) -> Self {
         self.runs = Some(runs);
@@ -60,7 +61,8 @@ impl Options {
         self
     }
 
-    /// Begins no run after this time. Alone, it takes the place of the default number of runs.
+    /// Sets the time after which no run begins. If no runs or seeds are given, only this time ends
+    /// the test.
     ///
     /// A test whose time is up before 64 runs does not pass, unless fewer runs were asked for.
     #[must_use]

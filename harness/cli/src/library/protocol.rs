@@ -29,14 +29,14 @@ const UNSEEDED_FUTURES: &str =
 /// The step limit for a test's own model, for which the search knows no shortcuts. At the usual
 /// limit, operations without keys would take minutes for each undecided run.
 const MODEL_STEPS_MAX: u64 = 10_000_000;
-/// The start of an async node may wait for so many saves in a row before it shows its role.
+/// How many rounds of disk writes an async node may wait for at its start, before its role is read.
 const STARTING_SAVES_MAX: u32 = 10;
 
-/// All that depends on the type of a protocol.
+/// The parts of a test that depend on the protocol's type, with that type erased.
 #[derive(Clone, Copy)]
 pub(super) struct Protocol {
     pub(super) simulator: Simulator,
-    /// Present if the protocol has operations of its own.
+    /// The test's own model, if the protocol defines its own operations.
     model: Option<TestModel>,
     is_async: bool,
     pub(super) can_show_losses: fn() -> bool,
@@ -77,7 +77,8 @@ impl Protocol {
         format!("{NOT_DETERMINISTIC}{hint}")
     }
 
-    /// The models of the workloads that its runs may have.
+    /// The models of the workloads that this protocol supports. It selects the protocol's own
+    /// workload if there is one, and refuses an unsupported one.
     fn models(self, draft: &mut Draft, name: &str) -> Result<Vec<Model>, Failure> {
         let named = draft.workload.as_ref().and_then(|workload| workload.name);
         let mut models = vec![
@@ -91,7 +92,8 @@ impl Protocol {
             draft.workload.get_or_insert_default().name = Some(WorkloadKind::Own);
             models = vec![Model::Own];
         } else if named.is_some_and(WorkloadKind::is_transactional) {
-            // A hunt does not draw transactions, since a node may know only commands of one key.
+            // Allow transactions only if the scenario asks for them, since a node may support only
+            // commands on one key.
             models.push(Model::Txn);
         }
         match named {
@@ -103,7 +105,8 @@ impl Protocol {
         }
     }
 
-    /// The scenario of the options, and a target that has the mode and the settings which it names.
+    /// Parses the test's scenario, and describes the protocol as a target with that scenario's mode
+    /// and settings.
     pub(super) fn target(self, options: &Options) -> Result<(Draft, TargetInfo), Failure> {
         let draft = Draft::from_toml(&options.scenario).context("the scenario");
         let mut draft = draft.map_err(Failure::usage)?;

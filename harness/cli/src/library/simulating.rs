@@ -39,7 +39,7 @@ use crate::shell::failure::Failure;
 /// The variable that has a replay print the inputs and outputs of its nodes.
 const TRACE: &str = "TESTIMONY_TRACE";
 const USUAL_RUNS: u64 = 256;
-/// The fewest runs with which a test passes if its time ends it.
+/// The fewest runs that a test needs to pass when its time limit ends it.
 const RUNS_MIN: u64 = 64;
 const SHRINKING: Duration = Duration::from_secs(30);
 /// The time under faults of the run that shows whether a protocol is deterministic.
@@ -77,7 +77,7 @@ pub fn simulate<R: Replica<Machine: Testable>>(options: &Options) -> Result<Repo
 /// Shrinks the red run in a [folder](Report::folder), for the options' duration at most.
 ///
 /// # Errors
-/// With the report of the smallest plan. It passes only if the protocol now passes that run.
+/// If the run still fails. The error then holds the report of the smallest plan.
 pub fn shrink<R: Replica<Machine: Testable>>(
     run: &Path,
     options: &Options,
@@ -142,7 +142,8 @@ fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report,
         simulator: protocol.simulator,
     };
     let mut setup = HuntSetup::new(hunting, None, draft.clone(), info, Choices::default())?;
-    // The variable reaches every test, and those of other protocols run as usual.
+    // `TESTIMONY_REPLAY` applies to every test of the crate. Tests of other protocols ignore it,
+    // and run as usual.
     let replayed = variable(REPLAY)
         .map(|folder| plan_in(folder.as_ref()))
         .transpose()?;
@@ -236,7 +237,8 @@ fn search(protocol: Protocol, setup: &mut HuntSetup<'_>) -> Result<Report, Failu
     Ok(Report { folder, ..report })
 }
 
-/// The tests of a crate share their folder and run at once, so each scenario has files of its own.
+/// The result files of a hunt, named by a hash of its plan, since a crate's tests run at once in
+/// one folder.
 fn result_files(setup: &HuntSetup<'_>) -> ResultFiles {
     if setup.options.method != Method::Hunt {
         return ResultFiles::default();
@@ -334,7 +336,8 @@ fn report_of(protocol: Protocol, run: &JudgedRun) -> Report {
     report
 }
 
-/// The story and the report of the smallest plan, and the commands that repeat it and keep it.
+/// Shrinks the failed run in `red`. Returns the report of the smallest plan, with the commands that
+/// replay it and keep it as a regression.
 fn shrunk(protocol: Protocol, red: &Path, within: Duration, out: &Path) -> Result<Report, Failure> {
     console::progress(&format!("shrinking {}", red.display()));
     let limits = protocol.limits();
@@ -350,7 +353,8 @@ fn shrunk(protocol: Protocol, red: &Path, within: Duration, out: &Path) -> Resul
     let finding = run.report().in_a_sentence();
     let (kept, plan) = regressions::file_of(run.plan(), &finding, REGRESSION_RUNS);
     folder.write("regression.toml", plan.as_bytes())?;
-    // A test runs in its package's folder, and the user may stand elsewhere in the workspace.
+    // Print absolute paths: a test runs in its package's folder, but the user's shell may be
+    // elsewhere.
     let word =
         |path: &Path| std::path::absolute(path).map(|path| quoted(&path.display().to_string()));
     let run = word(&shrunk.folder)?;

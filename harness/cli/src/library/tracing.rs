@@ -19,7 +19,8 @@ const SHOWN_MAX: usize = 1_000;
 /// The least stack size for a run: that of a main thread, on which the caller may be.
 const STACK_BYTES: usize = 8 << 20;
 
-/// The activity with this number, from 1, in words. The run ends before that activity begins.
+/// Reruns the plan, and describes the node input or output with this number, from 1. The rerun
+/// stops before that one is carried out.
 pub(super) fn activity_numbered(
     simulator: Simulator,
     plan: &RunSpec,
@@ -45,6 +46,8 @@ pub(super) fn input_of_panic(simulator: Simulator, plan: &RunSpec) -> Option<Str
     })
 }
 
+/// Reruns the plan on a new thread until `find` returns a text for a node's activity. Returns that
+/// text, shortened.
 fn first_found(
     simulator: Simulator,
     plan: &RunSpec,
@@ -76,7 +79,7 @@ fn first_found(
 fn end_run_with(sender: &Sender<String>, words: String) -> ! {
     // The receiver may have timed out.
     let _ = sender.send(words);
-    // Unlike a panic, this prints nothing.
+    // Unwind out of the simulation. Unlike `panic!`, this prints nothing.
     resume_unwind(Box::new(()))
 }
 

@@ -30,14 +30,14 @@ use thread_time::Sample;
 
 /// How long one call of a node may take. A usual one takes microseconds.
 pub(super) const PATIENCE: Duration = Duration::from_secs(10);
-/// A loop that also allocates may get the process killed before the patience is over. So the seed
-/// is printed after this time already.
+/// After how long in one call a warning names the run's seed. An endless loop that allocates may
+/// get the process killed before [`PATIENCE`] is over.
 const WARNING_AFTER: Duration = Duration::from_secs(1);
-/// How often the runs are looked at. The watchdog counts its looks and reads no clock, so that the
+/// How often the watchdog samples the runs. It counts samples instead of reading a clock, so that
 /// time in which the whole process was stopped does not count.
 const INTERVAL: Duration = Duration::from_millis(100);
 
-/// Follows the runs of one test.
+/// Watches the runs of one test for hangs, panics and stack overflows.
 #[derive(Debug, Default)]
 pub(super) struct Watchdog {
     runs: Mutex<Vec<WatchedRun>>,
@@ -70,13 +70,13 @@ struct RunHandle {
     is_traced: bool,
 }
 
-/// A run, as it was at the last look.
+/// A run's progress at the watchdog's last sample.
 #[derive(Debug)]
 struct WatchedRun {
     pulse: Weak<Pulse>,
     calls: u64,
     sample: Option<Sample>,
-    /// The time that its thread has used since its last call began.
+    /// The time that the run's thread has used since its last call began.
     stuck_for: Duration,
 }
 
@@ -135,7 +135,8 @@ pub(super) fn guard<T: Send + 'static>(
     worker.join().unwrap_or_else(|panic| resume_unwind(panic))
 }
 
-/// Calls the test's generator or model, for the last run of this thread.
+/// Runs `work`, a call of the test's generator or model, so that the watchdog can name it if it
+/// hangs or panics.
 pub(super) fn during<T>(call: OwnCall, work: impl FnOnce() -> T) -> T {
     let reporter = FOLLOWED.with_borrow(|run| run.as_ref().map(|run| run.reporter.clone()));
     let Some(PanicReporter { pulse, .. }) = &reporter else {
@@ -153,9 +154,11 @@ pub(super) fn during<T>(call: OwnCall, work: impl FnOnce() -> T) -> T {
 }
 
 impl Watchdog {
-    /// Follows a run on this thread, as [`RunWatcher::watch`] does.
+    /// Registers this thread's new run with the watchdog, and returns the observer that reports its
+    /// progress. See [`RunWatcher::watch`].
     pub(super) fn follow(&self, plan: Option<&RunSpec>) -> Observer {
-        // The test is over, and its other threads must not take the processors from later tests.
+        // Once the watchdog has failed the test, park its other threads for good, so that they take
+        // no CPU from later tests.
         while self.has_given_up.load(Relaxed) {
             thread::park();
         }
@@ -166,7 +169,7 @@ impl Watchdog {
             sample: None,
             stuck_for: Duration::ZERO,
         });
-        // A thread has one guard at a time.
+        // Drop the previous run's `FaultGuard` first, since a thread can have only one.
         FOLLOWED.take();
         let reporter = PanicReporter {
             pulse,

@@ -19,9 +19,9 @@ use session::{Session, Threads};
 
 /// How a plan is run.
 pub(crate) enum Launch {
-    /// In real time, by this process.
+    /// This process runs the plan, in real time.
     Direct(Session),
-    /// By a copy of this program in the box of the virtual lab.
+    /// A child process runs the plan inside the virtual lab's deterministic sandbox.
     InBox(Session),
 }
 

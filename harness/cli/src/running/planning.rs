@@ -45,7 +45,7 @@ pub(crate) fn resolved(
     })
 }
 
-/// The plan with `--set` and `--program`.
+/// Applies the options `--set` and `--program` to a plan.
 pub(crate) fn overridden(mut plan: RunSpec, overrides: &Overrides) -> Result<RunSpec, Failure> {
     let mut typed = Vec::new();
     for pair in &overrides.variables {
@@ -76,7 +76,7 @@ pub(crate) fn overridden(mut plan: RunSpec, overrides: &Overrides) -> Result<Run
     Ok(plan)
 }
 
-/// Warns of the keys that the plan's run does not use.
+/// Warns of the scenario's keys that this plan's lab or workload ignores.
 pub(crate) fn warn_of_unused_keys(plan: &RunSpec, draft: &Draft) {
     let unused = [
         plan.keys_of_other_labs(draft),

@@ -18,7 +18,7 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
-/// What all runs of one command have in common.
+/// Runs and judges plans, with the options that all runs of one command share.
 pub(crate) struct Runner<'a> {
     pub(crate) runs: Runs,
     pub(crate) limits: &'a Limits,

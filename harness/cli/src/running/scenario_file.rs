@@ -20,7 +20,7 @@ pub(crate) const BUNDLED: &str = "no target was given, so this run tests the Raf
     Testimony; `testimony init` writes a scenario \
                                   for yours";
 
-/// The scenario that was typed, or the usual one if it is here.
+/// The scenario on the command line, or else `scenario.toml` if the working directory has one.
 pub(crate) fn or_usual(typed: Option<&Path>) -> Option<PathBuf> {
     typed
         .map(Path::to_owned)
@@ -56,7 +56,8 @@ pub(crate) fn over(path: Option<&Path>, typed: Draft) -> Result<Draft, Failure> 
         return Ok(for_real_lab(draft, &lab));
     }
     if old.row().has_addresses && new.row().has_interleavings {
-        // A user's own system gets addresses only if `clients_at` is set.
+        // Set `clients_at`, since a user's own system gets separate IP addresses in the virtual lab
+        // only with it.
         let usual = draft.system.as_ref().map(|_| ClientPlace::default());
         draft.clients_at = draft.clients_at.or(usual);
         draft = only_possible(draft, &lab, &format!("only the {old} lab can do that"));
@@ -87,7 +88,8 @@ pub(crate) fn as_written(
              writes one to start from"
         )));
     }
-    // The environment overrides the defaults of a scenario. A plan has none: it repeats a run.
+    // Environment variables override a scenario's defaults, but not a complete plan, which has to
+    // repeat its run.
     if !is_plan {
         let taken = scenario.take_variables(&|name| std::env::var(name).ok());
         taken.map_err(Failure::usage)?;
@@ -118,7 +120,7 @@ pub(crate) fn check_model_program(folder: &RunFolder) -> Result<(), Failure> {
     ))
 }
 
-/// Whether the file is a whole plan, which leaves nothing open.
+/// Whether the file is a complete plan, and not a scenario with values left to choose.
 pub(crate) fn is_plan(path: &Path) -> bool {
     fs::read_to_string(path).is_ok_and(|text| Plan::from_toml(&text).is_ok())
 }

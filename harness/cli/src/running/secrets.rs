@@ -19,8 +19,8 @@ pub(crate) fn of(plan: &RunSpec) -> Result<Secrets, Failure> {
     secrets.map_err(|error| Failure::usage_with_hint(error, Some(hint)))
 }
 
-/// Makes secrets of the passwords in the plan's addresses, and of the variables that would record
-/// a secret as a part of their value. Warns of each secret that cannot be kept.
+/// Completes the plan's secrets with the passwords in its addresses, and with the variables whose
+/// values contain a secret. Warns of each secret that cannot be hidden.
 pub(crate) fn settle(plan: &mut RunSpec) -> Result<Secrets, Failure> {
     plan.name_passwords();
     let named = of(plan)?;

@@ -84,8 +84,8 @@ impl When {
         }
     }
 
-    /// Looks the moment up in a run that is over. A time or a line needs no verdict, so it can
-    /// also stop a run that broke off.
+    /// Looks up the moment of `--stop-at` in a finished run. A time or a log line needs no verdict,
+    /// so it also works for a run that aborted.
     pub(crate) fn find(
         &self,
         folder: &RunFolder,
@@ -123,7 +123,8 @@ impl RecordedAnswer {
         format!("before {node} answers {}", named(&self.operation))
     }
 
-    /// The words for a stop at its return, where the lab has not seen the answer leave.
+    /// Describes a stop at the operation's return, which is used if no node was seen to send the
+    /// answer.
     pub(crate) fn at_return(&self) -> String {
         let operation = named(&self.operation);
         format!("at the return of {operation}, since no node was seen to send its answer")
@@ -166,6 +167,8 @@ fn operation(report: &Report<'_>, number: usize) -> Result<Occasion, Failure> {
     Ok(answer(report, found.ok_or_else(|| refusal(&why))?))
 }
 
+/// The moment at which an operation was answered, with the times of its node's answers right after
+/// it. For an unanswered operation, the moment of its call.
 fn answer(report: &Report<'_>, operation: NumberedOperation) -> Occasion {
     let Some(returned) = operation.returned else {
         let words = format!("at the call of {}, which got no answer", named(&operation));

@@ -1,4 +1,5 @@
-//! One run in the virtual lab: the lab runs in the box, and is judged outside of it.
+//! One run in the virtual lab. It is recorded inside the deterministic sandbox, the *box*, and
+//! judged outside of it.
 
 mod backtrace;
 mod breakpoints;
@@ -33,10 +34,11 @@ use crate::shell::{console, program};
 use surroundings::{SEARCH_PATHS, Surroundings};
 use watcher::Watcher;
 
-/// The hidden commands that are the supervisor, and the harness in the box.
+/// The hidden subcommands that start the box's supervisor, and the harness inside the box.
 const SUPERVISOR: &str = "__box";
 const HARNESS: &str = "__boxed";
-/// In a finding's folder: its second run, if that differs.
+/// The subfolder for the second run of a failed plan. It is kept only if that run differs from the
+/// first.
 const SECOND: &str = "second";
 /// The environment variable that makes each run write a list of its system calls.
 const TRACE: &str = "TESTIMONY_TRACE";
@@ -44,7 +46,7 @@ const TRACE: &str = "TESTIMONY_TRACE";
 const CUT_OFF: &str = "the run was interrupted, and was ended before it had healed its faults; its \
                        history is judged as far as it goes";
 
-/// A plan that is ready for the box.
+/// A plan that is ready to run in the virtual lab's sandbox.
 pub(crate) struct VirtualRun {
     /// The plan, with its working folder and environment settled, and without a fingerprint.
     pub(crate) plan: RunSpec,
@@ -56,14 +58,15 @@ pub(crate) struct VirtualRun {
 }
 
 impl VirtualRun {
-    /// Finds the plan's files here, or else in the folder of its `earlier` run.
+    /// Prepares a plan for the virtual lab. The project's files come from this machine, or else
+    /// from the folder of the `earlier` run.
     pub(crate) fn prepare(plan: &RunSpec, earlier: Option<&RunFolder>) -> Result<Self, Failure> {
         let stored = earlier.and_then(|folder| folder.plan().ok());
         let fingerprint = stored
             .as_ref()
             .and_then(|plan| plan.virtual_lab().ran.clone());
         let (surroundings, settled) = Surroundings::of(plan, earlier, fingerprint.as_ref())?;
-        // The command line's options may have changed the plan.
+        // Compare with the earlier run only if the command-line options have not changed its plan.
         let is_same_plan =
             |stored: RunSpec| stored.without_secrets() == plan.clone().without_secrets();
         let recorded = match fingerprint {
@@ -135,7 +138,7 @@ impl VirtualRun {
         let mut needed = fingerprint.clone();
         if let Some(command) = self.plan.model_program() {
             if self.surroundings.is_carried {
-                // The folder got all the copies before the run was judged.
+                // `pass_on_carried_model` has already copied all these files into the run's folder.
                 return Ok(());
             }
             match model_files::try_model(supervisor()?, command, &self.order(folder)?) {
@@ -152,12 +155,13 @@ impl VirtualRun {
         self.surroundings.carry(&needed, folder)
     }
 
-    /// Whether a person has interrupted one of its runs.
+    /// Whether the user has interrupted a run of this plan.
     fn was_interrupted(&self) -> bool {
         self.interrupted.get()
     }
 
-    /// Whether a second run is the same; `None` if there was none.
+    /// Runs the plan a second time, unless it already matched a recorded run, and returns whether
+    /// both runs are identical. `None` if that cannot be told.
     fn repeats(&self, folder: &RunFolder, fingerprint: &Fingerprint) -> Option<bool> {
         if !fingerprint.preempted.is_empty() {
             return None;
@@ -200,6 +204,8 @@ impl VirtualRun {
         plan
     }
 
+    /// The box's settings for a run of this plan in `folder`: its seed, interleaving, environment
+    /// and visible files.
     fn order(&self, folder: &RunFolder) -> Result<Order, Failure> {
         let virtual_lab = self.plan.virtual_lab();
         let mut order = order(&["--quiet", HARNESS], folder.path())?;
@@ -207,7 +213,8 @@ impl VirtualRun {
         order.interleaving = virtual_lab.interleaving;
         order.environment = surroundings::fixed_environment();
         order.environment.extend(virtual_lab.environment.clone());
-        // The order may hold secrets, because it reaches the box through a pipe and not a file.
+        // Secrets may go into these settings, because they reach the box through a pipe and not a
+        // file.
         order.environment.extend(self.secrets.values().clone());
         let data = |node| format!("nodes/{node}/data").into();
         order.in_memory = self.plan.node_names().into_iter().map(data).collect();
@@ -272,7 +279,7 @@ pub(crate) fn obstacle() -> Option<String> {
     }
 }
 
-/// An order for the box to run this program with these arguments.
+/// The box's settings for running this program with the arguments `words`.
 fn order(words: &[&str], folder: &Path) -> Result<Order, Failure> {
     let command = [paths::PROGRAM]
         .iter()
@@ -290,7 +297,8 @@ fn supervisor() -> Result<Command, Failure> {
     Ok(command)
 }
 
-/// The failure of the harness in the box, with the paths of this machine.
+/// Reads and removes the failure that the harness left inside the box, and translates its paths to
+/// this machine's.
 fn take_failure(folder: &RunFolder) -> Option<StoredFailure> {
     // The warnings in this file have been printed already.
     let _ = fs::remove_file(folder.file(paths::OUTPUT));
@@ -304,7 +312,8 @@ fn take_failure(folder: &RunFolder) -> Option<StoredFailure> {
     Some(failure)
 }
 
-/// What the harness knew at the end. A run that stalled is broken, and its history is still judged.
+/// Derives a run's summary from how its sandbox ended. A run that stalled counts as broken, but its
+/// history is still judged.
 fn run_end(
     folder: &RunFolder,
     account: &Account,
@@ -353,8 +362,8 @@ fn run_end(
     Err(with_differences(StoredFailure::broken(why), account))
 }
 
-/// Adds to a failure how the box has differed from Linux. That may be the cause, so even a usage
-/// error becomes a broken run.
+/// Appends to a failure where the box behaved differently from Linux. That may be the cause, so
+/// even a usage error becomes a broken run.
 fn with_differences(failure: StoredFailure, account: &Account) -> Failure {
     let mut broken = StoredFailure::broken(failure.why);
     broken.broke_off = failure.broke_off;

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 /// A reader of a child process's warnings. Its final failure comes in a separate file.
 pub(crate) struct Warnings {
     path: PathBuf,
-    /// How many bytes have been handed on.
+    /// How many bytes of the file have been returned as lines.
     read: u64,
 }
 

@@ -39,18 +39,18 @@ use real_time::FindLabs;
 use runs::HuntRuns;
 use setup::{HuntOptions, HuntSetup};
 
-/// In the simulator, the smallest runs of so many causes get a recording.
+/// The most causes whose smallest run gets a recording after a hunt in the simulator.
 const CAUSES_KEPT: usize = 10;
 const USUAL_DURATION: Duration = Duration::from_secs(600);
 /// The most runs in real time that go on at once. Their clusters mostly wait, but each needs
 /// memory.
 const REAL_TIME_JOBS_MAX: usize = 8;
 
-/// A hunt and what it has come to.
+/// A hunt's state and its results so far.
 pub(crate) struct Hunted {
     pub(crate) sweep: Sweep,
     examples: Examples,
-    /// Whether a kept regression is red again.
+    /// Whether a stored regression plan has failed again.
     pub(crate) is_regression: bool,
 }
 
@@ -132,7 +132,8 @@ impl Hunted {
         self.examples.why_nothing_ran(&self.sweep.results)
     }
 
-    /// Records the smallest run of each finding and of each open symptom, for the page to link to.
+    /// Records the smallest run of each finding and of each unexplained symptom, for the page to
+    /// link to. Returns the first finding.
     pub(crate) fn keep_findings(&mut self, options: &HuntOptions<'_>) -> Option<FirstFinding> {
         let review = Review::of(&self.sweep.results);
         let has_finding = !review.findings.is_empty();
@@ -160,7 +161,8 @@ impl Hunted {
         first
     }
 
-    /// The recording of a run. Only a simulated run can be made again to get one.
+    /// The rendered report of a failed run. A simulated run has no folder yet, and is run again to
+    /// write one.
     fn record(&mut self, found: &Found, runner: &mut Runner<'_>) -> Option<Rendered> {
         let run = self.examples.take(found.id(), &found.folder)?;
         if run.rendered.is_some() {
@@ -253,7 +255,8 @@ fn facts(setup: &HuntSetup<'_>) -> HuntFacts {
     facts
 }
 
-/// Tells what became of a run that the results have just counted.
+/// Prints a line about a finished run. A new finding is always shown, and other runs only as
+/// progress or detail.
 fn tell(setup: &HuntSetup<'_>, results: &Results, run: &RunResult) {
     if run.is_unfinished {
         return;

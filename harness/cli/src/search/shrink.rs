@@ -1,4 +1,4 @@
-//! Shrinks a red run to a smaller plan that shows the same, which is recorded as a run of its own.
+//! Shrinks a failed run to a smaller plan with the same finding, and records that as a new run.
 
 mod fairness;
 mod held_calls;
@@ -33,7 +33,7 @@ use crate::shell::interrupts;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
-/// How many smaller plans are tried at most, unless another number is typed.
+/// The most smaller plans that are tried, unless `--tries` gives another number.
 pub(crate) const SHRINK_TRIES: u64 = 20_000;
 
 /// Which run to shrink, and with how much effort.
@@ -42,7 +42,7 @@ pub(crate) struct ShrinkOptions {
     pub(crate) tries: u64,
     /// The time limit. Its default depends on the lab.
     pub(crate) within: Option<Duration>,
-    /// The rest of the time of a command that shrinks as its last step.
+    /// The time that the calling command, such as a hunt, has left for shrinking.
     pub(crate) time_left: Option<Duration>,
     pub(crate) jobs: Option<u16>,
     pub(crate) out: PathBuf,
@@ -75,7 +75,7 @@ pub(crate) struct Shrunk {
     pub(crate) text: String,
     /// The finding of the shrunk run, in one sentence.
     pub(crate) what: String,
-    /// How many calls it has made, and how many of its faults took effect.
+    /// How many calls the shrunk run made, and how many of its faults took effect.
     pub(crate) operations: u64,
     pub(crate) faults: u64,
 }
@@ -96,7 +96,8 @@ pub(crate) fn shrink(options: &ShrinkOptions) -> Result<Shrunk, Failure> {
     Ok(shrunk)
 }
 
-/// Carries the smallest plan out as a run of its own, and tells its story after `text`.
+/// Runs and records the shrunk plan, checks that it still fails, and appends its timeline to
+/// `text`.
 fn conclude(
     options: &ShrinkOptions,
     earlier: &RunFolder,
@@ -116,7 +117,8 @@ fn conclude(
     Ok(with_story(text, &again))
 }
 
-/// The `text`, and then the folder, the story and the finding of the smallest plan's run.
+/// Builds the result of shrinking: `text`, followed by the folder, the timeline and the finding of
+/// the shrunk run.
 fn with_story(mut text: String, again: &JudgedRun) -> Shrunk {
     let _ = writeln!(text, "  recorded in {}\n", again.folder().display());
     let report = again.report();
@@ -124,7 +126,8 @@ fn with_story(mut text: String, again: &JudgedRun) -> Shrunk {
         .finding()
         .filter(|finding| finding.kind != FindingKind::Invariant);
     let finding = finding.map(|finding| format!("  {}", finding.text));
-    // An empty line, the page and the next command follow.
+    // The 3 is for the lines printed afterwards: an empty one, the report's path and the next
+    // command.
     let other_lines =
         text.lines().count() + finding.iter().flat_map(|text| text.lines()).count() + 3;
     for sentence in again.story_beside(other_lines).into_iter().chain(finding) {
@@ -143,8 +146,8 @@ fn with_story(mut text: String, again: &JudgedRun) -> Shrunk {
     }
 }
 
-/// The plan that lists the strikes of a run in place of its triggers, so that each is counted, and
-/// can be left out by itself.
+/// Replaces the plan's triggers by the faults that they injected in its run, so that each fault can
+/// be counted and removed by itself.
 fn with_strikes(plan: &RunSpec, strikes: Option<&StrikeLog>) -> Plan {
     let pinned = strikes.map(|strikes| plan.pinned(strikes).into_plan());
     pinned.unwrap_or_else(|| Plan::clone(plan))
@@ -237,7 +240,7 @@ struct Size {
     operations: Option<usize>,
     injections: usize,
     nodes: u32,
-    /// Absent if a workload program makes the calls, with clients and keys of its own.
+    /// The numbers of clients and keys. `None` if the user's workload program makes the calls.
     load: Option<ClientLoad>,
     length: Duration,
 }

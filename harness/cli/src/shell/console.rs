@@ -17,7 +17,7 @@ pub(crate) const PROGRESS_SECONDS: f64 = 15.0;
 
 static CONSOLE: OnceLock<&dyn Console> = OnceLock::new();
 
-/// How much a user needs a line.
+/// The log level of a line.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Importance {
     Detail,

@@ -8,9 +8,9 @@ use std::fmt::Write;
 /// What the text is written to.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Destination {
-    /// Our own colours are in the text, and stay.
+    /// Whether the text has our own ANSI colour codes, which are then not escaped.
     pub(crate) has_colours: bool,
-    /// GitHub's runner reads every line, and looks for commands.
+    /// Whether GitHub's runner reads the output, and would execute workflow commands in it.
     pub(crate) is_github: bool,
 }
 

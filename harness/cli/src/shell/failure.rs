@@ -13,7 +13,7 @@ use stored::BrokeOff;
 const LINE_MAX: usize = 4_000;
 const END_BYTES: usize = 300;
 
-/// How a command ended when it did not end with an outcome.
+/// An error that ended a command before it reached an outcome.
 #[derive(Debug)]
 pub(crate) enum Failure {
     /// The call or its input cannot be used: exit 2.
@@ -42,7 +42,7 @@ impl Failure {
         }
     }
 
-    /// The netns lab cannot enter its namespaces.
+    /// The failure for a netns lab that cannot enter its namespaces.
     pub(crate) fn without_namespaces(error: &std::io::Error) -> Self {
         Failure::Broken(anyhow!(
             "{error}; `testimony doctor` says what would enable the netns lab"

@@ -17,22 +17,22 @@ use crate::shell::stopwatch::Stopwatch;
 /// The time limit unless the user gives one.
 const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(60);
 
-/// The time for all that a report adds to a verdict and its proof.
+/// The time budget for the optional analyses that a report adds to a verdict and its evidence.
 const EXTRAS_TIME: Duration = Duration::from_secs(1);
 
 /// The least time for rechecking a counterexample. It is short, so that a check with a quick
-/// recheck ends within a second of its limit.
+/// recheck ends within a second of its time limit.
 const GRACE: Duration = Duration::from_millis(500);
 
-/// The seconds for each operation that shrinking gets even beyond the limit. Reporting a violation
-/// that was not shrunk takes ten times as long.
+/// The least time for shrinking, in seconds per operation, even beyond the time limit. Reporting a
+/// violation that was not shrunk would take ten times as long.
 const SHRINKING_EACH: f64 = 1e-5;
 
 /// The default limits on steps and memory for judging one of many simulated runs.
 const SEED_STEPS: u64 = 200_000_000;
 const SEED_BYTES: u64 = 2 << 30;
 
-/// The limits at which the verdict is undecided. Each that is absent has its default.
+/// The limits at which the checker gives up with an undecided verdict. `None` means the default.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Limits {
     pub(crate) time_limit: Option<Duration>,
@@ -79,7 +79,7 @@ impl Limits {
         }
     }
 
-    /// The same limits, with none of the [`Extras`] spent.
+    /// A copy of the limits with a fresh budget for the work after a verdict ([`Extras`]).
     pub(crate) fn for_next_history(&self) -> Self {
         let mut limits = self.clone();
         limits.extras.spent_micros = Arc::default();
@@ -87,7 +87,8 @@ impl Limits {
         limits
     }
 
-    /// The same limits for a run in virtual time, whose files must not depend on a clock.
+    /// A copy of the limits in which the work after a verdict has no short time budget, so that a
+    /// deterministic run always writes the same files.
     pub(crate) fn for_fixed_bytes(&self) -> Self {
         let mut limits = self.clone();
         limits.extras.ignores_the_clock = true;
@@ -133,8 +134,8 @@ impl Limits {
         }
     }
 
-    /// The limits for each check with which `convert` tries a doubt. A doubt that is not cleared in
-    /// time stays in the converted file.
+    /// The limits for each check with which `convert` tests an ambiguity of its input. One that is
+    /// not resolved in time is recorded in the converted file.
     pub(crate) fn for_doubts() -> Self {
         Limits {
             time_limit: Some(Duration::from_secs(10)),
@@ -143,7 +144,8 @@ impl Limits {
         }
     }
 
-    /// Starts the clock. The budget holds until the deadline is dropped.
+    /// Starts the time limit, and returns the checker's budget. Dropping the [`Deadline`] cancels
+    /// the time limit.
     pub(crate) fn start(&self) -> (Budget, Deadline) {
         self.start_with(self.time())
     }

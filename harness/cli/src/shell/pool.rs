@@ -4,7 +4,7 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
 use std::time::Duration;
 
-/// How often the progress is looked at.
+/// How often the calling thread updates the progress.
 const TICK: Duration = Duration::from_millis(500);
 
 /// Runs `work` on `jobs` threads, and calls `tick` regularly until all have ended. A thread's panic

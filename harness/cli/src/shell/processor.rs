@@ -5,7 +5,8 @@ use super::stopwatch::Stopwatch;
 /// The seconds over which the load is measured: long enough to include the load of a run that has
 /// just begun.
 const WINDOW: f64 = 2.0;
-/// Servers that wait for a core miss their time-outs, so half of the processor stays idle.
+/// The share of CPU time that must be idle before another run starts. Servers that wait for a core
+/// miss their timeouts.
 const IDLE_PERCENT_MIN: u64 = 50;
 
 /// The processor's load since some moment.
@@ -14,7 +15,7 @@ pub(crate) struct Processor {
     ticks: Option<Ticks>,
 }
 
-/// The time of all cores since the machine started.
+/// The idle and the total CPU time of all cores since boot, in clock ticks.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Ticks {
     idle: u64,

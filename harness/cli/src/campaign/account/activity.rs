@@ -12,9 +12,9 @@ use super::counts::{Counts, add_all};
 #[serde(default)]
 pub(crate) struct Activity {
     pub(crate) operations: u64,
-    /// The injections that took effect, by kind. The strikes are among them.
+    /// How many faults of each kind took effect, including those that a node's event triggered.
     pub(crate) faults: Counts,
-    /// The runs, by workload.
+    /// How many runs had each workload.
     pub(crate) workloads: Counts,
     /// The judged runs, by workload and then by each fault that took effect in them.
     pub(crate) pairs: BTreeMap<String, Counts>,
@@ -30,7 +30,8 @@ pub(crate) struct Activity {
     /// For how long the clients called, and for how much of that no call completed.
     pub(crate) called_micros: u64,
     pub(crate) outage_micros: u64,
-    /// The settings that were the same in all runs. `None` until a run has tested its settings.
+    /// The settings that were the same in all runs. `None` until the system has answered in some
+    /// run.
     pub(crate) fixed_settings: Option<BTreeMap<String, String>>,
 }
 

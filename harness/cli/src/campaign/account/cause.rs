@@ -13,32 +13,33 @@ use crate::campaign::schedule::{FirstRun, RunId};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Cause {
     pub(crate) outcome: RunOutcome,
-    /// What its runs have in common beside their kind.
+    /// The failure signature that all runs of this group share.
     #[serde(rename = "cause")]
     pub(crate) signature: String,
     pub(crate) count: u64,
-    /// The seed of each run. Older files name only their first broken and undecided ones.
+    /// The seed of each run. Files of older releases list only the first few broken and undecided
+    /// seeds.
     pub(crate) seeds: Vec<u64>,
-    /// The first runs of a hunt that are among them.
+    /// Which of a hunt's first runs failed for this cause.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) first_runs: BTreeSet<FirstRun>,
-    /// Whether its runs had a symptom that nothing has explained. A hunt forgives none of those.
+    /// Whether these runs had an unexplained symptom. A hunt with such a run cannot pass.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) open: bool,
-    /// The best example of its runs.
+    /// The run that serves as this cause's example, usually the one with the fewest operations.
     pub(crate) smallest: Found,
-    /// Present if the scenario knows these runs already.
+    /// The entry of the scenario's `hunt.known` that covers these runs, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) known: Option<KnownAs>,
     /// The settings, faults, workloads and log lines of these runs, in a hunt.
     #[serde(default, skip_serializing_if = "CircumstanceCounts::is_empty")]
     pub(crate) circumstances: CircumstanceCounts,
-    /// How many of its runs had a second violation that the scenario does not know.
+    /// How many runs of this group had a second violation that `hunt.known` does not cover.
     #[serde(default)]
     pub(crate) with_second_finding: u64,
 }
 
-/// What the runs of one cause have in common.
+/// The key by which failed runs are grouped into one cause.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct CauseKey<'a> {
     outcome: RunOutcome,
@@ -95,8 +96,8 @@ pub(crate) struct Found {
 }
 
 impl Cause {
-    /// The cause of one run. Without a `signature`, the first words of the run's reason serve as
-    /// one.
+    /// Makes a group of one failed run. Without a `signature`, the first words of the failure's
+    /// text are used.
     pub(crate) fn of(outcome: RunOutcome, signature: Option<String>, found: Found) -> Self {
         Cause {
             outcome,
@@ -145,8 +146,8 @@ impl Cause {
         groups
     }
 
-    /// The number of runs of all these causes. Each shard makes the first runs, which count only
-    /// once.
+    /// The total number of runs in `causes`. Every shard repeats a hunt's first runs, so each of
+    /// those counts once.
     pub(crate) fn count_all<'a>(causes: impl IntoIterator<Item = &'a Cause>) -> u64 {
         let mut seeds: u64 = 0;
         let mut first_runs = BTreeSet::new();
@@ -157,6 +158,8 @@ impl Cause {
         seeds.saturating_add(first_runs.len() as u64)
     }
 
+    /// Merges another group of runs with the same cause into this one, and keeps the better
+    /// example.
     pub(super) fn absorb(&mut self, other: &Cause) {
         self.count = Cause::count_all([&*self, other]);
         self.seeds.extend(&other.seeds);
@@ -193,7 +196,8 @@ impl Found {
     /// A sort key that is least for the best example. That is a run with no other finding that
     /// shrinking could follow, in the hunt's own lab, and with few operations.
     ///
-    /// Older files have no sizes, and of their runs one with a recording is the best example.
+    /// Files of older releases lack the operation counts. Among their runs, one with a recording
+    /// ranks first.
     fn rank(&self) -> impl Ord {
         let operations = self.operations.unwrap_or(u64::MAX);
         let is_unrecorded = self.folder.is_empty();

@@ -1,6 +1,7 @@
 //! What a hunt's runs had: their settings, faults, workloads and log lines.
 //!
-//! They are counted for the runs that passed, and for those of each finding. The counts add up.
+//! These circumstances are counted separately for the passing runs and for each finding's runs. The
+//! counts of shards can be added.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,17 +23,17 @@ pub(crate) struct Circumstances {
     pub(crate) log: LogKinds,
 }
 
-/// How many of some runs had each circumstance.
+/// How many runs of a group had each setting, fault, workload and kind of log line.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct CircumstanceCounts {
     pub(crate) runs: u64,
-    /// By the name of a setting, and then by its value.
+    /// How many runs had each value of each setting, by name and then by value.
     pub(crate) settings: BTreeMap<String, Counts>,
     pub(crate) faults: Counts,
     pub(crate) workloads: Counts,
     pub(crate) lines: Counts,
-    /// The count of any line may be too low by so many runs.
+    /// The most by which a count in `lines` may be too low, because some log lines were dropped.
     pub(crate) lines_uncounted: u64,
 }
 

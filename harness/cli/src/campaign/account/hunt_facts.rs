@@ -1,4 +1,5 @@
-//! What a hunt knows beside its runs: what it tested, what it could draw, and why it ended.
+//! A hunt's metadata: the commit that it tested, the faults and workloads that it could draw, and
+//! why it ended.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,18 +13,19 @@ pub(crate) struct HuntFacts {
     pub(crate) started: String,
     /// The commit that was checked out. Shards should agree on it, but need not.
     pub(crate) commits: BTreeSet<String>,
-    /// The time to replace a leader, which its faults were timed for.
+    /// The time that the cluster needs to replace a leader. The hunt timed its faults by it.
     pub(crate) failover: String,
     /// Present if the scenario names a leader, and no node replaced one that a fault had deposed.
     pub(crate) no_failover: Option<NoFailover>,
-    /// For each stronger lab that it has passed over: why, what is lost, and what helps.
+    /// For each stronger lab that the hunt could not use, a sentence with the reason, the lost
+    /// coverage and the remedy.
     pub(crate) weaker_lab: Vec<String>,
-    /// The kinds of faults and the workloads that it may draw.
+    /// The kinds of faults and the workloads that the hunt may draw.
     pub(crate) faults: Vec<String>,
     pub(crate) workloads: Vec<String>,
     /// The kinds of faults that could not take effect.
     pub(crate) dropped: BTreeSet<String>,
-    /// A fingerprint of each key and option that says how it tests.
+    /// A fingerprint of each scenario key and option that affects what the hunt tests.
     pub(crate) scope: BTreeMap<String, String>,
     /// The entries of `hunt.known`.
     pub(crate) known_entries: BTreeSet<String>,
@@ -39,7 +41,8 @@ pub(crate) struct NoFailover {
 }
 
 impl HuntFacts {
-    /// Adds the facts of another shard. What follows from the scenario is the same in both.
+    /// Merges the facts of another shard. The fields that follow from the scenario are equal in
+    /// both, and stay as they are.
     pub(crate) fn add(&mut self, other: &HuntFacts) {
         if other.started < self.started {
             self.started.clone_from(&other.started);

@@ -18,18 +18,18 @@ pub(crate) struct HuntRecord {
     pub(crate) started: String,
     pub(crate) commit: Option<String>,
     pub(crate) seeds: Range<u64>,
-    /// A fingerprint of each key and option that says how it tested.
+    /// A fingerprint of each scenario key and option that affected what the hunt tested.
     pub(crate) scope: BTreeMap<String, String>,
     /// The scenario and the options as one text, for older results that have no `scope`.
     pub(crate) subject: String,
     /// How many runs passed or had a finding.
     pub(crate) judged: u64,
     pub(crate) passed: u64,
-    /// How many runs were open or undecided.
+    /// How many runs had an unexplained symptom or an undecided verdict.
     pub(crate) open: u64,
     /// The hunt's findings, by signature.
     pub(crate) findings: BTreeMap<String, Sighting>,
-    /// How often each signature showed in runs that count for another finding.
+    /// For each failure signature, how many runs showed it but were grouped under another finding.
     pub(crate) further_signatures: Counts,
 }
 
@@ -39,13 +39,14 @@ pub(crate) struct HuntRecord {
 pub(crate) struct Sighting {
     pub(crate) kind: String,
     pub(crate) runs: u64,
-    /// How many of them each entry of `hunt.known` covered.
+    /// How many of the finding's runs each entry of `hunt.known` covered.
     #[serde(skip_serializing_if = "Counts::is_empty")]
     pub(crate) known: Counts,
 }
 
 impl HuntRecord {
-    /// The latest of these hunts that judged a run, each once, and the oldest first.
+    /// Sorts hunts from oldest to newest, drops duplicates and those that judged no run, and keeps
+    /// the last [`HUNTS_KEPT`].
     pub(crate) fn in_order(mut hunts: Vec<HuntRecord>) -> Vec<HuntRecord> {
         hunts.retain(|hunt| hunt.judged > 0);
         hunts.sort_by(|left, right| left.started.cmp(&right.started));

@@ -8,19 +8,20 @@ use crate::campaign::cluster::job::ATTEMPTS;
 use crate::campaign::cluster::log::ShardEnd;
 use crate::campaign::results::Results;
 
-/// What an engine says of a shard.
+/// A shard's state, as the scheduler reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ShardState {
-    /// The shard has not started. It has a reason unless the cluster is merely full.
+    /// The shard has not started. Holds the scheduler's reason, unless the cluster is merely full.
     Waiting(Option<String>),
     Running,
-    /// The engine will not run the shard again, and does not say how it ended.
+    /// The scheduler will not run the shard again, and does not say how it ended.
     Ended,
-    /// The engine has seen it end without a finding.
+    /// The scheduler saw the shard end without a finding.
     Passed,
-    /// The engine will not run it again, because of a finding, a usage error or too many failures.
+    /// The scheduler will not run the shard again, because of a finding, a usage error or too many
+    /// failures.
     Failed,
-    /// Its job was cancelled.
+    /// The shard's job was cancelled.
     Cancelled,
 }
 
@@ -37,7 +38,7 @@ pub(crate) struct Attempt {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Attempts(pub(crate) BTreeMap<u32, Attempt>);
 
-/// What to do about a shard.
+/// Whether a shard is done, needs more time, or needs a retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Need {
     Nothing,
@@ -90,12 +91,15 @@ impl Attempts {
         self.0.last_key_value().map_or(0, |(number, _)| *number)
     }
 
+    /// Decides from the scheduler's state and the logs whether the shard is done, needs more time,
+    /// or needs a retry.
     pub(crate) fn need(&self, state: &ShardState) -> Need {
         // A shard without any log was cancelled or cannot write its log, and a retry would fare no
         // better.
         let may_retry = (1..ATTEMPTS).contains(&self.count());
         match state {
-            // The log of an earlier attempt may still be unread.
+            // Wait even if an attempt looks final: the log of an earlier attempt may still be
+            // unread.
             ShardState::Running => Need::Time,
             _ if self.0.values().any(Attempt::is_final) => Need::Nothing,
             ShardState::Waiting(_) => Need::Time,
@@ -108,8 +112,8 @@ impl Attempts {
         }
     }
 
-    /// Whether the engine has seen an end that may be a finding, of which no log tells. A retry
-    /// that passed would hide it.
+    /// Whether the scheduler reports a failure that no log explains. That may be a finding, which a
+    /// passing retry would hide.
     pub(crate) fn may_hide_a_finding(&self, state: &ShardState) -> bool {
         let is_explained = |attempt: &Attempt| attempt.has_finding() || attempt.is_final();
         *state == ShardState::Failed

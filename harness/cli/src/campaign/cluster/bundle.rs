@@ -26,7 +26,7 @@ pub(crate) enum Extent {
     Plan,
 }
 
-/// A tar archive; `None` if the folder is gone or too large.
+/// Packs the chosen files of a run's folder as a tar archive. `None` if they are gone or too large.
 pub(crate) fn pack(run: &Path, extent: Extent) -> Option<Vec<u8>> {
     let mut files = match extent {
         Extent::All => Contents::of(run).files,

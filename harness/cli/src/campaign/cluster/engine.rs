@@ -1,4 +1,5 @@
-//! What a campaign needs of an engine, and how an engine's own programs are called.
+//! The interface to a scheduler (Kubernetes or Slurm), and helpers that call its command-line
+//! tools.
 
 use std::collections::BTreeMap;
 use std::io::{Seek, Write};
@@ -13,14 +14,14 @@ use crate::shell::console;
 
 /// A scheduler, and one campaign on it.
 pub(crate) trait Engine {
-    /// The job for all shards, or for one `retry`, as the engine reads it.
+    /// The manifest or batch script of the job for all shards, or for one `retry`.
     fn text(&self, retry: Option<Retry>) -> String;
 
-    /// The command that submits such a text, which it reads from its standard input.
+    /// The command that submits a job, whose text it reads from standard input.
     fn submitter(&self) -> Vec<String>;
 
-    /// Says what each shard is doing, and brings the logs into the folder if they are elsewhere. A
-    /// shard is said to have ended only if all of its log that can be had is there.
+    /// Polls the state of each shard, and fetches remote logs into the folder. A shard is reported
+    /// as ended only once its log is fetched, as far as that is possible.
     fn look(&mut self, folder: &CampaignFolder) -> Result<BTreeMap<u64, ShardState>>;
 
     /// The command that ends all jobs of the campaign, and removes what they have left.
@@ -46,7 +47,7 @@ pub(crate) enum Logs {
     Read,
     /// Some logs are still to be fetched by the next call of `look`.
     Pending,
-    /// Some could not be fetched for minutes. They are still on the cluster.
+    /// Fetching some logs has failed for minutes. They are still on the cluster.
     OutOfReach,
 }
 

@@ -50,8 +50,8 @@ impl CampaignFolder {
         Ok((folder, job))
     }
 
-    /// Keeps other processes from watching for as long as the file is open: each of two would
-    /// submit the same retries. Some file systems have no locks.
+    /// Locks the campaign until the returned file is closed, since two watching processes would
+    /// submit the same retries. It also succeeds on a file system without locks.
     pub(crate) fn lock(&self) -> Result<File, Failure> {
         let file = OpenOptions::new().append(true).open(self.path.join(JOB))?;
         match file.try_lock() {
@@ -88,7 +88,7 @@ impl CampaignFolder {
             .try_for_each(|line| file.write_all(line))?)
     }
 
-    /// Reads what the logs have gained, and unpacks the runs in it.
+    /// Reads the new lines of all shards' logs, and unpacks the runs that they carry.
     pub(crate) fn read_logs(&mut self, shards: &mut BTreeMap<u64, Attempts>) {
         for path in disk::entries(&self.path.join(LOGS)) {
             let numbers = || {

@@ -1,4 +1,4 @@
-//! What an engine is asked to run, whichever engine it is.
+//! Describes a campaign's job independently of the scheduler.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ pub(crate) const SCENARIO_TEXT: &str = "TESTIMONY_SCENARIO_TEXT";
 /// The variable that carries the regressions: a JSON object of their names and texts.
 pub(crate) const REGRESSIONS_TEXT: &str = "TESTIMONY_REGRESSIONS_TEXT";
 
-/// A campaign as it was asked for. It holds no secret.
+/// The options with which a campaign was submitted. They include no secret values.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Job {
     /// The job's name, of lower-case letters, digits and hyphens.
@@ -53,7 +53,7 @@ pub(crate) struct KubernetesOptions {
     pub(crate) namespace: Option<String>,
     pub(crate) context: Option<String>,
     pub(crate) privileged: bool,
-    /// The names of Secrets.
+    /// The names of the Kubernetes Secrets whose keys become environment variables.
     pub(crate) secrets: Vec<String>,
 }
 

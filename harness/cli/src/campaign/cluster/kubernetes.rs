@@ -39,7 +39,7 @@ pub(crate) struct Kubernetes<'a> {
 
 #[derive(Clone, Copy, Default)]
 struct Fetches {
-    /// When the log is next due while the pod runs, in seconds.
+    /// When to fetch the running pod's log next, in seconds since watching began.
     due: f64,
     /// When the log of the ended pod first could not be fetched.
     failing_since: Option<f64>,
@@ -153,7 +153,7 @@ impl<'a> Kubernetes<'a> {
         Ok(())
     }
 
-    /// What `kubectl get` lists.
+    /// Runs `kubectl get`, and returns the objects that it lists.
     fn get(&self, kinds: &str, selector: &str) -> Result<Vec<Value>> {
         let words = [
             "get",

@@ -11,7 +11,7 @@ use xxhash_rust::xxh64::xxh64;
 const MARK: &str = "testimony-data";
 /// The prefix of every line of plain text, so that no output of a node can pass for data.
 pub(crate) const TEXT: &str = "| ";
-/// No line unpacks to more than this.
+/// The most bytes to which one line of data is decompressed.
 pub(crate) const BYTES_MAX: u64 = 200_000_000;
 
 /// The data in one line of a shard's log.
@@ -19,7 +19,7 @@ pub(crate) const BYTES_MAX: u64 = 200_000_000;
 pub(crate) enum Frame {
     /// The shard's results so far, as JSON.
     Results(Vec<u8>),
-    /// A [bundle](super::bundle).
+    /// A run's folder, packed as a [bundle](super::bundle).
     Run(Vec<u8>),
     End(ShardEnd),
 }
@@ -28,7 +28,7 @@ pub(crate) enum Frame {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ShardEnd {
     pub(crate) code: u8,
-    /// Why it did not finish.
+    /// Why the shard did not finish.
     pub(crate) error: Option<String>,
 }
 
@@ -71,7 +71,7 @@ impl Frame {
     }
 }
 
-/// The words of a line that is meant for people.
+/// The plain text of a log line, without its prefix. `None` if the line is empty or carries data.
 pub(crate) fn text_of(line: &str) -> Option<&str> {
     let text = line.strip_prefix(TEXT).unwrap_or(line).trim();
     (!line.starts_with(MARK) && !text.is_empty()).then_some(text)

@@ -55,8 +55,8 @@ impl Slurm<'_> {
 
 impl Engine for Slurm<'_> {
     /// The batch script. The user's text comes after the first command, where Slurm no longer reads
-    /// `#SBATCH` lines. The logs count the attempts, so a task that Slurm requeues goes on with the
-    /// next.
+    /// `#SBATCH` lines. The script skips attempts whose logs exist, so a task that Slurm requeues
+    /// makes the next attempt.
     fn text(&self, retry: Option<Retry>) -> String {
         let Slurm(job) = self;
         let tasks = match retry {

@@ -18,11 +18,12 @@ use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, interrupts};
 
-/// The pause between two looks grows with the campaign's age, within these bounds in seconds. A
+/// The pause between two polls grows with the campaign's age, within these bounds in seconds. A
 /// shard that is being deleted waits longer than that, so that its log is still fetched.
 const PAUSE_MIN: f64 = 0.2;
 const PAUSE_MAX: f64 = 5.0;
-/// An engine may fail to answer for so many seconds, as while its controller restarts.
+/// For how many seconds the scheduler may fail to answer, for example while its controller
+/// restarts.
 const PATIENCE: f64 = 120.0;
 
 /// A campaign that has been submitted.
@@ -103,7 +104,7 @@ impl<'a> Watch<'a> {
             for trouble in self.shards[&shard].troubles(need != Need::Time) {
                 self.tell_once(format!("shard {shard}/{}, {trouble}", self.job.shards));
             }
-            // While some shards run, the others mostly wait for room.
+            // Print why shards wait only if none runs. Otherwise the cluster is usually just full.
             if let Some(ShardState::Waiting(Some(why))) = self.states.get(&shard)
                 && is_idle
             {
@@ -167,6 +168,8 @@ impl<'a> Watch<'a> {
         }
     }
 
+    /// Shows the counts of shards, runs and findings on the progress bar, or else prints them when
+    /// a line is due.
     fn show(&self, bar: Option<&Bar>, line_due: &mut f64) {
         let most = |of: &dyn Fn(&Results) -> u64| -> u64 {
             let of_shard = |attempts: &Attempts| {
@@ -199,7 +202,7 @@ impl<'a> Watch<'a> {
         }
     }
 
-    /// Whether a shard could not carry out its command.
+    /// Whether any shard ended with a usage error.
     pub(crate) fn is_refused(&self) -> bool {
         let mut attempts = self
             .shards
@@ -221,7 +224,8 @@ impl<'a> Watch<'a> {
                 };
                 let runs = self.folder.runs_of(shard, number);
                 results.relocate(&|folder| run_by_name(folder, &runs));
-                // A hunt may have taken another lab on this node. What it has found still counts.
+                // Merging fails if the hunt chose another lab on this machine. The shard's outcome
+                // still counts.
                 let outcome = results.outcome();
                 let text = results.to_text();
                 if let Err(error) = merger.add(results) {

@@ -1,33 +1,35 @@
-//! Decides many runs, each of which [`testimony_report::decide`] has decided. It is pure.
+//! Combines the outcomes of many runs, each from [`testimony_report::decide`], into one. It is
+//! pure.
 //!
-//! A hunt forgives only runs that were thin, and runs whose symptom a measurement blames on the
-//! machine. It [`repeats`] every other run with an open proof.
+//! A hunt tolerates a broken run only if it tested too little, or if a measurement shows that the
+//! machine caused its symptom. It [`repeats`] every other run with an unexplained symptom.
 //! `cases.txt` has a case for each rule.
 
 pub(crate) mod repeats;
 
 use testimony_report::RunOutcome;
 
-/// A hunt forgives at most one in so many runs.
+/// A hunt still passes if at most one in this many runs tested too little.
 pub(crate) const FORGIVEN_SHARE: u64 = 5;
 
-/// The runs of a command, by what they count as. Those with a known cause are not among them.
+/// How many runs of a command had each outcome. Runs that `hunt.known` covers are left out.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RunCounts {
     /// The seeds that passed.
     pub(crate) passed: u64,
-    /// A hunt's first runs that passed. They have too few faults to make a pass by themselves.
+    /// How many of a hunt's first runs passed. They have too few faults to make the hunt pass by
+    /// themselves.
     pub(crate) first_passed: u64,
     pub(crate) violations: u64,
     pub(crate) undecided: u64,
-    /// The broken runs that a hunt may not forgive.
+    /// How many broken runs had an unexplained symptom. Any of them prevents a pass.
     pub(crate) open: u64,
     /// The broken runs that had no symptom, and only tested too little.
     pub(crate) thin: u64,
-    /// Whether runs, shards or coverage that the command owes are missing.
+    /// Whether planned runs, shards or required coverage are missing.
     pub(crate) lacks_runs: bool,
-    /// Whether some thin runs are forgiven. They are in a hunt, whose harsh faults leave some runs
-    /// with too little to judge.
+    /// Whether a few runs that tested too little are tolerated. True for a hunt, whose harsh faults
+    /// leave some runs with too little to judge.
     pub(crate) forgives: bool,
 }
 
@@ -38,15 +40,17 @@ pub(crate) enum Ruling {
     Violation,
     /// A run is undecided.
     Undecided,
-    /// A run has an open proof.
+    /// A run had an unexplained symptom, which may hide a bug.
     Open,
     /// Runs, shards or coverage are missing.
     Incomplete,
-    /// More runs were thin than may be forgiven, or none passed.
+    /// Too many runs tested too little, or no run passed.
     Thin,
 }
 
 impl Ruling {
+    /// Decides a campaign from its run counts. If `runs.forgives`, a share of the runs may have
+    /// tested too little (`thin`).
     pub(crate) fn of(runs: RunCounts) -> Self {
         let judged = [runs.passed, runs.first_passed, runs.thin];
         let judged = judged.into_iter().fold(0, u64::saturating_add);

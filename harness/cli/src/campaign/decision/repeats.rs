@@ -1,4 +1,4 @@
-//! Says how a hunt repeats a run that has left a proof open, and what the repeats settle.
+//! Decides how a hunt repeats a run with an unexplained symptom, and what follows from the repeats.
 
 use std::fmt;
 
@@ -8,11 +8,11 @@ use testimony_report::RunOutcome;
 
 use crate::judge::judged_run::proofs::{OpenProof, Proofs};
 
-/// A plan is run at most so often: a repeat may be needed because the machine was to blame, and
+/// The most runs of one plan. One repeat may be needed because the machine caused the symptom, and
 /// another to see the symptom recur.
 const RUNS_MAX: usize = 3;
 
-/// What a hunt does next with a plan whose first run has left a proof open.
+/// What a hunt does next with a plan whose first run had an unexplained symptom.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Next {
     Repeat(Repeat),
@@ -24,35 +24,40 @@ pub(crate) struct Repeat {
     /// Whether the repeat has to be in real time, because the virtual lab may have caused the
     /// symptom.
     pub(crate) leaves_the_box: bool,
-    /// The proof that is a finding if it stays open again.
+    /// The condition for a pass that the earlier run did not meet. If the repeat misses it too,
+    /// that is a finding.
     pub(crate) accuses: Option<Proof>,
 }
 
 /// How a campaign counts a run that has no finding, but has not tested all that it should.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Settlement {
-    /// A measurement blames the machine, and a repeat has seen the proof.
+    /// A measurement shows that the machine caused the symptom, and a repeat was free of it.
     Forgiven,
     /// The symptom recurred, but the test may be its cause.
     Recurred,
-    /// A repeat has seen the proof, and nothing explains the symptom.
+    /// A repeat was free of the symptom, but nothing explains why the first run had it.
     Unexplained,
-    /// The repeats neither showed the symptom nor saw the proof, or none could be made.
+    /// The repeats neither showed the symptom again nor ruled it out, or none could be made.
     Unsettled,
     /// The hunt's time ended while the run waited.
     CutShort,
-    /// A measurement blames the machine, and its plan is run many times anyway.
+    /// A measurement shows that the machine caused the symptom. The plan is run many times anyway,
+    /// so another run replaces this one.
     Replaced,
-    /// The run is one of many of its plan, and only completed too few of the plan's listed calls.
+    /// The run's only flaw is that too few of the plan's scripted calls completed. Other runs of
+    /// the plan replace it.
     Unserved,
     /// The run passed, but without the SDK it could not have shown the failed assertion.
     LacksSdk,
 }
 
-/// The next step after these runs of one plan, of which the first is open and none is a violation.
+/// Decides whether to repeat a plan again, or how to count it. A *proof* is a condition for a pass,
+/// and is *open* if a run did not meet it. The first of `runs` has an open proof, and none is a
+/// violation.
 ///
-/// `has_control` says whether the scenario shows a proof in a run without faults. If it does not,
-/// a wrong path or a wrong check is as likely as a bug, however often the symptom recurs.
+/// `has_control` says whether a run without faults meets the condition. If it does not, a wrong
+/// path or a wrong check is as likely as a bug, however often the symptom recurs.
 pub(crate) fn next(runs: &[Proofs], has_control: &dyn Fn(Proof) -> bool) -> Next {
     let symptoms = Vec::from_iter(runs.iter().filter_map(|run| run.open));
     let (Some(last_run), Some(last)) = (runs.last(), symptoms.last()) else {
@@ -60,14 +65,15 @@ pub(crate) fn next(runs: &[Proofs], has_control: &dyn Fn(Proof) -> bool) -> Next
     };
     let blames_machine = |open: &OpenProof| open.blame == Blame::Machine;
     let is_disproved = |open: &OpenProof| last_run.seen.contains(&open.proof);
-    // The last run had no symptom, and saw every proof that the earlier ones left open.
+    // The last run had no symptom, and met every condition for a pass that the earlier runs missed.
     if last_run.open.is_none() && symptoms.iter().all(is_disproved) {
         if symptoms.iter().all(blames_machine) {
             return Next::Settle(Settlement::Forgiven);
         }
         return Next::Settle(Settlement::Unexplained);
     }
-    // A symptom has recurred if two runs left the same proof open, and neither blames the machine.
+    // A symptom has recurred if two runs missed the same condition for a pass, and the machine
+    // caused neither.
     let is_alike = |open: &&OpenProof| open.proof == last.proof && !blames_machine(open);
     if symptoms.iter().filter(is_alike).count() > 1 {
         return Next::Settle(Settlement::Recurred);

@@ -1,7 +1,7 @@
 //! Reads the results of earlier hunts, which `--earlier` names.
 //!
-//! Marks never change the exit code, so a file that cannot be used only gets a warning. The first
-//! night has no file, and a cache may lose one.
+//! The comparison never changes the exit code, so an unusable file only causes a warning. The first
+//! nightly hunt has no earlier file, and a CI cache may lose one.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -43,7 +43,7 @@ pub(crate) fn parse(bytes: &[u8], file: &Path) -> Result<Option<Results>> {
     Ok(Some(results))
 }
 
-/// The run in `runs` that has the name of this folder of another machine.
+/// Finds the local copy in `runs` of a run's `folder` on another machine, by the folder's name.
 pub(crate) fn run_by_name(folder: &str, runs: &Path) -> Option<String> {
     let path = runs.join(Path::new(folder).file_name()?);
     let is_run = path.join("plan.toml").is_file();

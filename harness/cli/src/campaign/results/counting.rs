@@ -65,6 +65,8 @@ impl Results {
             may_use_faults && has_tested && account.activity.runs_with_faults == 0;
     }
 
+    /// Records a run that did not pass: lists it, counts its circumstances and further signatures,
+    /// and adds it to its group.
     fn add_cause(&mut self, mut cause: Cause, run: &RunResult) {
         let found = &cause.smallest;
         let is_seed = found.first_run.is_none();
@@ -92,7 +94,7 @@ impl Results {
         self.own().note(cause);
     }
 
-    /// The cause that has only this run. `None` if the run passed.
+    /// Makes a group of failed runs that holds only `run`. `None` if the run passed.
     pub(crate) fn cause_of(&self, run: &RunResult) -> Option<Cause> {
         let outcome = run.settlement.map_or(run.outcome, Settlement::outcome);
         if outcome == RunOutcome::Pass {
@@ -137,7 +139,7 @@ impl Results {
     }
 }
 
-/// A run's reason, with the settlement at the end of its first line.
+/// Appends the sentence on how the run is counted to the first line of its failure text.
 fn with_settlement(what: &str, settlement: Settlement) -> String {
     if what.is_empty() {
         return settlement.to_string();

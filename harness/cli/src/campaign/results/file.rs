@@ -48,7 +48,8 @@ struct ResultsFile {
     earlier_hunts: Option<Vec<HuntRecord>>,
 }
 
-/// A hunt without shards prints its troubles as a list of causes, which its account has too.
+/// Reads `troubles` as a map by seed. A hunt without shards writes a list instead, which is ignored
+/// because `shards` has the same data.
 fn troubles_by_seed<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<u64, String>, D::Error> {
     match Json::deserialize(from)? {
         Json::Array(_) => Ok(BTreeMap::new()),
@@ -155,7 +156,8 @@ impl ResultsFile {
         accounts
     }
 
-    /// The runs that were broken or undecided: those that are named, and then the rest.
+    /// Rebuilds the broken and undecided runs of an older file: a cause for each listed seed, and
+    /// one for the rest of each count.
     fn troubles_from_sums(&self) -> Vec<Cause> {
         let mut causes = Vec::new();
         let sums = [

@@ -1,4 +1,4 @@
-//! The runs of a hunt that showed a cause which its scenario knows already.
+//! Counts the runs of a hunt that hit a bug which the scenario lists in `hunt.known`.
 
 use std::collections::BTreeMap;
 

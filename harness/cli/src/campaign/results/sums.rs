@@ -36,14 +36,13 @@ impl Results {
         self.count_where(|cause| cause.outcome == outcome)
     }
 
-    /// How many runs had a cause that `counts` accepts. Those that the scenario knows are not among
-    /// them.
+    /// How many runs had a cause that `counts` accepts. Runs that `hunt.known` covers are left out.
     pub(crate) fn count_where(&self, counts: impl Fn(&&Cause) -> bool) -> u64 {
         let causes = self.accounts.iter().flat_map(|account| &account.causes);
         Cause::count_all(causes.filter(counts))
     }
 
-    /// How many broken runs have an open proof.
+    /// How many broken runs had an unexplained symptom.
     pub(crate) fn open_runs(&self) -> u64 {
         self.count_where(|cause| cause.open && cause.outcome == RunOutcome::Broken)
     }
@@ -62,7 +61,7 @@ impl Results {
         self.count_where(|cause| cause.outcome != RunOutcome::Violation)
     }
 
-    /// The seeds, and the first runs and regressions that did not pass.
+    /// The number of runs: all seeds, plus the first runs and regressions that did not pass.
     pub(crate) fn all_runs(&self) -> u64 {
         self.judged().saturating_add(self.unjudged())
     }
@@ -88,7 +87,7 @@ impl Results {
         self.first_runs().into_values().filter(counts).count() as u64
     }
 
-    /// How often each signature showed in runs that count for another finding.
+    /// For each failure signature, how many runs showed it but were grouped under another finding.
     pub(crate) fn further_signatures(&self) -> Counts {
         let mut all = Counts::new();
         for account in &self.accounts {
@@ -113,7 +112,7 @@ impl Results {
     /// The activity of all seeds, and of the first runs of one shard.
     pub(crate) fn activity(&self) -> Activity {
         let mut all = self.first_activity().cloned().unwrap_or_default();
-        // A first run has settings of its own, and too few faults to be a test of them.
+        // Ignore the settings of first runs, which have too few faults to test them.
         all.fixed_settings = None;
         for account in &self.accounts {
             all.add(&account.activity);
@@ -121,8 +120,8 @@ impl Results {
         all
     }
 
-    /// The activity of the first runs, from the shard that made the most. One that remembers the
-    /// failover makes fewer.
+    /// The activity of a hunt's first runs, from the shard that made the most. A shard with a
+    /// cached failover time makes fewer.
     fn first_activity(&self) -> Option<&Activity> {
         let accounts = self.accounts.iter().rev();
         let fullest = accounts.max_by_key(|account| account.first_runs.len())?;

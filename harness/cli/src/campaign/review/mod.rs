@@ -23,10 +23,11 @@ use shared::SharedCircumstance;
 use suggestion::Suggestion;
 use trend::{Mark, RunsOf, TrackedFinding, Trend};
 
-/// The runs of so many findings are compared with the passing ones, the most frequent first.
+/// The most findings whose runs are compared with the passing runs. The most frequent findings are
+/// taken.
 const COMPARED_MAX: usize = 50;
 
-/// Results, with all that their text, page and JSON say of them.
+/// A campaign's results, with the conclusions that the text, the page and the JSON show.
 pub(crate) struct Review<'a> {
     pub(crate) results: &'a Results,
     /// The findings: the new ones first, and otherwise in the order of their first runs.
@@ -44,7 +45,7 @@ pub(crate) struct Group {
     pub(crate) cause: Cause,
     /// Only a finding has a rate, which is taken over the runs that were judged.
     pub(crate) rate: Option<Rate>,
-    /// How many more runs had the finding, but count for another.
+    /// How many more runs showed this finding, but were grouped under another.
     pub(crate) behind_others: u64,
     pub(crate) shared: Vec<SharedCircumstance>,
     pub(crate) trend: Option<Trend>,
@@ -91,6 +92,8 @@ impl<'a> Review<'a> {
         review
     }
 
+    /// Gives each finding its rate, the circumstances that set its runs apart from passing ones,
+    /// and a suggested entry for `hunt.known`.
     fn compare_with_passes(&mut self) {
         let mut passing = CircumstanceCounts::default();
         for account in &self.results.accounts {
@@ -114,6 +117,8 @@ impl<'a> Review<'a> {
         }
     }
 
+    /// Gives each finding its trend over the `earlier` hunts, and lists their findings that this
+    /// hunt lacks.
     fn compare_with(&mut self, earlier: &[HuntRecord]) {
         let own = self.record();
         let hunts = Vec::from_iter(earlier.iter().chain([&own]));
@@ -177,7 +182,8 @@ impl<'a> Review<'a> {
         record
     }
 
-    /// How many findings have each mark, if the hunt was compared with earlier ones.
+    /// How many findings are new, ongoing, unseen and gone. `None` if the hunt was not compared
+    /// with earlier ones.
     pub(crate) fn marks(&self) -> Option<BTreeMap<Mark, u64>> {
         self.results.earlier.as_ref()?;
         let own = self

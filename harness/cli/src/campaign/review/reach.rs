@@ -75,7 +75,7 @@ impl Reach {
         faults.map_or(0, |faults| count_of(faults, fault))
     }
 
-    /// The faults that each workload never met.
+    /// For each workload, the faults that no judged run combined with it.
     pub(crate) fn never_paired(&self) -> BTreeMap<&str, Vec<&str>> {
         let faults = self.faults();
         let mut unmet: BTreeMap<&str, Vec<&str>> = BTreeMap::new();

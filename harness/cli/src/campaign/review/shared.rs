@@ -20,14 +20,14 @@ const NAMED_MAX: usize = 5;
 /// The most log lines among the hints. One event often logs many lines, which would crowd out the
 /// rest.
 const LINES_NAMED_MAX: usize = 2;
-/// In many runs even a slight difference is beyond chance. To be named, a circumstance must be in
-/// this share of the failing runs, and raise the odds of a failure so many times.
+/// With many runs, even a slight difference is significant. So a circumstance is reported only if
+/// `SHARE_MIN` of the failing runs have it, and its odds ratio exceeds `ODDS_MIN`.
 const SHARE_MIN: f64 = 0.5;
 const ODDS_MIN: f64 = 3.0;
-/// The numbers of a setting are cut into so many parts with about as many runs each.
+/// Into how many ranges a setting's numeric values are split, with about equally many runs in each.
 const PARTS: u64 = 6;
 
-/// Something that a run has or lacks.
+/// A feature of a run that may correlate with a failure: a setting, fault, workload or log line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Circumstance {
     Setting {
@@ -57,12 +57,14 @@ pub(crate) struct SharedCircumstance {
     pub(crate) circumstance: Circumstance,
     pub(crate) failing: Rate,
     pub(crate) passing: Rate,
-    /// Whether fewer passing runs may have had it, because not all of their lines were counted.
+    /// Whether `passing` is only an upper bound, because not all log lines of passing runs were
+    /// counted.
     is_upper_bound: bool,
     chance: f64,
 }
 
-/// The clearest differences between the runs of one of so many `findings` and the passing runs.
+/// The most significant differences between one finding's runs and the passing runs. `findings` is
+/// the number of findings tested, for the Bonferroni correction.
 pub(super) fn find(
     signature: &str,
     failing: &CircumstanceCounts,
@@ -197,7 +199,7 @@ fn adds_information(
 }
 
 impl Circumstance {
-    /// How many of these runs had it.
+    /// How many of `runs` had this circumstance.
     pub(super) fn runs_among(&self, runs: &CircumstanceCounts) -> u64 {
         match self {
             Circumstance::Setting { name, values } => {

@@ -1,4 +1,4 @@
-//! Writes the entry of `hunt.known` that would look past a finding.
+//! Suggests an entry of `hunt.known` with which later hunts treat a finding as a known bug.
 
 use serde::Serialize;
 use testimony_engine::finding::FindingKind;
@@ -24,8 +24,9 @@ pub(crate) struct Suggestion {
 }
 
 impl Suggestion {
-    /// A crash's message or an assertion's name identifies a bug, and a wrong answer does not. So
-    /// the entry for a symptom also requires a line or a setting that the runs share.
+    /// Builds the entry of `hunt.known` for a finding. A crash's message or an assertion's name
+    /// identifies a bug, but a wrong answer does not. Its entry therefore also requires a log line
+    /// or a setting that the runs share, if there is one.
     pub(super) fn of(cause: &Cause, shared: &[SharedCircumstance]) -> Self {
         use FindingKind::{Assertion, Crash, Log, Panic};
         let kind = FindingKind::of_cause(&cause.signature);
@@ -50,8 +51,8 @@ impl Suggestion {
     }
 }
 
-/// The key by which an entry requires a circumstance. Many bugs need the same fault or workload,
-/// so those are no evidence.
+/// The TOML line with which an entry of `hunt.known` requires a circumstance. `None` for faults and
+/// workloads, which many bugs share.
 fn requirement(circumstance: &Circumstance) -> Option<String> {
     match circumstance {
         Circumstance::Line(kind) => {

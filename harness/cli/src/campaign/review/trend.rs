@@ -20,7 +20,7 @@ const RISE_MIN: f64 = 1.5;
 const RISE_CHANCE: f64 = 0.002;
 /// For how many hunts a finding stays listed after it is gone or no longer tested for.
 const GONE_LISTED: u64 = 7;
-/// A commit is named by so many of its digits.
+/// How many digits of a commit hash are shown.
 const COMMIT_DIGITS: usize = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -28,7 +28,7 @@ const COMMIT_DIGITS: usize = 10;
 pub(crate) enum Mark {
     New,
     Ongoing,
-    /// The hunt did not have it, and the runs since its last one do not show that it is gone.
+    /// This hunt did not show the finding, but too few runs have passed to call it gone.
     Unseen,
     Gone,
 }
@@ -76,12 +76,12 @@ pub(super) struct TrackedFinding<'a> {
 pub(super) enum RunsOf<'a> {
     All,
     Entry(&'a str),
-    /// The runs that none of these entries covers.
+    /// The runs that none of these entries of `hunt.known` covers.
     NoEntry(&'a BTreeSet<String>),
 }
 
 impl RunsOf<'_> {
-    /// How many of the runs its entries have covered.
+    /// How many of the sighting's runs are covered by the `hunt.known` entries that `self` names.
     fn covered(self, sighting: &Sighting) -> u64 {
         match self {
             RunsOf::All => 0,
@@ -100,9 +100,10 @@ struct Episode<'a> {
     present: Vec<&'a HuntRecord>,
     /// The later hunts that could have shown the finding, and did not.
     absent: Vec<&'a HuntRecord>,
-    /// For how many hunts it has been gone.
+    /// For how many hunts the finding has been gone.
     gone_for: u64,
-    /// How many hunts in a row have tested in another way.
+    /// How many hunts in a row could not count against the finding, because their scenario or
+    /// options differed.
     untested_for: u64,
     has_returned: bool,
 }
@@ -163,6 +164,8 @@ impl<'f> TrackedFinding<'f> {
         Some(trend)
     }
 
+    /// Follows the finding through the hunts, oldest first, and returns the stretch since it first
+    /// appeared or last came back.
     fn last_episode<'a>(self, hunts: &[&'a HuntRecord]) -> Episode<'a> {
         let mut episode = Episode::default();
         for &hunt in hunts {
@@ -199,6 +202,8 @@ impl<'f> TrackedFinding<'f> {
         self.runs_in(hunt) > 0
     }
 
+    /// How many runs of `hunt` showed this finding. Once an entry of `hunt.known` splits the
+    /// signature's runs, only those of `self.part` count.
     fn runs_in(self, hunt: &HuntRecord) -> u64 {
         let sighting = hunt.findings.get(self.signature);
         let own = sighting.map_or(0, |sighting| sighting.runs);
@@ -249,7 +254,8 @@ impl RunsSince {
     }
 }
 
-/// A seed gives the same plan every night, so of hunts that share seeds only the largest counts.
+/// Keeps only the largest of the hunts that share seeds. A seed always gives the same plan, so they
+/// are not independent samples.
 fn independent<'a>(hunts: &[&'a HuntRecord]) -> Vec<&'a HuntRecord> {
     let mut by_seed = hunts.to_vec();
     by_seed.sort_by_key(|hunt| hunt.seeds.start);

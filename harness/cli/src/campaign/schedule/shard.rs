@@ -12,7 +12,7 @@ pub(crate) struct Shard {
     pub(crate) parts: u64,
 }
 
-/// The variables in which a scheduler tells a job its place.
+/// The environment variables in which a scheduler gives a job its index and the number of jobs.
 struct Scheduler {
     name: &'static str,
     index: &'static str,
@@ -61,7 +61,7 @@ const SCHEDULERS: [Scheduler; 5] = [
 ];
 
 impl Shard {
-    /// The name of the file with its results.
+    /// The name of the file with the shard's results.
     pub(crate) fn file_name(self) -> String {
         format!("shard-{}-of-{}.json", self.part + 1, self.parts)
     }

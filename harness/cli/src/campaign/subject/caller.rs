@@ -1,4 +1,4 @@
-//! Words hints for their reader: with command-line options, or with the methods of a Rust test.
+//! Phrases hints in the caller's terms: command-line options, or the methods of a Rust test.
 
 use testimony_engine::RunSpec;
 use testimony_sim::Simulator;
@@ -6,7 +6,7 @@ use testimony_sim::Simulator;
 /// The variable that has a Rust test run one seed.
 pub(crate) const SEED: &str = "TESTIMONY_SEED";
 
-/// What has started the runs.
+/// Whether the command line or a Rust test started the runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) enum Caller {
     #[default]

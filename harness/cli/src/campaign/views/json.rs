@@ -26,11 +26,11 @@ use crate::files::run_folder::RunFolder;
 use crate::judge::own_coverage::OwnCoverage;
 use crate::judge::rate::Rate;
 
-/// The fields `findings` and `troubles` were released in two forms.
+/// Whether the JSON fields `findings` and `troubles` list runs or causes. Both forms were released.
 #[derive(Clone, Copy)]
 pub(crate) enum Lists {
     OfRuns,
-    /// Only a hunt without `--shard` prints this one.
+    /// One entry for each cause. Only a hunt without `--shard` prints this form.
     OfCauses,
 }
 
@@ -225,8 +225,8 @@ enum TroubleList<'a> {
     Causes(Vec<ListedCause<'a>>),
 }
 
-/// A cause as a hunt without `--shard` lists it. It has the fields of its smallest run too, so that
-/// it can be read back as one.
+/// A cause as a hunt without `--shard` lists it. It includes the fields of its smallest run, so
+/// that it can be parsed as a [`Found`].
 #[derive(Serialize)]
 struct ListedCause<'a> {
     kind: &'a str,

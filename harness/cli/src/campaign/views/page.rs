@@ -19,14 +19,15 @@ use crate::campaign::review::trend::short_commit;
 use crate::campaign::review::{Group, Review};
 use crate::files::run_folder::PAGE;
 
-/// The page lists so many runs of a cause, those with a recording first, and so many causes.
+/// The most runs of one cause, and the most causes, that the page lists. Runs with a recording come
+/// first.
 const RUNS_SHOWN: usize = 100;
 const CAUSES_SHOWN: usize = 300;
 /// A setting with more numbers than this is shown as a range.
 const NUMBERS_SHOWN: usize = 8;
 
 impl Review<'_> {
-    /// The page, for the folder `out`.
+    /// Builds the campaign's HTML page, with links relative to the folder `out`.
     pub(crate) fn to_page(&self, out: &Path) -> CampaignPage {
         let results = self.results;
         let mut page = CampaignPage::new(results.outcome(), results.subject.to_string());

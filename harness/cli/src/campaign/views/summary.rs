@@ -23,7 +23,7 @@ const UNMET_SHOWN: usize = 30;
 
 pub(super) struct SummaryRow {
     pub(super) label: &'static str,
-    /// One line or several.
+    /// The row's text, which may have several lines.
     pub(super) text: String,
 }
 
@@ -54,7 +54,8 @@ impl Review<'_> {
         let mut rows = self.finding_rows();
         rows.extend(self.run_rows());
         rows.extend(self.covered_rows());
-        // A hunt that ends at its first finding claims nothing about the rest.
+        // Omit the gaps in coverage if the hunt stopped at a finding, since it then claims no
+        // coverage.
         if !self.has_stopped_at_finding() {
             rows.extend(self.uncovered_rows());
         }
@@ -89,7 +90,8 @@ impl Review<'_> {
                 .any(|account| !account.finished)
     }
 
-    /// How many findings have each mark, if the hunt was compared with earlier ones.
+    /// A sentence that counts the new, ongoing, unseen and gone findings, if the hunt was compared
+    /// with earlier ones.
     pub(crate) fn marks_in_words(&self) -> Option<String> {
         let marks = self.marks()?.into_iter();
         let marks = Vec::from_iter(marks.map(|(mark, count)| format!("{count} {}", mark.name())));
@@ -236,7 +238,7 @@ impl Review<'_> {
         rows
     }
 
-    /// Why runs without a finding have not passed.
+    /// Why a campaign without a finding still did not pass.
     pub(crate) fn why_no_pass(&self) -> Option<String> {
         let results = self.results;
         let is_hunt = results.subject.method == Method::Hunt;
@@ -342,6 +344,8 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     rows
 }
 
+/// The rows about gaps in coverage: faults, workloads and pairs of them that no run had, and
+/// settings that never varied.
 fn never_rows(reach: &Reach, caller: Caller) -> Vec<SummaryRow> {
     let Some(fixed) = &reach.activity.fixed_settings else {
         return Vec::new();
@@ -378,6 +382,8 @@ fn list_row(
     (!items.is_empty()).then(|| row(label, items.join(separator)))
 }
 
+/// The label of broken or undecided runs: `open` if they had an unexplained symptom, or else
+/// `untested`.
 pub(super) fn trouble_label(trouble: &Group) -> &'static str {
     if trouble.cause.open {
         "open"

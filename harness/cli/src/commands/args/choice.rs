@@ -1,4 +1,4 @@
-//! Turns the options of the commands that make runs into a draft.
+//! Turns the options of `run`, `hunt` and `simulate` into a draft of a plan.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,7 +23,7 @@ pub(crate) struct Choice<'a> {
     pub(crate) property: &'a PropertyArgs,
 }
 
-/// The [`Choice`] of a command's arguments, with its program.
+/// Implements `choice()` for a command's arguments. `$program` extracts the node program from them.
 macro_rules! choice {
     ($arguments:ty, $program:expr) => {
         impl $arguments {
@@ -48,7 +48,7 @@ choice!(SharedArguments, |arguments| &arguments.program);
 choice!(SimulateArguments, |_| &[]);
 
 impl SharedArguments {
-    /// The typed options, without the scenario.
+    /// A draft of a plan from the command-line options alone, without the scenario file.
     pub(crate) fn draft(&self) -> Result<Draft, Failure> {
         Ok(Draft {
             seed: self.seed,
@@ -74,7 +74,7 @@ impl RunArguments {
         }
     }
 
-    /// The typed options, with the lab that `--interleavings` selects.
+    /// A draft of a plan from the command-line options. `--interleavings` selects the virtual lab.
     pub(crate) fn draft(&self) -> Result<Draft, Failure> {
         let mut draft = self.shared.draft()?;
         if self.interleavings.is_some() {
@@ -90,8 +90,9 @@ impl RunArguments {
 }
 
 impl Choice<'_> {
-    /// The scenario that was typed, or the usual one if it is here and nothing typed names another
-    /// system. `--lab` names no system, so the scenario then runs in that lab or is refused.
+    /// The scenario on the command line, or else `scenario.toml` if it exists and no option names
+    /// another system. `--lab` names no system, so the scenario then runs in that lab or is
+    /// refused.
     pub(crate) fn scenario(&self) -> Option<PathBuf> {
         if self.target.is_some() || self.bug.is_some() || !self.program.is_empty() {
             self.scenario.map(Path::to_owned)
@@ -100,14 +101,14 @@ impl Choice<'_> {
         }
     }
 
-    /// Says so if the usual scenario is used although it was not typed.
+    /// Tells the user if `scenario.toml` is used by default.
     pub(crate) fn remark(&self) {
         if self.scenario.is_none() && self.scenario().is_some() {
             console::tell("using scenario.toml, since no target or bug was given");
         }
     }
 
-    /// These options as a draft.
+    /// Converts these options to a draft of a plan.
     pub(crate) fn draft(&self) -> Result<Draft, Failure> {
         let mut draft = Draft {
             target: self.target.cloned(),

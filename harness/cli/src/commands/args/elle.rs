@@ -52,6 +52,7 @@ pub(super) fn level_of_model(word: &str) -> Result<Level, String> {
     }
 }
 
+/// The weakest isolation level that forbids the anomaly with this name in Elle.
 fn level_against(word: &str) -> Result<Level, String> {
     let (anomaly, precedence) = match word.rsplit_once('-') {
         Some((anomaly, "process")) => (anomaly, Precedence::Session),

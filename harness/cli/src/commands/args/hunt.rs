@@ -66,8 +66,8 @@ impl Deref for HuntArguments {
     }
 }
 
-/// Replaces the help of an option shared with `run`, since a hunt draws much that has a default
-/// there.
+/// Replaces the help of an option shared with `run`, since a hunt randomizes many values that have
+/// a fixed default in `run`.
 fn with_help_of_hunt(option: Arg) -> Arg {
     let help = match option.get_id().as_str() {
         "scenario" => {

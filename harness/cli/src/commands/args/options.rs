@@ -15,7 +15,8 @@ use crate::files::runs::Storage;
 use crate::running::planning::Overrides;
 use crate::shell::limits::Limits;
 
-/// Lets a command flatten a plain struct, which is made from the options that were typed.
+/// Implements clap's `Args` for a library struct, by parsing `$typed` and converting it with
+/// `$made`.
 macro_rules! options {
     ($plain:ty, |$name:ident: $typed:ty| $made:expr) => {
         impl Args for $plain {
@@ -40,7 +41,7 @@ macro_rules! options {
     };
 }
 
-/// Lets an option take these words for the variants of a plain enum.
+/// Implements clap's `ValueEnum` for a library enum, with the given word for each variant.
 macro_rules! words {
     ($plain:ty, $($variant:ident = $word:literal),*) => {
         impl ValueEnum for $plain {
@@ -243,7 +244,8 @@ options!(Storage, |typed: StorageArgs| Storage {
     open: typed.open,
 });
 
-// The `next` of a JSON object has `--json` already, and a script may well add it again.
+// `--json` may be repeated: the suggested `next` command includes it, and a script may add it
+// again.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct FormatArgs {
     /// Print one JSON object instead of text.

@@ -19,7 +19,7 @@ use crate::running::planning::Overrides;
 use crate::running::stopping::When;
 use crate::shell::limits::Limits;
 
-/// Names the faults that `all` leaves out, as the table of faults has them.
+/// The help of `--nemesis`. The faults that `all` leaves out are taken from the table of faults.
 fn nemesis_help() -> String {
     let named = FaultKind::known().filter(|kind| !kind.is_in_all());
     let mut named = Vec::from_iter(named.map(FaultKind::name));
@@ -32,7 +32,8 @@ fn nemesis_help() -> String {
     )
 }
 
-// The options of both `run` and `hunt`. A hunt replaces the help of those that it draws.
+// The options of both `run` and `hunt`. `hunt` replaces the help of the options whose values it
+// randomizes.
 #[derive(Debug, Args)]
 pub(crate) struct SharedArguments {
     /// A scenario or a run's plan.toml, which the options override. [default: scenario.toml, unless

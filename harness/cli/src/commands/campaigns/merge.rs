@@ -1,4 +1,4 @@
-//! `testimony merge`: what the shards of a campaign came to together.
+//! `testimony merge`: combines the results of a campaign's shards.
 
 use std::fs;
 use std::path::Path;
@@ -59,14 +59,14 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
     }
     earlier::add_to(&mut whole, &arguments.earlier);
     let outcome = present(&whole, &arguments.out, arguments.json);
-    // Input that is incomplete is a usage error, but no failure hides a violation.
+    // Incomplete input is a usage error, unless there is a violation to report.
     match whole.missing().into_iter().next() {
         Some(why) if outcome != RunOutcome::Violation => Err(Failure::usage(anyhow!(why))),
         _ => Ok(outcome),
     }
 }
 
-/// Writes the page and the JSON file, and says the results.
+/// Writes the page and the JSON file, and prints the results.
 pub(super) fn present(results: &Results, out: &Path, json: bool) -> RunOutcome {
     let review = Review::of(results);
     let files = ResultFiles::of_whole(out);

@@ -27,8 +27,9 @@ use crate::shell::failure::stored::{self, StoredFailure};
 use crate::shell::interrupts::{self, OnSecondInterrupt};
 use crate::shell::stopwatch::Stopwatch;
 
-/// A kubelet rotates a log at 10 MiB by default, and `kubectl logs` has only the newest part. So
-/// each kind of line may fill the log only up to so many bytes; the last results may use the rest.
+/// The log sizes, in bytes, beyond which each kind of recording is no longer sent. A kubelet
+/// rotates a log at 10 MiB by default, and `kubectl logs` has only the newest part. The final
+/// results may use the remaining room.
 const OTHER_RUNS_UP_TO: usize = 3_000_000;
 const SMALLEST_RUNS_UP_TO: usize = 7_000_000;
 const PLANS_UP_TO: usize = 8_000_000;
@@ -50,11 +51,11 @@ struct Relay<'a> {
     arguments: &'a ShardArguments,
     scratch: PathBuf,
     output: BufReader<File>,
-    /// The beginning of what the command has said.
+    /// The start of the command's output, which is quoted after a usage error.
     opening: String,
     /// The failure that has ended the command.
     failure: Option<String>,
-    /// The shard's file as it was last read, and what that says.
+    /// The bytes of the shard's results file when it was last read, and their parsed form.
     file: Vec<u8>,
     results: Option<Results>,
     runs_sent: BTreeSet<String>,
@@ -169,6 +170,8 @@ impl Relay<'_> {
         terminal::verbatim(|out| out.write_all(line.as_bytes()))
     }
 
+    /// Copies the command's new output to the log. Also sends the results and the failed runs if
+    /// there is a new finding or an update is due.
     fn relay(&mut self, is_last: bool) -> Result<(), Failure> {
         self.relay_text()?;
         let runs = self.scratch.join("runs");
@@ -186,7 +189,8 @@ impl Relay<'_> {
         let is_due = (has_news || now >= self.due) && (is_last || self.bytes < PLANS_UP_TO);
         if is_due && let Some(mut results) = self.results.clone() {
             if !is_last {
-                // Only the last results have the circumstances, which would otherwise fill the log.
+                // Only the final results include the counts of settings, faults and log lines,
+                // which would otherwise fill the log.
                 results
                     .accounts
                     .iter_mut()
@@ -232,7 +236,7 @@ impl Relay<'_> {
         Ok(())
     }
 
-    /// Tells the failure that the command has left, if it has.
+    /// Copies the error from the command's failure file to the log, if that file exists.
     fn relay_failure(&mut self) -> Result<(), Failure> {
         let Some(stored) = StoredFailure::take(&self.scratch.join(stored::FILE)) else {
             return Ok(());

@@ -39,7 +39,7 @@ pub(crate) fn run(arguments: &CampaignArguments) -> Result<RunOutcome, Failure> 
     let (job, path) = request::job(arguments)?;
     let engine = engine_of(&job);
     if arguments.print {
-        // Print the job as data, since escaping would change it.
+        // Print the job verbatim, since escaping for the terminal would change it.
         terminal::answer_with(|out| out.write_all(engine.text(None).as_bytes()))?;
         console::progress(&format!("not submitted: {}", typed(&engine.submitter())));
         return Ok(RunOutcome::Pass);
@@ -47,7 +47,7 @@ pub(crate) fn run(arguments: &CampaignArguments) -> Result<RunOutcome, Failure> 
     let mut folder = CampaignFolder::make(path, &job)?;
     interrupts::listen(OnSecondInterrupt::Exit);
     if let Err(error) = engine.submit(None) {
-        // Ctrl-C ends the engine's client too, perhaps after it has submitted the job.
+        // Ctrl-C also ends `kubectl` or `sbatch`, perhaps after it has submitted the job.
         match interrupts::count() {
             0 => drop(fs::remove_dir_all(&folder.path)),
             _ => say_how_to_go_on(&folder.path),

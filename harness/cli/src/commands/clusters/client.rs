@@ -91,6 +91,8 @@ pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
     }
 }
 
+/// Starts the built-in store on which a client is checked without a scenario, and returns a draft
+/// that points to it.
 fn practice() -> Result<Draft, Failure> {
     let address = scenario::practice_store()?;
     let text = format!("lab = 'external'\nexternal.nodes.n1 = 'tcp://{address}'");

@@ -1,4 +1,5 @@
-//! `testimony run --dry-run`: what a run would start, ask and break.
+//! `testimony run --dry-run`: prints the commands, requests and faults of a run, and starts
+//! nothing.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -19,7 +20,7 @@ use crate::running::{scenario_file, secrets};
 use crate::shell::chance;
 use crate::shell::failure::Failure;
 
-/// Labels and their texts.
+/// The rows of a dry run's output, each a label and a text.
 type Lines = Vec<(String, String)>;
 
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
@@ -111,7 +112,7 @@ fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
             text += &format!("  {:12} {}\n", std::mem::take(&mut label), line.trim_end());
         }
     }
-    // This restores `${NAME}` where a URL has encoded it.
+    // Redacting restores a secret's placeholder `${NAME}` where a URL has percent-encoded it.
     terminal::answer(&secrets.redact(&text))?;
     Ok(RunOutcome::Pass)
 }

@@ -68,7 +68,8 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
     }
     let first = hunted.keep_findings(&setup.options);
     let mut sweep = hunted.sweep;
-    // CI gets the finding also if the hunt is killed while it shrinks.
+    // Write the CI outputs before shrinking, so that they have the finding even if the hunt is
+    // killed meanwhile.
     let review = Review::of(&sweep.results);
     output::summarise_step(&review);
     output.annotate_doubt(&review);
@@ -98,8 +99,9 @@ fn answer(arguments: &HuntArguments, sweep: &Sweep) -> String {
     }
 }
 
-/// A hunt is one test case, since it passes although a few of its runs have tested nothing. GitLab
-/// shows that case as the job's summary, so it begins with the marks.
+/// Reports a whole hunt as one JUnit case, since it may pass although a few runs tested nothing.
+/// GitLab shows the message as the job's summary, so it begins with the counts of new and ongoing
+/// findings.
 fn case(review: &Review<'_>, finding: Option<&Rendered>) -> Case {
     let results = review.results;
     let summary = review.to_summary();

@@ -1,6 +1,6 @@
 //! Decides whether a command runs in this process or in new namespaces, and enters them.
 //!
-//! This comes before anything else, since a process with several threads cannot enter a user
+//! Namespaces are entered first of all, since a process with several threads cannot enter a user
 //! namespace.
 
 use std::ffi::OsString;

@@ -19,12 +19,12 @@ use crate::shell::console;
 use crate::shell::escaping::Destination;
 use crate::shell::failure::Failure;
 
-/// Collects what can only be written at the end.
+/// Prints each run's result, and collects the JSON and the JUnit cases that are written at the end.
 pub(crate) struct Output {
     command: &'static str,
     json: bool,
     junit: Option<PathBuf>,
-    /// Whether the JSON of a shard's results takes the place of that of its runs.
+    /// Whether this is a shard, which prints one JSON summary instead of an object for each run.
     is_shard: bool,
     /// The JSON objects that are printed after the last run.
     objects: Vec<RunObject>,
@@ -159,7 +159,7 @@ impl Output {
         self.cases.push(broken(what, "interrupted"));
     }
 
-    /// Writes what had to wait for the last run.
+    /// Writes the JUnit file, the remaining annotations and the JSON, after the last run.
     pub(crate) fn close(&mut self) {
         console::warn_on_error(self.write_junit(&self.cases));
         if let Some(step) = &mut self.step {
@@ -206,7 +206,7 @@ pub(crate) fn summarise_step(review: &Review<'_>) {
     }
 }
 
-/// A test case of what was not tested.
+/// A broken JUnit case, for runs that were left out or aborted.
 fn broken(name: &str, why: &str) -> Case {
     Case {
         name: name.to_owned(),

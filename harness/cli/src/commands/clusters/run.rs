@@ -32,10 +32,11 @@ use crate::running::scenario_file;
 use crate::shell::failure::Failure;
 use crate::shell::{chance, console};
 
-/// Said after a single pass.
+/// The hint that is printed after a single passing run.
 const ONE_SEED: &str = "one pass says little, since rare bugs need more seeds: --seeds 20 \
                         (`testimony manual ci` says why)";
-/// The plans of so many seeds, each at most so long, show which kinds of faults a scenario has.
+/// How many seeds are planned, and for how long a run at most, to learn which kinds of faults a
+/// scenario can draw.
 const SEEDS_SAMPLED: u64 = 100;
 const TIME_SAMPLED: Duration = Duration::from_secs(60);
 
@@ -175,8 +176,8 @@ fn tell_untried(draft: &Draft, usual: &RunSpec, tried: &Counts) {
     }
 }
 
-/// The run of a regression that is red again. Regressions are not tried if the scenario is a whole
-/// plan, which asks for one particular run.
+/// Runs the stored regression plans, and returns the first run that fails. They are skipped if the
+/// scenario is a complete plan, which asks for one particular run.
 fn regression(
     arguments: &RunArguments,
     usual: &RunSpec,

@@ -24,8 +24,8 @@ pub(crate) struct ShrinkJson {
     pub(crate) history: Option<String>,
 }
 
-/// Whether `shrink` has a plan to make smaller there: the folder of a run in virtual time, or of a
-/// run with a finding and no counterexample.
+/// Whether `shrink` should reduce a plan instead of a history. It does for the folder of a run in
+/// virtual time, or of a run with a finding but no counterexample.
 pub(crate) fn is_for(arguments: &ShrinkArguments) -> bool {
     arguments.output.is_none()
         && arguments.key.is_none()
@@ -38,7 +38,7 @@ pub(crate) fn is_for(arguments: &ShrinkArguments) -> bool {
         })
 }
 
-/// Makes the plan smaller, carries the result out, and says what is left and what happens in it.
+/// Shrinks a failing run's plan, runs the smaller plan, and prints what happens in it.
 pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     let shrunk = shrink(&ShrinkOptions {
         tries: arguments.tries,

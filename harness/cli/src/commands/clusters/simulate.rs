@@ -110,7 +110,7 @@ fn plan(
     planning::resolved(draft, info, scenario)
 }
 
-/// A target that can be simulated.
+/// Looks up a target by name, and refuses one that cannot be simulated.
 fn simulated(name: &str) -> Result<TargetInfo, Failure> {
     let mut all = targets();
     all.push(testimony_lab::maelstrom::info());
@@ -142,8 +142,9 @@ fn subject(arguments: &SimulateArguments, draft: &Draft) -> Subject {
     }
 }
 
-/// Leaves the folders of some findings, and then of the `others`. If a folder was named, all runs
-/// are kept. A shard keeps the smallest run of each cause first, since `merge` shows that.
+/// Simulates the first failing seeds again to write their run folders, and then the `others`. With
+/// `--out`, all runs are kept. A shard writes the smallest run of each cause first, since `merge`
+/// shows that.
 fn keep(
     arguments: &SimulateArguments,
     out: &Path,
@@ -213,7 +214,7 @@ fn typed_words(arguments: &SimulateArguments) -> String {
     words.join(" ")
 }
 
-/// The usual time under faults.
+/// The default virtual time for which a run injects faults.
 const TIME: Duration = Duration::from_secs(60);
 
 fn draft(arguments: &SimulateArguments) -> Result<Draft, Failure> {

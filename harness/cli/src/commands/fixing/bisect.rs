@@ -22,12 +22,12 @@ use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, OnSecondInterrupt};
 use work_tree::WorkTree;
 
-/// What a commit turned out to be.
+/// The result of testing one commit.
 #[derive(PartialEq)]
 enum CommitVerdict {
     Good,
     Bad,
-    /// It cannot be built or tested, for this reason.
+    /// The commit cannot be built or tested, for this reason.
     Skipped(String),
 }
 

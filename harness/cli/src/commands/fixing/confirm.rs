@@ -16,7 +16,7 @@ use crate::running::{planning, scenario_file};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// How long a rate is measured unless another time is typed.
+/// For how long the finding's rate is measured, unless `--for` gives another time.
 const USUAL_DURATION: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Copy, Serialize)]
@@ -157,7 +157,8 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
          row; after your change, add --fixed to this command\n{remarks}next: testimony bisect \
          {as_measured} GOOD..BAD --build CMD, or testimony keep {run}\n"
     );
-    // `bisect` needs commits that only a person knows, and `keep` would drop the options.
+    // Suggest `keep`, unless it would drop `--set` or `--program`. `bisect` is never suggested,
+    // since only the user knows its commits.
     let next = if as_measured == run {
         NextStep::new(format!("keep {run}"))
     } else {

@@ -17,9 +17,10 @@ use crate::search::shrink::{self, ShrinkOptions};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// How often a plan is run whose rate is unknown, and at most in real time.
+/// How many runs a regression gets if its failure rate is unknown. It is also the maximum in real
+/// time.
 const FEW_RUNS: u64 = 5;
-/// How often a plan is run at most in virtual time.
+/// The most runs that a regression gets in virtual time.
 const RUNS_MAX: u64 = 200;
 
 #[derive(Serialize)]

@@ -34,7 +34,8 @@ pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
     name.push(pack::EXTENSION);
     let path = arguments.output.clone().unwrap_or_else(|| name.into());
     let mut contents = Contents::of(&run);
-    // An earlier pack in the run's own folder is about to be overwritten.
+    // Leave out the output file itself, in case an earlier archive of that name lies in the run's
+    // folder.
     let own = path.canonicalize().ok();
     contents.files.retain(|file| Some(run.join(file)) != own);
     write_to(&path, |out| -> io::Result<()> {

@@ -13,7 +13,8 @@ use crate::shell::failure::Failure;
 
 const FILE: &str = "rate.json";
 
-/// The contents of the file. Runs under different settings are never added up.
+/// The contents of `rate.json`: a finding's rate under each choice of settings. Runs under
+/// different settings are never added up.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Rates {
     /// The measurement under the run's own settings.
@@ -30,12 +31,12 @@ struct OtherRate {
     measured: Measured,
 }
 
-/// What the runs under one choice of settings came to.
+/// A finding's measured rate under one choice of settings.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
 pub(super) struct Measured {
     #[serde(flatten)]
     pub(super) rate: Rate,
-    /// How many runs were made, so that a later measurement makes other ones.
+    /// How many runs were made, so that a later measurement continues with new seeds.
     pub(super) made: u64,
     /// The rate's 95 % interval. It is stored only for other readers of the file.
     #[serde(default)]
@@ -130,7 +131,7 @@ impl Settings {
         }
     }
 
-    /// The options that make these settings, each after a space.
+    /// These settings as `--set` and `--program` options, each with a leading space.
     pub(super) fn options(&self) -> String {
         let pairs = self.variables.iter();
         let set =

@@ -24,7 +24,7 @@ pub(super) struct RedRun {
     pub(super) plan: RunSpec,
     /// The finding's signature, which is the same in every run that has it.
     pub(super) signature: String,
-    /// The finding as this run had it.
+    /// The description of the finding in this run.
     pub(super) what: String,
     rates: Rates,
 }
@@ -56,13 +56,13 @@ impl RedRun {
         testimony_engine::quoted(&self.folder.path().display().to_string())
     }
 
-    /// What has been measured of this run's plan, with the variables and the program of `plan`.
+    /// The finding's stored rate under the variables and the program of `plan`.
     pub(super) fn measured(&self, plan: &RunSpec) -> Measured {
         self.rates.with(&self.settings(plan))
     }
 
-    /// The rate that runs of `plan` have to fall below: its own, or else that of the run as it was.
-    /// A rate under any third settings says nothing about either.
+    /// The failure rate that a fix has to get below: the rate measured under the settings of
+    /// `plan`, or else under the original run's. Rates under other settings are not comparable.
     pub(super) fn rate_to_beat(&self, plan: &RunSpec) -> Result<Rate, Failure> {
         let rates = [plan, &self.plan].map(|plan| self.measured(plan).rate);
         rates.into_iter().find(|rate| rate.hits > 0).ok_or_else(|| {
@@ -93,7 +93,8 @@ impl RedRun {
         Settings::changed(&self.plan, plan)
     }
 
-    /// Repeats `plan` on the present code, from the first run on that this folder has not counted.
+    /// Prepares to repeat `plan` on the current code, with seeds that earlier measurements have not
+    /// used.
     pub(super) fn repetition<'a>(
         &'a self,
         plan: &'a RunSpec,
@@ -114,7 +115,7 @@ impl RedRun {
         }
     }
 
-    /// Stores the rate of `plan` after so many further runs.
+    /// Saves the updated rate of `plan` in `rate.json`, after `made` further runs.
     pub(super) fn store(&mut self, plan: &RunSpec, rate: Rate, made: u64) -> Result<(), Failure> {
         let measured = Measured::new(rate, self.measured(plan).made + made);
         self.rates.set(self.settings(plan), measured);

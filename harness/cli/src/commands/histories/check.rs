@@ -63,6 +63,8 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     })
 }
 
+/// `--print-reading`: prints as TOML how the history's fields are interpreted, or a draft if the
+/// file cannot be read.
 fn print_reading(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let [path] = &arguments.files[..] else {
         return Err(Failure::usage(anyhow!("--print-reading takes one file")));
@@ -92,7 +94,8 @@ fn print_reading(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
         }
     };
     let inferred = read.as_ref().map(|(account, model)| {
-        // Printing a reading runs no program.
+        // Do not judge the history if that needs a model program, since `--print-reading` must run
+        // none.
         let is_judged = !account.doubts.is_empty() && reading.model_program.is_none();
         let decisive =
             if is_judged && let Ok(mut file) = HistoryFile::of_source(&name, &source, &reading) {
@@ -172,7 +175,8 @@ impl Answers {
         self.say(case, &text, arguments);
     }
 
-    /// The report as text, which is empty if the report is kept for the JSON at the end.
+    /// Returns the report as text. With `--json` it stores the report's JSON for later instead, and
+    /// returns an empty string.
     fn answer(&mut self, report: &Report<'_>, arguments: &CheckArguments) -> String {
         match (arguments.json, arguments.reading.is_elle_cli) {
             (true, true) => self.objects.push(elle::with_validity(report)),
@@ -292,7 +296,8 @@ fn folder_name(name: &str) -> String {
         .collect()
 }
 
-/// `verdict.json`, and the witness or the counterexample that a simpler program can check.
+/// Writes `verdict.json` into `folder`, with the witness or the counterexample that a simpler
+/// program can check.
 fn write_folder(checked: &Checked, report: &Report<'_>, folder: &Path) -> Result<(), Failure> {
     fs::create_dir_all(folder)
         .with_context(|| format!("{} cannot be made", folder.display()))

@@ -39,7 +39,8 @@ struct ConvertJson {
     history: Option<String>,
 }
 
-/// Reads, converts, writes. The history is judged only to try the doubts about how it was read.
+/// Converts a history to another format. It is judged only to see whether an ambiguity in the input
+/// changes the verdict.
 pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
     let output = ConvertOutput::of(arguments)?;
     let reading = arguments.reading.with_its_file()?;

@@ -1,4 +1,5 @@
-//! `testimony check` in the place of elle-cli: its options in ours, and our outcome in its words.
+//! Lets `testimony check` replace elle-cli: translates its options, and prints verdicts in its
+//! terms.
 
 use serde::Serialize;
 use serde_json::Value as Json;

@@ -29,16 +29,16 @@ use crate::judge::live::{Live, LiveEnd, described, key_of, not_followed};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// How often a file is looked at.
+/// How often the followed file is polled for new lines.
 const POLL: Duration = Duration::from_millis(50);
 
 /// After this much silence, no more events with the latest timestamp are expected.
 const QUIET: Duration = Duration::from_secs(1);
 
-/// What is said before the full check of what could not be judged while it was written.
+/// The message before a full check, if the online check could not decide.
 const GAVE_UP: &str = "--follow could not decide the history; a full check follows";
 
-/// What is said before the full check of a history that has passed.
+/// The message before a full check that runs only to write the report or the evidence.
 const FOR_FILES: &str = "--follow found no violation; a full check follows, to write the files";
 
 /// Follows one history until it is illegal, or over.
@@ -53,7 +53,8 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let mut input = Input::open(&path)?;
     let followed = Followed::to_its_end(path.display().to_string(), &mut input, arguments)?;
     let mut answers = Answers::default();
-    // The online check has to keep up, and keeps no evidence. The full check may take its time.
+    // The online check has to keep up with the writer, and keeps no evidence. So a full check
+    // follows, unless it clearly passed and no files are wanted.
     let end = &followed.end;
     let is_tested = end.shows_an_update || end.operations < MANY || end.completed == 0;
     let is_decided =
@@ -98,7 +99,7 @@ enum Input {
 }
 
 impl Input {
-    /// `-` is standard input.
+    /// Opens the file to follow, or standard input for `-`.
     fn open(path: &Path) -> Result<Self, Failure> {
         Ok(if path.as_os_str() == "-" {
             Input::Pipe(Piped::open())
@@ -120,7 +121,7 @@ impl Input {
         matches!(self, Input::Pipe(piped) if piped.is_over())
     }
 
-    /// How long to wait before the next look.
+    /// How long to wait before polling the input again.
     fn pause(&self) -> Duration {
         match self {
             Input::File(_) => POLL,
@@ -137,13 +138,14 @@ impl Input {
     }
 }
 
-/// A history that was followed.
+/// The result of checking a history while it was written.
 struct Followed {
     name: String,
     /// The number of lines that were read.
     lines: u64,
     end: LiveEnd,
-    /// Whether its header has doubts or a misspelt key, which only the full check weighs.
+    /// Whether the history has an ambiguity that only the full check considers: calls by named
+    /// processes, or doubts or a misspelt key in its header.
     has_doubts: bool,
 }
 
@@ -187,7 +189,7 @@ impl Followed {
             || live.header().is_some_and(|header| {
                 converted::has_doubts(header) || misspelt::keys(header).next().is_some()
             });
-        // Unless a violation came first, the last line counts even without its end.
+        // Unless a violation came first, count a last line that lacks its newline.
         lines += u64::from(live.violation().is_none());
         let end = live.finish()?;
         Ok(Followed {
@@ -198,8 +200,8 @@ impl Followed {
         })
     }
 
-    /// Judges what was read as `check` does, for the evidence and the words. `why` is said unless a
-    /// violation was found.
+    /// Runs the full check on the lines that were followed, to get evidence and an explanation. It
+    /// first prints the online violation, or else `why`.
     fn check_fully(
         self,
         source: Source,
@@ -224,7 +226,7 @@ impl Followed {
         Ok(checked)
     }
 
-    /// Says what the online check found, which has no evidence.
+    /// Prints the online check's verdict, which has no evidence, and returns it as a JUnit case.
     fn answer(&self, arguments: &CheckArguments) -> Case {
         let end = &self.end;
         let is_untested = completes_too_few(end.completed, end.operations, arguments.min_completed);

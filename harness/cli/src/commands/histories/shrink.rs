@@ -14,8 +14,8 @@ use crate::judge::checked::Checked;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// Makes the plan of a run smaller where it can. Of anything else, and where a file is named,
-/// writes the counterexample; a history that is not illegal has none.
+/// Shrinks a run's plan where that is possible. For a plain history, or with `--output`, writes the
+/// counterexample instead, if there is one.
 pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     if arguments.plan || (shrink_run::is_for(arguments) && !arguments.reading.names_a_property()) {
         return shrink_run::run(arguments);

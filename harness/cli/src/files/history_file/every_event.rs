@@ -1,4 +1,5 @@
-//! Reads all events of a history again, of which its columns keep only a part.
+//! Rereads all events of a history, since its compact form in memory keeps only some of their
+//! fields.
 
 use std::io::Read;
 

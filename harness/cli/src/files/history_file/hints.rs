@@ -17,7 +17,7 @@ const CONVERT: &str =
     "convert it with a script of ten lines, as `testimony manual recording` shows";
 const OWN_MODEL: &str = "judge it with a model of your own (--model-program)";
 
-/// The fields of a table or of JSON that was refused.
+/// Guesses what the fields mean in a table or JSON file that could not be read as a history.
 pub(crate) fn draft(source: &Source, understood: &ReadSettings) -> Option<DraftReading> {
     let mut start = Vec::new();
     source
@@ -50,7 +50,7 @@ pub(super) fn explained(
     }
 }
 
-/// Whether it is a file of a Jepsen run without any event.
+/// Whether `error` only means that the file is from a Jepsen run without any event.
 fn has_no_operations(name: &str, error: &CompactError) -> bool {
     let file = Path::new(name).file_name().and_then(|file| file.to_str());
     let CompactError::Read(ReadError { problem, .. }) = error else {
@@ -166,8 +166,8 @@ pub(crate) fn refused(name: &str, error: ReadError) -> Failure {
     Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), hint)
 }
 
-/// Refuses a reading with an entry that applies to no record. It is probably misspelt, and the
-/// check would be weaker than meant.
+/// Refuses a reading option, such as a field mapping, that matches no record of the file. It is
+/// probably misspelt, and the check would be weaker than meant.
 pub(crate) fn refuse_idle(name: &str, idle: &[Entry]) -> Result<(), Failure> {
     let Some(entry) = idle.first() else {
         return Ok(());

@@ -1,4 +1,5 @@
-//! The promise that a file is judged by: the typed one, or else its header's.
+//! Chooses the consistency promise by which a file is judged: from the command line, or else from
+//! its header.
 
 use anyhow::anyhow;
 use testimony_checker::Witness;
@@ -16,7 +17,8 @@ impl Reading {
         !self.level.is_empty() || self.model_program.is_some() || self.promised.is_some()
     }
 
-    /// The promise that was typed, by itself or as a part of the model's name.
+    /// The consistency promise from `--promise`, or else the one that the name in `--model`
+    /// implies.
     pub(crate) fn typed_promise(&self) -> Result<Option<Promise>, String> {
         let of_model = self.model.as_deref().and_then(promising_model);
         self.promised
@@ -58,7 +60,8 @@ impl HistoryFile {
         self.recording.header.promise().ok().flatten()
     }
 
-    /// Whether a witness orders operations on objects. That of a weaker promise may be empty.
+    /// Whether the witness holds an order of operations on objects. It does not for transactions,
+    /// and may be empty under a promise weaker than linearizability.
     pub(crate) fn has_order(&self, witness: &Witness) -> bool {
         self.database.is_none() && (self.promise().is_none() || !witness.partitions.is_empty())
     }

@@ -21,7 +21,9 @@ pub(crate) struct Database {
 }
 
 impl HistoryFile {
-    /// Takes the transactions that were scanned, or makes them of the operations.
+    /// For a history of transactions, fills `database` with them and with the isolation levels to
+    /// check. It uses `scanned` if the reader has built them already, and otherwise converts the
+    /// operations.
     pub(super) fn open_database(
         &mut self,
         scanned: Option<Transactions>,
@@ -90,8 +92,9 @@ impl HistoryFile {
     }
 }
 
-/// Spells each write of null as a delete. Beside a value that nothing wrote, such a write is
-/// otherwise taken for one whose value was not recorded; here that value may be the first one.
+/// Rewrites each write of null as a delete. Otherwise a read of a value that nothing wrote would
+/// make it count as a write whose value was not recorded, although that value may be the unknown
+/// initial one.
 fn with_deletes(history: RecordedHistory) -> RecordedHistory {
     let steps = |value: Value| {
         let Some(mut micros) = Micro::decode(&value) else {

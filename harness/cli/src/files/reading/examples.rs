@@ -1,4 +1,4 @@
-//! The records of a foreign file as they are written, beside what they were taken to say.
+//! Quotes sample records of another tool's file, each beside its interpretation.
 
 use std::io::{BufRead, BufReader, Read};
 
@@ -11,7 +11,7 @@ use crate::files::source::Source;
 const READ_BYTES: u64 = 4096;
 const SHOWN_CHARACTERS: usize = 200;
 
-/// One [`Warning::Example`] for each function.
+/// One [`Warning::Example`] for each kind of operation: a record as written, and as interpreted.
 pub(crate) fn examples(source: &Source, account: &Account) -> Vec<Warning> {
     let examples = account.examples.iter().map(|example| {
         let written = example
@@ -48,7 +48,8 @@ pub(crate) fn written(source: &Source, place: Place) -> Option<String> {
     })
 }
 
-/// A map ends with its closing brace, and any other record with its line.
+/// The length of the first record in `text`. A map ends at its closing brace, and any other record
+/// at the end of its line.
 fn end_of_record(text: &str) -> usize {
     let mut depth = 0;
     let mut is_quoted = false;

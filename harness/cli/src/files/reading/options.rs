@@ -30,25 +30,29 @@ pub(crate) struct Reading {
     pub(crate) operations: Vec<(String, String)>,
     pub(crate) outcomes: Vec<(String, String)>,
     pub(crate) time_unit: Option<String>,
-    /// Whether the command was typed as elle-cli's.
+    /// Whether the command line uses elle-cli's options, which turns on compatibility with it.
     pub(crate) is_elle_cli: bool,
     /// Whether transactions are judged by the strongest isolation level if none is given.
     pub(crate) defaults_to_strict: bool,
-    /// The entries of the reading's file, and of another reading that is being tried.
+    /// Rules for interpreting the history: from the file of `--reading`, and from an alternative
+    /// interpretation that is being tried.
     pub(crate) entries: Vec<testimony_history::Entry>,
-    /// A key that is put into the header, to try what a misspelt one would change.
+    /// A key and value to add to the header, to test whether correcting a misspelt key changes the
+    /// verdict.
     pub(crate) header_key: Option<(&'static str, testimony_history::Value)>,
-    /// Whether processes with names are clients in our own formats too.
+    /// Whether processes with names instead of numbers count as clients in Testimony's own formats
+    /// too.
     pub(crate) has_named_clients: bool,
     /// All files that the command reads with these options.
     pub(crate) files: std::sync::Arc<[PathBuf]>,
-    /// How many bytes reading may take.
+    /// The memory limit for reading the history, in bytes.
     pub(crate) memory: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) enum FailedCas {
-    /// A mismatch if its error says so; otherwise silent.
+    /// A failed cas found another value if its error says so. Otherwise it says nothing about the
+    /// value.
     #[default]
     Detect,
     /// The cas did not happen, and says nothing about the value.

@@ -1,4 +1,5 @@
-//! A reading as a file of TOML: `--reading` reads one, and `--print-reading` writes one.
+//! The TOML file that says how to interpret a history. `--reading` reads it, and `--print-reading`
+//! writes it.
 
 use std::fmt::Write;
 
@@ -98,22 +99,22 @@ fn value_of(value: &toml::Value) -> anyhow::Result<Value> {
     Ok(Value::parse(&serde_json::to_string(value)?)?)
 }
 
-/// A comment, whatever the text has in it.
+/// Formats `text` as a TOML comment of one line, with spaces in place of control characters.
 fn comment(text: &str) -> String {
     format!("# {}\n", text.replace(char::is_control, " "))
 }
 
-/// What was found out about a foreign file.
+/// What the reader inferred about the fields and the model of another tool's file.
 pub(crate) struct Inferred<'a> {
     pub(crate) account: &'a Account,
     pub(crate) model: Option<Model>,
     pub(crate) examples: Vec<Warning>,
-    /// The doubts that change the verdict, if the file has one.
+    /// The ambiguities that change the verdict. `None` if the file has no verdict.
     pub(crate) decisive: Option<Vec<Doubt>>,
 }
 
-/// The beginning of a reading for a file that was refused, with the parts that a person has to
-/// fill in. `start` are its first lines.
+/// Writes a draft for `--reading` for a history that could not be read, with stubs for the user to
+/// fill in. `start` holds the history's first lines.
 pub(crate) fn write_draft(
     name: &str,
     error: &str,
@@ -167,8 +168,8 @@ pub(crate) fn write_draft(
     text + "\n# If no reading fits, `testimony manual recording` shows a converter of ten lines.\n"
 }
 
-/// The reading of a file as commented TOML. What is in doubt stands in comments, so that the
-/// reading gives the same verdict until a person has chosen.
+/// Writes as commented TOML how a history was interpreted. Ambiguous choices are commented out, so
+/// that the verdict stays the same until the user picks one.
 pub(crate) fn write(name: &str, typed: &Reading, read: Option<Inferred<'_>>) -> String {
     let mut text = comment(&format!("How Testimony reads {name}."));
     text += "# Correct it, and give it to `testimony check --reading FILE`. An entry that is left\n\
@@ -244,10 +245,11 @@ pub(crate) fn write(name: &str, typed: &Reading, read: Option<Inferred<'_>>) -> 
     text
 }
 
-/// Each question once, with all entries that settle it.
+/// Lists each ambiguity of a history once, as TOML comments, with the entries that would resolve
+/// it.
 fn questions(all: &[Doubt], decisive: Option<&[Doubt]>) -> String {
-    // Without a verdict, leave out doubts about what a field's value says of the outcome: the file
-    // has bigger problems.
+    // If the file has no verdict, omit the doubts about whether a field's value marks an outcome.
+    // The file has bigger problems.
     let is_mark =
         |doubt: &&Doubt| matches!(&doubt.otherwise, Entry::Outcome(word, _) if word.contains('='));
     let doubts = decisive

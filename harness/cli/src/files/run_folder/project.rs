@@ -8,7 +8,7 @@ use testimony_box::Project;
 
 use crate::shell::failure::Failure;
 
-/// In a finding's folder: the files of the project that the run has read.
+/// The subfolder of a failed run with copies of the project files that the run read.
 pub(crate) const CARRIED: &str = "project";
 
 /// The folder with a run's copies of project files, if `project` has none of those files itself.
@@ -43,6 +43,8 @@ pub(crate) fn project_at(here: &Path, start: &Path) -> Result<Project, Failure> 
     })
 }
 
+/// Where a path relative to the project's top is on this machine. `None` if it is outside of
+/// `project.place`, the part that is present.
 pub(crate) fn within(project: &Project, relative: &Path) -> Option<PathBuf> {
     Some(
         project

@@ -1,4 +1,5 @@
-//! Tells the user which alternative changes the verdict, and what settles it.
+//! Tells the user which interpretation of the file changes the verdict, and which option resolves
+//! the ambiguity.
 
 use anyhow::anyhow;
 use testimony_checker::{Exhausted, Reason, Standing};
@@ -45,7 +46,8 @@ pub(super) fn reason(subject: &Doubted<'_>, changed: Changed) -> Result<Exhauste
     }))
 }
 
-/// Explains how `doubts` change the verdict. `other` is the changed verdict, in words.
+/// Explains how resolving the ambiguities in `doubts` the other way changes the verdict. `other` is
+/// the changed verdict, in words.
 fn about_doubts(subject: &Doubted<'_>, doubts: &[Doubt], other: &str) -> String {
     let now = in_words(subject.standing);
     let question = |doubt: &Doubt| format!("line {}: {}", doubt.line, doubt.question);
@@ -75,7 +77,8 @@ fn about_doubts(subject: &Doubted<'_>, doubts: &[Doubt], other: &str) -> String 
     describe_doubt(doubt, &consequence)
 }
 
-/// Describes a doubt: its line, its question, its consequence, and the entries that settle it.
+/// Describes an ambiguity of the file: its line, the question, the consequence, and the entries for
+/// `--reading` that resolve it.
 pub(super) fn describe_doubt(doubt: &Doubt, consequence: &str) -> String {
     let entries = [&doubt.otherwise]
         .into_iter()

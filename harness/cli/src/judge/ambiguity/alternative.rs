@@ -1,4 +1,5 @@
-//! Another plausible reading of a file, and the verdict that it puts in doubt.
+//! Types for another plausible interpretation of a history file, and for the verdict that it may
+//! change.
 
 use std::rc::Rc;
 
@@ -39,17 +40,19 @@ pub(super) enum Change {
 /// The advice that the user gets if an alternative changes the verdict.
 #[derive(Clone)]
 pub(super) enum Advice {
-    /// The reader's doubts, each with the entries of a reading that would settle it.
+    /// The ambiguities that the reader found, each with the entries for `--reading` that would
+    /// resolve it.
     Entries(Vec<Doubt>),
-    /// A condition under which the history passes, and its option.
+    /// A sentence with the assumption under which the history passes, and the option that states
+    /// it.
     PassesIf(String),
-    /// A sentence in two parts, between which the other verdict is named.
+    /// A message in two parts. The verdict under the alternative is inserted between them.
     Compared {
         before: String,
         after: &'static str,
     },
     Undecided(Exhausted),
-    /// The file has to be recorded in another way.
+    /// The file is refused with this message, since the history has to be recorded in another way.
     Refusal(String),
 }
 
@@ -81,7 +84,7 @@ impl Change {
     }
 }
 
-/// A file under one reading, and its verdict.
+/// A file under one interpretation and its verdict, with which other interpretations are compared.
 #[derive(Clone, Copy)]
 pub(super) struct Doubted<'a> {
     pub(super) file: &'a HistoryFile,
@@ -90,7 +93,7 @@ pub(super) struct Doubted<'a> {
     /// The whole judgement, unless the verdict was found without evidence.
     pub(super) judged: Option<&'a Judged>,
     pub(super) found: Option<&'a Counterexample>,
-    /// The verdict from other initial values, if they are unknown and the history needs some.
+    /// The result of searching for initial values that explain the violation, if they are unknown.
     pub(super) from_any: Option<&'a AnyBeginning>,
 }
 
@@ -99,12 +102,13 @@ impl Doubted<'_> {
         self.judged?.detail.levels.as_ref()?.asked
     }
 
-    /// The counts of a promise that is judged in one pass.
+    /// The counts, such as of values never sent, that a single-pass check of a promise produced.
     pub(super) fn census(&self) -> Option<&Census> {
         self.judged?.detail.census.as_ref()
     }
 
-    /// The concern of an alternative that may change either verdict.
+    /// The [`Concern`] that matches the current verdict, for an alternative that may overturn a
+    /// pass as well as a violation.
     pub(super) fn either(&self) -> Concern {
         if self.standing == Standing::Holds {
             Concern::Pass

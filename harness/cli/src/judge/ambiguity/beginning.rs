@@ -21,7 +21,8 @@ pub(super) fn search(file: &HistoryFile, limits: &Limits) -> Option<AnyBeginning
     Some(check(file.model(), &file.history.expand(), &budget))
 }
 
-/// The alternatives in which the objects did not start empty.
+/// Other interpretations of a violation, in which the objects had initial values instead of
+/// starting empty.
 pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
     let unknown = |advice| {
         vec![Alternative::new(
@@ -33,7 +34,8 @@ pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
     if let Some(any) = subject.from_any {
         return match &any.judgement.verdict {
             Verdict::Linearizable(_) => {
-                // `--initial` gives its value to every key, also to one that started empty.
+                // Suggest a value only if it suits all keys, since `--initial` also applies to the
+                // keys that started empty.
                 let fits_all = |value: &&Value| {
                     any.beginnings.len() == any.judgement.partitions
                         || linearizability(subject.file, Some(value), subject.limits)

@@ -9,7 +9,8 @@ use crate::shell::limits::Limits;
 /// The largest clock error that may explain a violation: one hour, in nanoseconds.
 const CLOCK_ERROR_MAX: u64 = 3_600_000_000_000;
 
-/// Longer histories would take too long to be judged a dozen times.
+/// The longest history for which the smallest clock error is searched. The search judges it several
+/// times.
 const OPERATIONS_MAX: usize = 100_000;
 
 /// Whether clock error may explain a violation. It cannot if sequential consistency is violated
@@ -37,8 +38,7 @@ pub(super) fn explain(file: &HistoryFile, limits: &Limits) -> Option<String> {
 }
 
 /// Finds by binary search the smallest clock error of 1, 2, 5, 10, 20, ... nanoseconds under which
-/// the history passes. When the time runs out, returns the smallest found so far. nanoseconds that
-/// was shown in time to explain the history.
+/// the history passes. When the time runs out, returns the smallest found so far.
 fn least_error(file: &HistoryFile, limits: &Limits) -> Option<u64> {
     let mut with_error = file.with_clock_errors()?;
     let errors: Vec<u64> = (0..13)
@@ -59,7 +59,8 @@ fn least_error(file: &HistoryFile, limits: &Limits) -> Option<u64> {
         if !decision.is_undecided() {
             least = Some(candidates[middle]);
         }
-        // A larger error lets more calls overlap, so only a smaller one can be easier to judge.
+        // Go on with smaller errors, even if this one was undecided: a larger error lets more calls
+        // overlap, and is harder to judge.
         candidates = &candidates[..middle];
     }
     least

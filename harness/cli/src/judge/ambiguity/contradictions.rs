@@ -10,8 +10,8 @@ use testimony_history::{Contents, Value};
 use crate::files::history_file::HistoryFile;
 use crate::judge::judged::Judged;
 
-/// Counts the wrong answers like [`contradictions`], but reuses the file's examination if it has
-/// one.
+/// Counts the wrong answers like [`contradictions`], but reuses the analysis of staleness in
+/// `judged` if there is one.
 pub(super) fn contradictions_of(judged: &Judged, file: &HistoryFile) -> u64 {
     match &judged.detail.examination {
         Some(Ok(examination)) => wrong_answers(examination),
@@ -26,7 +26,8 @@ pub(super) fn contradictions(file: &HistoryFile) -> u64 {
     }
     let examined = examination::covers(file.model(), file.history.len()).and_then(|()| {
         let history = file.history.expand();
-        // Only the counts are wanted, so the search for guarantees stops at once.
+        // Only the counts are needed, so a stop flag that is already set skips the search for
+        // weaker guarantees.
         examine_within(
             file.model(),
             file.initial.as_ref(),
@@ -38,7 +39,7 @@ pub(super) fn contradictions(file: &HistoryFile) -> u64 {
     if let Ok(examination) = examined {
         return wrong_answers(&examination);
     }
-    // Without an examination, count only the reads of values that were never written.
+    // If staleness cannot be analysed, count only the reads of values that were never written.
     let rows = file.history.rows();
     let written = rows
         .iter()

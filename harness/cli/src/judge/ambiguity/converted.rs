@@ -1,7 +1,7 @@
-//! Doubts that a history keeps when it is converted.
+//! Carries the ambiguities of a history over into its converted copy.
 //!
-//! Our formats state every part, so the other readings of the original cannot be tried on the copy.
-//! `convert` tries them, and writes the doubts that it cannot clear into the header.
+//! Our formats are unambiguous, so the other interpretations of the original cannot be tried on the
+//! copy. `convert` tries them, and writes the ambiguities that remain into the header.
 
 use testimony_checker::{Exhausted, Reason, Standing};
 use testimony_history::account::Concern;
@@ -24,13 +24,15 @@ const CONCERNS: [(Concern, &str); 5] = [
     (Concern::Sessions, "sessions"),
 ];
 
-/// Writes the doubts that may change a verdict into the header, and returns those that change the
-/// verdict that `check` gives with the same options.
+/// Records in the header the ambiguities (doubts) of `original` that may change a verdict, so that
+/// the converted file keeps them. Returns a sentence for each that changes the verdict of `check`
+/// with the same options.
 pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) -> Vec<String> {
     let doubts = &original.account.doubts;
     let states_initial = !original.account.lacks_initial;
     let beginning = Beginning::of(reading, &original.recording.header, states_initial);
-    // The other doubts are about promises that only a later check will name.
+    // Judge the file only for ambiguities that can be tested now. The others concern promises that
+    // only a later `check` will name.
     let can_be_tried = beginning == Beginning::Unstated
         || !original.account.restarts.is_empty()
         || doubts.iter().any(|doubt| can_combine(doubt.concern));
@@ -55,7 +57,8 @@ pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) 
     let mut note = |concern: Concern, sentence: String, decides: bool| {
         let row = CONCERNS.iter().find(|(listed, _)| *listed == concern);
         let word = row.map_or("pass", |(_, word)| word);
-        // One doubt of a kind is enough to withhold the verdict.
+        // Record only the first ambiguity of each kind, which is enough to make the verdict
+        // undecided.
         if !words.contains(&word) {
             words.push(word);
             kept.push(Value::list([word, &sentence].map(Value::str)));
@@ -82,7 +85,8 @@ pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) 
         note(Concern::Pass, question.clone(), false);
         note(Concern::Violation, question, false);
     }
-    // The converted file would not show that the reader made up a missing argument.
+    // Record it if the violation depends on a missing argument that the reader filled in. The
+    // converted file would hide that.
     if let Some(subject) = &as_read
         && let Some(changed) = Trial::default().run(subject, values::unrecorded_arguments(subject))
         && let Ok(why) = advice::reason(subject, changed)
@@ -108,7 +112,8 @@ pub(crate) fn has_doubts(header: &Header) -> bool {
     !doubts_in(header).is_empty()
 }
 
-/// An alternative for each doubt that `convert` has written into the header.
+/// Turns each ambiguity that `convert` recorded in the header into an alternative that makes the
+/// verdict undecided.
 pub(super) fn kept(subject: &Doubted<'_>) -> Vec<Alternative> {
     let alternative = |entry: &Value| {
         let [Value::Str(word), Value::Str(sentence)] = values::parts(entry) else {

@@ -13,8 +13,8 @@ use super::values::{parts, values_of};
 use crate::files::history_file::HistoryFile;
 use crate::files::source::Source;
 
-/// Runs may have been appended to one log, each with objects of its own. Judging them as one
-/// history may cause a false violation or hide a real one.
+/// The interpretation in which the file holds several runs in a row, each with its own objects.
+/// Judging them as one history may cause a false violation or hide a real one.
 pub(super) fn several_runs(subject: &Doubted<'_>) -> Option<Alternative> {
     let advice = Advice::undecided(question_of_runs(&subject.file.account)?);
     if subject.file.database.is_some() {
@@ -52,7 +52,8 @@ fn with_runs_apart(file: &HistoryFile) -> Option<HistoryFile> {
             updating.insert(run);
         }
     }
-    // A file that is sorted by operation has its reads and its updates in separate blocks.
+    // If no block has both reads and updates, the file is just sorted by operation, and the blocks
+    // are not runs.
     let are_runs = reading.is_empty() || !reading.is_disjoint(&updating);
     are_runs.then(|| file.with_history(&RecordedHistory::from_operations(operations)))
 }

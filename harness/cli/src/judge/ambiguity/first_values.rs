@@ -49,7 +49,8 @@ impl Seeded {
     }
 }
 
-/// The keys may have started with values that no transaction wrote.
+/// The interpretation in which values that were read but never written are the keys' initial
+/// values.
 pub(super) fn unwritten(subject: &Doubted<'_>) -> Option<Alternative> {
     let Seeded {
         database,
@@ -69,8 +70,9 @@ pub(super) fn unwritten(subject: &Doubted<'_>) -> Option<Alternative> {
     Some(Alternative::new(Concern::Violation, change, advice))
 }
 
-/// Doubts a violation in which a value is read before it is written: the key may have started with
-/// that value. No level can judge that, since each read must name its writer.
+/// Makes a violation undecided if a value is read before it is written, since the key may have
+/// started with that value. No isolation level can be checked then, because each read must identify
+/// its writer.
 pub(super) fn written_again(subject: &Doubted<'_>) -> Option<Alternative> {
     if subject.file.database.is_none() || subject.file.beginning != Beginning::Any {
         return None;
@@ -111,8 +113,8 @@ pub(super) fn written_again(subject: &Doubted<'_>) -> Option<Alternative> {
     None
 }
 
-/// A first value that is read before any write of its key has returned. Values that turn up only
-/// after their keys were overwritten are no plausible seeds.
+/// Finds one of `first_values` that is read before any write of its key has returned. A value that
+/// appears only after its key was overwritten is not a plausible initial value.
 fn read_before_written<'a>(
     history: &Transactions,
     first_values: &'a [(Value, Value)],

@@ -1,4 +1,5 @@
-//! The alternatives under which a file is read again: the doubts of its reader, and other options.
+//! Builds the other interpretations under which a file is parsed again: for its ambiguous fields,
+//! and with other options.
 
 use std::collections::BTreeSet;
 
@@ -13,10 +14,10 @@ use crate::files::history_file::{HistoryFile, misspelt};
 use crate::files::reading::Beginning;
 use crate::files::reading::options::{self, YesOrNo};
 
-/// The most fields that combined doubts may join into one key.
+/// The most fields that an alternative interpretation may join into one composite key.
 const KEY_FIELDS_MAX: usize = 3;
 
-/// One alternative for each open doubt of the reader.
+/// One alternative interpretation for each unresolved ambiguity that the reader found.
 pub(super) fn of_reader(subject: &Doubted<'_>) -> Vec<Alternative> {
     let mut doubts = open_doubts(subject, subject.file);
     doubts.sort_by_key(|doubt| can_combine(doubt.concern));
@@ -26,17 +27,20 @@ pub(super) fn of_reader(subject: &Doubted<'_>) -> Vec<Alternative> {
         .collect()
 }
 
+/// Whether ambiguities of this kind are also tried in combination with each other.
 pub(super) fn can_combine(concern: Concern) -> bool {
     matches!(concern, Concern::Pass | Concern::Violation)
 }
 
-/// The doubts of a reading that may change the verdict, and that the user's options leave open.
+/// The ambiguities of `read` that may change the verdict, and that the user's options do not
+/// resolve.
 fn open_doubts(subject: &Doubted<'_>, read: &HistoryFile) -> Vec<Doubt> {
     let file = subject.file;
     let mut doubts = read.account.doubts.clone();
     doubts.retain(|doubt| match &doubt.otherwise {
         _ if !subject.is_concerned(doubt.concern) => false,
-        // A stated first value says how an untouched key reads.
+        // A known initial value already says how an untouched key reads, so no other value can mean
+        // "absent".
         Entry::Absent(value) => {
             file.beginning != Beginning::Known || file.initial.as_ref() == Some(value)
         }
@@ -46,19 +50,21 @@ fn open_doubts(subject: &Doubted<'_>, read: &HistoryFile) -> Vec<Doubt> {
     doubts
 }
 
+/// The reading rules that resolve each of these ambiguities the other way.
 pub(super) fn entries(doubts: &[Doubt]) -> Vec<Entry> {
     let reading: Reading = doubts.iter().map(|doubt| doubt.otherwise.clone()).collect();
     reading.entries().to_vec()
 }
 
-/// The alternative in which all of these doubts are right.
+/// The interpretation that resolves all ambiguities in `doubts` the other way.
 pub(super) fn of_doubts(subject: &Doubted<'_>, doubts: Vec<Doubt>) -> Alternative {
     let concern = doubts[0].concern;
     let entries = entries(&doubts);
     let names = Vec::from_iter(entries.iter().map(|entry| format!("`{entry}`")));
     let change = match (concern, subject.standing) {
         (Concern::Untested, _) => Change::Unknown,
-        // Without clients, a pass stands if it keeps real time, and with that every session.
+        // If the clients are unknown, a pass stands only if the history also respects real-time
+        // order, which implies every session's order.
         (Concern::Sessions, Standing::Holds) if subject.level().is_some() => {
             Change::options(|reading| reading.level = vec![Level::StrictSerializable.to_string()])
         }
@@ -76,8 +82,8 @@ pub(super) fn of_doubts(subject: &Doubted<'_>, doubts: Vec<Doubt>) -> Alternativ
 fn reread(file: &HistoryFile, entries: &[Entry]) -> Option<HistoryFile> {
     let other = file.read_otherwise(|reading| reading.entries.extend_from_slice(entries));
     let mut other = other.ok()?;
-    // With longer keys, any stale read could be excused as the initial value of its new key. So
-    // initial values are not doubted as well.
+    // If the keys gained fields, any stale read could be excused as the initial value of its new
+    // key. So the initial values then count as known.
     let first_key = |file: &HistoryFile| {
         if file.history.is_empty() {
             return None;
@@ -102,8 +108,9 @@ pub(super) fn signature(doubts: &[Doubt]) -> BTreeSet<String> {
     lines.collect()
 }
 
-/// Adds the doubts that are left in `read` to the chosen ones. Doubts that only ever move a verdict
-/// one way are added all at once: if it stands under all of them, it stands under any of them.
+/// The combinations to try next: the `chosen` ambiguities plus those that remain in `read`. Those
+/// that can move a verdict in only one direction are added all at once: if it stands under all of
+/// them, it stands under any.
 pub(super) fn extensions(
     subject: &Doubted<'_>,
     chosen: &[Doubt],
@@ -133,7 +140,7 @@ pub(super) fn extensions(
         .collect()
 }
 
-/// Whether the doubt can move a verdict in only one direction.
+/// Whether resolving this ambiguity the other way can only loosen the check, or only tighten it.
 fn is_one_way(doubt: &Doubt) -> bool {
     use Meaning::{Absent, Failed, Refused, Unknown};
     matches!(
@@ -145,7 +152,8 @@ fn is_one_way(doubt: &Doubt) -> bool {
     )
 }
 
-/// Whether `doubt` can be right together with all of the `chosen` doubts.
+/// Whether the interpretation that `doubt` proposes is consistent with those of all `chosen`
+/// doubts.
 fn is_compatible(chosen: &[Doubt], doubt: &Doubt) -> bool {
     // Only one of the two values of a boolean field can mean that a call went wrong.
     let flag = |word: &str| {

@@ -1,8 +1,9 @@
-//! The one loop that tries every alternative, whatever the property.
+//! Tries the other interpretations of a history file until one changes the verdict, for any
+//! property.
 //!
-//! Two alternatives may excuse what neither does alone, and one may bring up another: only when the
-//! answers are found can they turn out to be wrapped. So each reading that is tried is extended by
-//! the alternatives that it leaves.
+//! Two interpretations together may explain what neither does alone, and one may reveal another:
+//! only once the field with the answers is found can they turn out to be wrapped. So each one that
+//! is tried is combined with the ambiguities that remain.
 
 use std::collections::{HashSet, VecDeque};
 
@@ -22,8 +23,8 @@ use crate::shell::stopwatch::Stopwatch;
 /// The most combinations of the reader's doubts that are tried.
 const COMBINATIONS_MAX: usize = 64;
 
-/// The alternatives to a violation that arise from the operations, and not from the file's format.
-/// They are tried under every reading.
+/// The interpretations that may explain a violation and do not depend on the file's format, such as
+/// other initial values. They are tried however the fields are read.
 pub(super) fn of_operations(subject: &Doubted<'_>) -> Vec<Alternative> {
     // A model program gives values its own meaning, and transactions have no operations on objects.
     let has_objects = matches!(
@@ -62,7 +63,7 @@ pub(super) fn all(subject: &Doubted<'_>) -> Vec<Alternative> {
     all
 }
 
-/// An alternative has changed the verdict.
+/// An interpretation that changed the verdict: the new verdict, and the advice for the user.
 pub(super) struct Changed {
     pub(super) advice: Advice,
     pub(super) standing: Standing,
@@ -78,9 +79,9 @@ pub(super) struct Closest {
 /// The settings and the state of a search for an alternative that changes the verdict.
 #[derive(Default)]
 pub(super) struct Trial {
-    /// Whether the reader's doubts are also tried together.
+    /// Whether the file's ambiguities are also tried in combination, and not only one at a time.
     pub(super) combines: bool,
-    /// Whether [`Trial::closest`] is wanted.
+    /// Whether to track the interpretation with the fewest contradictions in [`Trial::closest`].
     pub(super) finds_closest: bool,
     pub(super) closest: Option<Closest>,
 }
@@ -160,7 +161,8 @@ impl Trial {
         if let (Some(any), Beginning::Any) = (&from_any, file.beginning) {
             standing = any.judgement.verdict.standing();
         }
-        // A refusal blames the file, and an undecided result is not enough for that.
+        // Refuse the file only if the alternative gives a definite other verdict, and not if it is
+        // merely undecided.
         let is_refusal = matches!(advice, Advice::Refusal(_));
         if standing != subject.standing {
             return (!is_refusal || standing != Standing::Undecided)

@@ -17,7 +17,8 @@ use crate::files::reading::Beginning;
 /// The most values that are tried in place of an argument that was never recorded.
 const ARGUMENTS_MAX: usize = 64;
 
-/// Whether other values may explain the violation. A census says so without expanding the history.
+/// Whether misread values may explain the violation. False if a single-pass check counted no value
+/// that was never sent, which saves expanding the history.
 fn may_be_misread(subject: &Doubted<'_>) -> bool {
     subject
         .census()
@@ -55,10 +56,11 @@ pub(super) fn as_text(subject: &Doubted<'_>) -> Vec<Alternative> {
     all
 }
 
-/// Additions may have been answered with the balance before them, as `fetch_add` does.
+/// The interpretation in which a counter's additions return the value before them, as `fetch_add`
+/// does.
 pub(super) fn earlier_balances(subject: &Doubted<'_>) -> Option<Alternative> {
     let file = subject.file;
-    // A foreign file may also have such counters among other keys.
+    // Another tool's key-value history may also have counters among its keys.
     let is_foreign_map = file.account.records > 0 && file.model() == Model::Kv;
     if file.model().contents() != Contents::Number && !is_foreign_map {
         return None;
@@ -86,6 +88,8 @@ pub(super) fn earlier_balances(subject: &Doubted<'_>) -> Option<Alternative> {
     })
 }
 
+/// A copy of the file in which each addition's answer is raised by its amount, from the balance
+/// before it to the balance after it.
 fn with_new_balances(file: &HistoryFile) -> Option<HistoryFile> {
     let mut operations = file.history.expand().into_operations();
     for Operation { input, outcome, .. } in &mut operations {
@@ -97,7 +101,8 @@ fn with_new_balances(file: &HistoryFile) -> Option<HistoryFile> {
         }
     }
     let mut other = file.with_history(&RecordedHistory::from_operations(operations));
-    // From another initial value or under a weaker promise, shifted answers fit by chance.
+    // Fix the initial value and require linearizability, or the shifted answers could fit by
+    // chance.
     other.beginning = Beginning::Known;
     if other.promise().is_some() {
         other.recording.header.set_promise(Promise::Linearizable);
@@ -105,8 +110,8 @@ fn with_new_balances(file: &HistoryFile) -> Option<HistoryFile> {
     Some(other)
 }
 
-/// An update that timed out before its value was recorded may have written any value. The reader
-/// gave it one that no other update wrote.
+/// The interpretations in which an update without a recorded argument wrote another value. It timed
+/// out and may have written anything, but the reader gave it a value that no other update wrote.
 pub(super) fn unrecorded_arguments(subject: &Doubted<'_>) -> Vec<Alternative> {
     let file = subject.file;
     let mut warnings = file.recording.warnings.iter();

@@ -13,7 +13,7 @@ use testimony_report::{LogFile, LogLine};
 const CHUNK_MAX: u64 = 64 * 1024;
 /// A log line is rare if it occurs at most this often, ignoring its numbers.
 const RARE: usize = 20;
-/// The most rare lines of one node that a story includes.
+/// The most rare log lines of one node that the run's timeline includes.
 const REMARKS_MAX: usize = 2_000;
 
 /// The size of an output file at one time of the run.
@@ -22,12 +22,12 @@ struct SizeSample {
     size: u64,
 }
 
-/// The output files that hold anything.
+/// The nodes' stdout and stderr files that are not empty.
 pub(crate) fn files(folder: &Path, plan: &Plan) -> Vec<LogFile> {
     let nodes = plan.node_names();
     let of_node = |node: &str| OutputSizes::STREAMS.map(|stream| LogFile::new(node, stream));
     let all = nodes.iter().flat_map(|node| of_node(node.as_str()));
-    // A folder may come from elsewhere, and a link in it must not get another file quoted.
+    // Ignore symlinks, or a run folder from a stranger could make the report quote any local file.
     let is_output = |file: &LogFile| {
         let path = folder.join(&file.path);
         let mut parts = path.ancestors().take(3);

@@ -1,4 +1,5 @@
-//! The part of a run's decision that a hunt needs to repeat the run, and the shrinker to keep it.
+//! Which conditions for a pass ("proofs") a run met. A hunt decides by them whether to repeat the
+//! run, and the shrinker whether to keep it.
 
 use std::collections::BTreeSet;
 
@@ -9,15 +10,16 @@ use testimony_report::{Decision, ProofState};
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Proofs {
     pub(crate) seen: BTreeSet<Proof>,
-    /// See [`Decision::missed`].
+    /// The conditions for a pass that the run would miss even without its violations. See
+    /// [`Decision::missed`].
     #[serde(default)]
     pub(crate) missed: BTreeSet<Proof>,
-    /// The first open proof. `None` if the run had no symptom, so that at worst it tested too
-    /// little.
+    /// The first condition for a pass that a symptom left unmet. `None` if the run had no symptom,
+    /// so that at worst it tested too little.
     pub(crate) open: Option<OpenProof>,
 }
 
-/// The proof that a run's first symptom has left open.
+/// The condition for a pass that a run's first symptom left unmet, and the suspected cause.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct OpenProof {
     pub(crate) proof: Proof,
@@ -25,6 +27,8 @@ pub(crate) struct OpenProof {
 }
 
 impl Proofs {
+    /// Extracts from a run's decision which conditions for a pass (proofs) were met, which were
+    /// missed, and the first that a symptom left open.
     pub(crate) fn of(decision: &Decision) -> Self {
         let mut seen = BTreeSet::new();
         for (proof, state) in &decision.proofs {
@@ -40,7 +44,8 @@ impl Proofs {
         }
     }
 
-    /// The proofs of a run that broke off before there was anything to judge.
+    /// The conditions for a pass of a run that aborted before it could be judged: none is met, and
+    /// its recording is missing.
     pub(crate) fn of_lost_run() -> Self {
         let open = OpenProof {
             proof: Proof::Recording,

@@ -27,6 +27,8 @@ impl<'a> Restarts<'a> {
         }
     }
 
+    /// Takes the next event. If a killed node answers a call made after the kill, the fault's end
+    /// is moved to just before that answer.
     pub(super) fn add(&mut self, event: &Event) {
         let Some(now) = event.time.map(Nanos) else {
             return;

@@ -39,6 +39,8 @@ impl Check for Isolation {
     }
 }
 
+/// Checks the transactions against the requested isolation level. Unless only the verdict is
+/// wanted, it then tries the other levels and explains the anomalies.
 fn survey(database: &Database, limits: &Limits) -> Judged {
     let history = &database.transactions;
     let question = &database.question;

@@ -19,7 +19,8 @@ use crate::judge::simplest_key::{Comparison, Scrutiny};
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
-/// Longer histories take too much memory and time to be searched for an order across keys.
+/// The most operations for which an order across keys is searched. More would take too much memory
+/// and time.
 const ACROSS_KEYS_MAX: usize = 20_000;
 
 pub(in crate::judge) struct Linearizability(pub(in crate::judge) Scrutiny);
@@ -70,7 +71,7 @@ fn each_key(file: &HistoryFile, limits: &Limits) -> Judged {
     let decision = decide_compact(file.initial.as_ref(), &file.history, &budget);
     let seconds = watch.seconds();
     if limits.verdict_only {
-        // The shrinker stops at once, and the verdict stands.
+        // Only the verdict is wanted, so set the stop flag to skip shrinking.
         deadline.flag().store(true, Ordering::Relaxed);
     }
     if limits.verdict_only || limits.skips_examination || !decision.is_illegal() {
@@ -101,7 +102,7 @@ fn is_other_answer(row: &Row) -> bool {
 
 /// How stale the answers are and which weaker promises hold, or why that is not known.
 fn examined(file: &HistoryFile, limits: &Limits) -> Result<Examination, String> {
-    // Expanding a history that is too long would take its memory for nothing.
+    // Check the model and the length first, to avoid expanding a history that cannot be examined.
     examination::covers(file.model(), file.history.len())?;
     // Examining a counterexample alone could contradict its run's report, which calls a read stale.
     if evidence::is_counterexample(&file.recording.header) {

@@ -26,7 +26,8 @@ pub(super) struct CustomModel {
 }
 
 impl CustomModel {
-    /// Starts the program. It gives the initial state, unless the file or the user did.
+    /// Starts the user's model program. Its first line gives the initial state, unless the file or
+    /// the user did.
     pub(super) fn start(file: &mut HistoryFile) -> Result<Self, Failure> {
         let refuse = |why| Failure::usage(anyhow!("{}: {why}", file.name));
         let command = match &file.model_program {

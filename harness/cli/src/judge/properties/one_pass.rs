@@ -58,14 +58,14 @@ impl Check for OnePass {
     }
 }
 
-/// The `index` of each read before `end` whose invocation says that it is final, as Jepsen's
-/// `:final? true` does. The columns keep no such field, so the last reads are read again.
+/// The `index` of each read before `end` whose invocation is marked as final, as by Jepsen's
+/// `:final? true`. The compact history drops that field, so the last reads are parsed again.
 fn marked_reads(file: &mut HistoryFile, end: u64) -> Vec<u64> {
     let reads = last_reads(&file.history).into_iter().rev();
     let reads = reads
         .filter(|&read| file.history.index(read) < end)
         .take(MARKED_MAX);
-    // Only the invocation has the mark, and an answer may be long.
+    // Reread only the invocations: they carry the `final` mark, and answers may be long.
     let invocation = |op: usize| Operation {
         end: None,
         ..file.history.operation(op)

@@ -12,8 +12,8 @@ use crate::judge::judged::Judged;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
-/// The number of operations from which queues and leases are judged without copying each operation.
-/// That does not try linearizability across keys.
+/// From this many operations on, queues and leases are judged by a shortcut that copies no
+/// operation. It does not try linearizability across keys.
 const LARGE: usize = 100_000;
 
 /// The memory that an `Inquiry` needs for each operation before it searches, as measured on maps.
@@ -78,7 +78,8 @@ impl Check for WeakerPromise {
     }
 }
 
-/// Recalls the events of a counterexample and of the operations around it.
+/// Rereads from the file the events of a counterexample and of the operations around it, for the
+/// report.
 pub(super) fn recall(judgement: &Judgement, file: &mut HistoryFile) {
     if let Some(found) = judgement.verdict.counterexample() {
         let near = neighbours(found, &file.history);

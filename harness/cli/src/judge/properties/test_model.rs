@@ -32,7 +32,7 @@ impl Check for ModelOfTest {
         let watch = Stopwatch::start();
         let (budget, _deadline) = limits.start();
         let history = file.history.expand();
-        // Without its model, such a history is undecided.
+        // Start with an undecided verdict, which the test's model replaces unless it fails.
         let mut judged = Judged::new(check_recorded(Model::Own, None, &history, &budget), 0.0);
         let decided = (self.decide)(&history, &budget, &mut |decision| {
             judged = Judged::conclude(decision, limits.logs_shrinking, watch.seconds());

@@ -11,11 +11,11 @@ use testimony_sim::Completed;
 use super::Operations;
 
 const CALLS: u64 = 2_000;
-/// Clients take turns, and each makes so many calls in a row.
+/// How many calls a client makes before the next client takes its turn.
 const CALLS_IN_A_ROW: u64 = 5;
 const CLIENTS: u64 = 3;
 
-/// Whether the model rejects a response of a machine that is new at each call.
+/// Whether the test's generator and model catch a state machine that is reset before each call.
 pub(super) fn is_exposed<M: Operations>() -> bool {
     let model = M::Model::default();
     let mut chance = Chance::new(0, "forgetful");

@@ -18,7 +18,8 @@ struct RecordedModel<M: Model> {
     outputs: HashMap<Answer, M::Output>,
 }
 
-/// The [`TestModel`](crate::shell::limits::TestModel) of a machine.
+/// Decodes a recorded history into the operations of `M`, checks it against their model, and passes
+/// the decision to `take`. It is a [`TestModel`](crate::shell::limits::TestModel).
 pub(super) fn decide<M: Operations>(
     history: &RecordedHistory,
     budget: &Budget,
@@ -55,7 +56,7 @@ impl<M: Model> RecordedModel<M> {
         budget: &Budget,
         take: &mut dyn FnMut(Decision<'_>),
     ) {
-        // Search on this thread alone, since the watchdog follows no other.
+        // Search on this thread alone, since the watchdog would not notice a hang on another.
         let budget = Budget {
             threads: 1,
             ..budget.clone()

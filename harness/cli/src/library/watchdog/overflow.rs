@@ -1,6 +1,6 @@
 //! Holds a thread that has overflowed its stack until the watchdog has said in which run.
 //!
-//! The process then aborts as it would have without this, because the thread may hold the
+//! After the report the process aborts as usual. It cannot go on, because the thread may hold the
 //! allocator's lock.
 
 #![expect(unsafe_code, reason = "only a signal handler learns of an overflow")]
@@ -28,7 +28,8 @@ thread_local! {
     static FAULT: Cell<*const MemoryFault> = const { Cell::new(ptr::null()) };
 }
 
-/// What the signal handler of a run and the watchdog tell each other.
+/// The flags by which the signal handler reports a memory fault, and the watchdog confirms that it
+/// has printed it.
 #[derive(Debug, Default)]
 pub(super) struct MemoryFault {
     pub(super) has_happened: AtomicBool,
@@ -66,7 +67,8 @@ fn install() {
             let mut ours: libc::sigaction = mem::zeroed();
             let mut earlier: libc::sigaction = mem::zeroed();
             ours.sa_sigaction = hold as *const () as usize;
-            // The standard library gives each of its threads a second stack for this.
+            // Run the handler on the alternate signal stack, which the standard library gives each
+            // of its threads.
             ours.sa_flags = libc::SA_SIGINFO | libc::SA_ONSTACK;
             libc::sigaction(signal, &ours, &mut earlier);
             earlier
@@ -83,11 +85,12 @@ extern "C" fn hold(_signal: c_int, _info: *mut siginfo_t, _context: *mut c_void)
             if fault.is_reported.load(SeqCst) {
                 break;
             }
-            // SAFETY: a signal handler may call it.
+            // SAFETY: `sleep` may be called in a signal handler.
             unsafe { libc::sleep(1) };
         }
     }
-    // After the return the fault happens again, and goes to the earlier handler.
+    // Restore the earlier handlers. When this one returns, the fault happens again and goes to
+    // them.
     for (signal, earlier) in SIGNALS
         .iter()
         .zip(EARLIER_HANDLERS.get().into_iter().flatten())

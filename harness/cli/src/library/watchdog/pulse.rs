@@ -45,7 +45,7 @@ pub(in crate::library) enum OwnCall {
     Forgetful,
 }
 
-/// Why a run cannot go on. Each is worse than those before it.
+/// Why a run cannot go on. The variants are ordered from least to most severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Halt {
     Stuck(Duration),
@@ -55,7 +55,7 @@ pub(super) enum Halt {
 }
 
 impl Pulse {
-    /// The pulse of a run that begins on this thread.
+    /// The state for watching a run that begins on this thread.
     pub(super) fn new(plan: Option<&RunSpec>) -> Self {
         Pulse {
             plan: plan.cloned(),
@@ -72,7 +72,7 @@ impl Pulse {
         self.own_call.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether its thread may be in the test's code.
+    /// Whether the run's thread may be executing the user's code.
     pub(super) fn may_get_stuck(&self) -> bool {
         self.is_simulating.load(Relaxed) || self.own_call().is_some()
     }
@@ -98,7 +98,8 @@ impl Pulse {
         }
     }
 
-    /// Names the seed, the node and the input, and keeps the plan in `out`.
+    /// Builds the error for a run that hung, panicked or overflowed its stack. It names the seed,
+    /// the node and the input, and saves the plan in `out`.
     pub(super) fn failure(&self, halt: Halt, simulator: Simulator, out: &Path) -> Failure {
         let hint = match halt {
             Halt::Stuck(_) => "look for an endless loop, a deadlock, or a task that never waits",
@@ -114,7 +115,8 @@ impl Pulse {
         if is_of_a_node && let Some(words) = tracing::activity_numbered(simulator, plan, number) {
             text += &format!("\nthat call: {words}");
         }
-        // The seed alone does not repeat a regression or a try of the shrinker.
+        // Save the plan, since the seed alone does not reproduce a regression or a plan that the
+        // shrinker was trying.
         if let Ok(folder) = RunFolder::make(out, plan)
             && let Ok(path) = std::path::absolute(folder.path())
         {

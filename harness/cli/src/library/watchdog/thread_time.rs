@@ -18,7 +18,8 @@ pub(super) struct ObservedThread {
 /// What a thread does at one moment.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sample {
-    /// Whether it waits of its own accord, and not for a processor, a disk or a debugger.
+    /// Whether the thread sleeps of its own accord, instead of waiting for a CPU, a disk or a
+    /// debugger.
     pub(super) is_asleep: bool,
     pub(super) processor_time: Duration,
 }

@@ -10,8 +10,8 @@ use crate::shell::console::Bar;
 pub(crate) struct Display {
     bar: Option<Bar>,
     phase: Option<Phase>,
-    /// Whether the lab sees the calls. It does not with a workload program, and then makes no final
-    /// reads.
+    /// Whether the lab sees the clients' calls. It does not if the user's workload program makes
+    /// them, and then it makes no final reads.
     sees_calls: bool,
 }
 

@@ -26,7 +26,7 @@ const EXTERNAL_DEADLINE: Duration = Duration::from_secs(30);
 pub(crate) enum Threads {
     /// A single thread, since waking another for each call and reply costs more than the call.
     One,
-    /// For a lab with work that blocks, such as entering a namespace.
+    /// Several threads, for a lab with blocking work such as entering a namespace.
     Many,
 }
 
@@ -98,7 +98,8 @@ pub(crate) fn run(
         console::warn_on_error(noted.map_err(Failure::from));
     }
     let (summary, untested_reasons) = match ended {
-        // The disk became full after the violation was recorded, which stands.
+        // A write error, such as a full disk, does not discard a violation that was already
+        // recorded.
         Err(error @ LabError::Write { .. }) if stopped_early.is_some() => {
             (RunSummary::default(), vec![error.to_string()])
         }
@@ -149,8 +150,9 @@ pub(crate) fn interrupt_message(plan: &RunSpec) -> Option<&'static str> {
     }
 }
 
-/// The first interrupt ends the run early, with heal and final reads; the second at once. The run's
-/// own runtime listens, because a further thread would change the runs of the virtual lab.
+/// Forwards signals to the run. The first ends it after healing and final reads, and the second at
+/// once. This is a task and not a thread, because another thread would change the runs of the
+/// virtual lab.
 async fn forward_interrupts(interrupter: Interrupter, interrupt_message: Option<&'static str>) {
     let Ok(mut signals) = Signals::new(true) else {
         return;

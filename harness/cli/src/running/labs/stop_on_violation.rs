@@ -1,8 +1,7 @@
 //! Watches the history of a run while it is being written, and ends the run at the first violation.
 //!
-//! It reads the file that the recorder writes, like any other program: neither the engine nor the
-//! lab knows of it. Whatever it finds is judged again, from the whole recording, when the run is
-//! over.
+//! The watcher only reads the history file, so neither the engine nor the lab knows of it. The
+//! whole recording is judged again when the run is over.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -21,11 +20,11 @@ use crate::judge::live::{Live, described, key_of};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// How often the history is looked at. The recorder writes it out as often.
+/// How often the history file is polled. The recorder flushes it equally often.
 const POLL: Duration = Duration::from_millis(100);
 
-/// Ends the run early. A second interrupt would end it at once, so only the first one counts,
-/// unless the user insists.
+/// Sends interrupts to a run. A second interrupt aborts the run without healing, so only the user
+/// can send one.
 #[derive(Clone)]
 pub(crate) struct Interrupter {
     interrupt: UnboundedSender<()>,

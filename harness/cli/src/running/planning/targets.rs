@@ -40,7 +40,8 @@ pub(crate) fn target_name(draft: &Draft) -> String {
 /// Records the program that a third-party target will run, and says if an earlier run had another.
 pub(crate) fn find_server(plan: &mut RunSpec) -> Result<(), Failure> {
     let server = &plan.keys().server;
-    // A plan of the virtual lab keeps the `PATH` of its first run, and so the server found there.
+    // A plan of the virtual lab stores the `PATH` of its first run, so reuse the server that was
+    // found then.
     let keeps_path = plan.virtual_lab().environment.contains_key("PATH");
     let recorded = server.ran.as_ref().map(|ran| Path::new(&ran.path));
     let recorded = recorded.filter(|path| keeps_path && path.is_file());

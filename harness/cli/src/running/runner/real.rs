@@ -44,7 +44,8 @@ pub(super) fn perform(
 pub(crate) fn run_in_the_box() -> Result<(), Failure> {
     let folder = RunFolder::open(testimony_box::paths::FOLDER.as_ref())?;
     let mut spec = folder.plan().map_err(Failure::Broken)?;
-    // The box has another working folder, and may have another `PATH`.
+    // Use the server's recorded path, since the box has another working directory and may have
+    // another `PATH`.
     spec.change_keys(|keys| keys.server.program = keys.server.ran.clone().map(|ran| ran.path));
     let ended = labs::launch(&spec, labs::target_of)?.run_here(&spec, &folder, true);
     folder.close(&secrets::redact(ended, &secrets::of(&spec)?)?)

@@ -37,8 +37,8 @@ impl VirtualRun {
         }
     }
 
-    /// Extends the `failure` of a run that broke off, if a signal has ended a node before it
-    /// served. A server that exits at its start usually says why.
+    /// Appends a backtrace to the `failure` of a run in which a signal killed a node before it
+    /// served. A server that exits normally at its start usually logs why.
     pub(super) fn add_backtrace_at_start(
         &self,
         folder: &RunFolder,

@@ -13,10 +13,12 @@ use crate::running::stopping::{self, Occasion, RecordedAnswer};
 use crate::shell::failure::Failure;
 use crate::shell::failure::stored::StoredFailure;
 
-/// The lab sees an exit within this time, also through a script that wraps the server.
+/// The longest delay between a server's exit and the lab noticing it, even through a wrapper
+/// script.
 const NOTICED_WITHIN: Duration = Duration::from_millis(500);
 
-/// The breakpoint of an occasion in a surveyed run, and what happens there in words.
+/// Translates the moment of `--stop-at` into a breakpoint, using the sends, log lines and exits of
+/// a first replay. Also returns a description of that moment.
 pub(super) fn find(occasion: Occasion, account: &Account) -> Result<(Breakpoint, String), Failure> {
     let landmarks = &account.landmarks;
     let at = |time: Nanos| Breakpoint::Time(time.into());
@@ -40,7 +42,7 @@ pub(super) fn find(occasion: Occasion, account: &Account) -> Result<(Breakpoint,
                     format!("before {} dies", node_on(exit.host)),
                 )
             });
-            // A node whose panic has ended only one thread has no exit.
+            // Fall back to the log line, since a panic that ends only one thread causes no exit.
             let is_logged = matches!(
                 finding.kind,
                 FindingKind::Crash | FindingKind::Panic | FindingKind::Log
@@ -56,8 +58,8 @@ pub(super) fn find(occasion: Occasion, account: &Account) -> Result<(Breakpoint,
     })
 }
 
-/// The crash of a run that broke off with this `failure`. If the node died before it served, the
-/// run has no findings. If it died later, its client has ended the run.
+/// Builds a crash finding for a run that aborted with `failure` because a node died. If the node
+/// died before it served, the run has no findings. If it died later, its client has ended the run.
 pub(super) fn crash_at_start(
     folder: &RunFolder,
     failure: &StoredFailure,
@@ -91,7 +93,8 @@ pub(super) fn death<'a>(finding: &Finding, landmarks: &'a [Landmark]) -> Option<
             && finding.nodes.contains(&node_on(landmark.host))
     });
     let last = exits.next_back()?;
-    // A script passes on the exit code of its server, whose stack is the one that matters.
+    // Prefer an earlier exit with the same code: a wrapper script passes on the code of its server,
+    // whose stack is the one that matters.
     let server = exits.rfind(|exit| (exit.host, &exit.act) == (last.host, &last.act));
     server
         .filter(|exit| exit.act != Act::Exit(0))

@@ -11,7 +11,7 @@ use crate::shell::stopwatch::Stopwatch;
 /// A shell script that kills its process group when its input closes, even after `kill -9` of this
 /// program.
 const GUARD: &str = "trap '' HUP INT TERM TTIN TTOU; read line; kill -9 0";
-/// These end a command of the shell.
+/// The characters that end a shell command.
 const SEPARATORS: [char; 4] = [';', '|', '&', '\n'];
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -45,7 +45,8 @@ pub(crate) fn attached_to(command: &str, process: i32, thread: i32) -> String {
 /// gdb enters the box's mounts only as root.
 fn gdb_options(process: i32, thread: i32) -> String {
     let symbols = format!("-iex 'set sysroot /proc/{thread}/root' -se /proc/{thread}/exe");
-    // gdb numbers the threads in this order. It refuses a process whose first thread has ended.
+    // gdb numbers threads in the order of `/proc/PID/task`. It refuses a process whose first thread
+    // has ended.
     let threads = fs::read_dir(format!("/proc/{process}/task"))
         .into_iter()
         .flatten();
@@ -85,7 +86,7 @@ pub(crate) fn run(command: &str, output: Stdio, limit: Duration) -> io::Result<O
         std::thread::sleep(POLL_INTERVAL);
         status = child.try_wait()?;
     }
-    // Waiting closes the guard's input.
+    // `wait` closes the guard's stdin, upon which the guard kills the whole process group.
     guard.wait()?;
     child.kill()?;
     child.wait()?;

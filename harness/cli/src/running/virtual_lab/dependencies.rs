@@ -12,7 +12,8 @@ use xxhash_rust::xxh64::Xxh64;
 
 use super::surroundings::{HOLDS_SECRET, Surroundings};
 
-/// The features that C libraries and runtimes choose their code by, as Linux names them.
+/// The CPU features by which C libraries and runtimes choose their code, as `/proc/cpuinfo` names
+/// them.
 const FEATURES: &str = "adx aes avx avx2 avx512_vnni avx512bw avx512cd avx512dq avx512f avx512vl \
     bmi1 bmi2 erms fma fsrm movbe pclmulqdq popcnt rdrand rdseed rtm sha_ni sse4_1 sse4_2 ssse3 vaes";
 /// The most names that one line of differences lists.

@@ -1,4 +1,5 @@
-//! The files of a model program. It judges outside the box, so the run itself reads none of them.
+//! Finds the files that a model program needs. It runs outside the box, so the run's own list of
+//! files lacks them.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,7 +10,8 @@ use testimony_box::{Account, Caller, Order};
 
 use crate::shell::stopwatch::Stopwatch;
 
-/// A model that takes longer to start is ended, and the files that it has read until then count.
+/// How long the model program may take to start. It is then ended, and the files that it has read
+/// so far are used.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 
 struct InterruptOnTimeout(Stopwatch);
@@ -20,8 +22,8 @@ impl Caller for InterruptOnTimeout {
     }
 }
 
-/// Starts the model in a box like that of the `run`, and asks it nothing. The account lists the
-/// files that it has read, such as the modules which it imports.
+/// Starts the model program without input in a sandbox like that of `run`, to learn which files it
+/// reads, such as the modules that it imports.
 pub(super) fn try_model(supervisor: Command, command: &str, run: &Order) -> io::Result<Account> {
     let folder = tempfile::tempdir()?;
     let script = format!("exec </dev/null >/dev/null 2>&1\n{command}");

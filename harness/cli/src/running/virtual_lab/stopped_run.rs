@@ -1,7 +1,8 @@
 //! Replays a run up to a moment, and keeps its nodes stopped there.
 //!
-//! A recording knows when an answer arrived, but not when it left, and it has only the digest of
-//! its whole run. So a first replay goes to the end and notes its landmarks, and a second stops.
+//! A recording shows when an answer arrived but not when it was sent, and has a digest only of the
+//! whole run. So a first replay runs to the end and notes each send, log line and exit, and a
+//! second replay stops at the chosen one.
 
 use std::path::PathBuf;
 
@@ -73,7 +74,8 @@ impl VirtualRun {
         Ok((run, stopping::headline(time.into(), &words)))
     }
 
-    /// Repeats the run of this account up to one of its breakpoints.
+    /// Replays the plan up to `breakpoint`, and leaves the nodes stopped. `account` describes the
+    /// earlier run that the replay should match.
     pub(super) fn run_to(
         &self,
         breakpoint: Breakpoint,
@@ -135,7 +137,7 @@ impl StoppedRun {
         all.map(|process| (node_on(process.host), process))
     }
 
-    /// The path of a node's data. They stay in the box's memory, since they may hold secrets.
+    /// The path of a node's data folder. It stays in the box's memory, since it may hold secrets.
     pub(crate) fn data(&self, node: &NodeName) -> PathBuf {
         self.stopped.folder.join(format!("nodes/{node}/data"))
     }

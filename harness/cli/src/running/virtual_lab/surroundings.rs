@@ -1,7 +1,7 @@
 //! What a system of the user's own gets from the machine: its project's files, and some variables.
 //!
-//! The first run settles both in the plan, in terms of the box. Later runs follow the plan, so that
-//! it does not matter in which folder or shell they are typed.
+//! The first run records the working directory and the environment in the plan, as paths inside the
+//! box. Later runs follow the plan, whatever directory or shell they are started from.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -62,8 +62,8 @@ pub(super) fn fixed_environment() -> BTreeMap<String, String> {
 }
 
 impl Surroundings {
-    /// Finds the surroundings of a plan, and returns them with a plan that records them.
-    /// `fingerprint` is that of its `earlier` run.
+    /// Finds the project's files and the environment variables for a run, and returns them with a
+    /// plan that records them. `fingerprint` is that of the `earlier` run.
     pub(super) fn of(
         plan: &RunSpec,
         earlier: Option<&RunFolder>,
@@ -130,8 +130,8 @@ impl Surroundings {
         ))
     }
 
-    /// A target's nodes get the variables that the plan inherits. A third party's server may need
-    /// other programs, such as `java`, and so gets the first run's `PATH` too.
+    /// The environment for a built-in target: the variables that the plan inherits. A third party's
+    /// server may need other programs, such as `java`, and so gets the first run's `PATH` too.
     fn of_a_target(plan: &RunSpec) -> (Self, RunSpec) {
         let server = plan.keys().server.ran.as_ref().map(|ran| ran.path.as_str());
         let mut names = plan.virtual_lab().inherit.clone();
@@ -157,7 +157,7 @@ impl Surroundings {
         (surroundings, plan)
     }
 
-    /// Where a file of the box is on this machine.
+    /// Maps a path inside the box to the file on this machine.
     pub(super) fn locate(&self, path: &Path) -> Option<PathBuf> {
         match (path.strip_prefix(paths::PROJECT), &self.project) {
             (Ok(relative), Some(project)) => within(project, relative),
@@ -210,8 +210,8 @@ impl Surroundings {
     }
 }
 
-/// The way down to `here` from the top of the project: the top of its repository, or as far up as
-/// the plan's commands reach.
+/// The path of `here` relative to the project's top. The top is that of its Git repository, or
+/// higher if a `../` in the plan reaches further.
 fn start_of(here: &Path, plan: &str) -> String {
     let repository = here
         .ancestors()

@@ -1,4 +1,5 @@
-//! Notes what a hunt's run had, and looks past its violations if the scenario knows all of them.
+//! Collects the settings, faults and log lines of a hunt's run, and sets aside the violations that
+//! `hunt.known` covers.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -44,7 +45,8 @@ pub(super) fn describe(setup: &HuntSetup<'_>, run: &RunResult) -> Option<Drawn> 
 /// The settings by which runs are compared, and which an entry of `hunt.known` may require.
 fn compared_settings(setup: &HuntSetup<'_>, plan: &RunSpec) -> BTreeMap<String, String> {
     let mut all = setup.hunt.settings_in(plan);
-    // Any other setting only comes with a workload, as an isolation level does.
+    // Drop the settings that the base plan lacks. They only follow from a workload, as an isolation
+    // level does.
     all.retain(|name, _| setup.usual_settings.contains_key(name));
     all.entry("lab".to_owned()).or_insert(plan.lab.clone());
     all
@@ -106,14 +108,15 @@ fn covers(
         return true;
     };
     let mut is_logged = false;
-    // A log that cannot be read is no evidence, so its run stays red.
+    // An unreadable log counts as no match, so the run stays a failure.
     let _ = read_logs(run, plan, &mut |line| {
         is_logged = is_logged || pattern.is_in(line);
     });
     is_logged
 }
 
-/// Passes on each line that a node has logged. The files no longer hold any secret.
+/// Calls `take` with each line that a node of the run has logged. Secrets are already removed from
+/// the files.
 fn read_logs(run: &RunResult, plan: &RunSpec, take: &mut dyn FnMut(&str)) -> io::Result<()> {
     for line in &run.log {
         take(line);

@@ -9,7 +9,7 @@ use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::RunId;
 
-/// A hunt gives up after so many runs if none has passed or found anything.
+/// A hunt gives up after this many runs if all of them were broken or undecided.
 const HOPELESS_RUNS: u64 = 12;
 
 #[derive(Default)]
@@ -25,7 +25,8 @@ pub(super) struct Examples {
 }
 
 impl Examples {
-    /// Takes a run that the results have just counted.
+    /// Takes a finished run, and keeps it only while it is the best example of its cause in
+    /// `results`.
     pub(super) fn offer(&mut self, results: &Results, run: RunResult) {
         self.has_answered |= run.has_answered();
         if run.is_unfinished || run.outcome == RunOutcome::Pass {
@@ -40,7 +41,8 @@ impl Examples {
         self.smallest.retain(|id, _| wanted.contains(id));
     }
 
-    /// The run with this id, and with this folder if it has one.
+    /// Removes and returns the failed regression if it is recorded in `folder`, or else the run
+    /// with this `id`.
     pub(super) fn take(&mut self, id: RunId, folder: &str) -> Option<RunResult> {
         let regression = self.regression.take_if(|run| run.folder() == Some(folder));
         regression.or_else(|| self.smallest.remove(&id))

@@ -86,7 +86,8 @@ impl Hunted {
         Ok(())
     }
 
-    /// Finds the lab in real time in which the system runs. Only the run in that lab is counted.
+    /// Tries a run without faults in each real-time lab, until the system answers in one. Only that
+    /// run is counted.
     fn try_real_time(
         &mut self,
         setup: &HuntSetup<'_>,

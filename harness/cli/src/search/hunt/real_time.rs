@@ -1,5 +1,5 @@
-//! The runs in real time of a hunt in the virtual lab. They show races between two system calls,
-//! which the box cannot, and repeat a run in which the box differed from Linux.
+//! The real-time runs of a hunt in the virtual lab. They show races between two system calls, which
+//! its sandbox cannot, and repeat runs in which the box differed from Linux.
 
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
@@ -7,11 +7,11 @@ use std::time::Duration;
 use super::setup::HuntSetup;
 use crate::judge::judged_run::proofs::Proofs;
 
-/// One seed in so many is run in real time. That takes several times as long as virtual time.
+/// One seed in this many is run in real time, which takes several times as long as virtual time.
 const SEEDS_APART: u64 = 10;
 
-/// Finds the hunt's scenario in each lab in real time that works here, the likeliest first. To see
-/// whether a lab works takes seconds, so this is called only when one is needed.
+/// Sets up the hunt in each real-time lab that works on this machine, the most promising first.
+/// Probing a lab takes seconds, so this is called only on demand.
 pub(crate) type FindLabs<'a> = dyn Fn() -> Vec<HuntSetup<'a>> + Sync + 'a;
 
 pub(super) struct RealTimeLabs<'a, 'b> {
@@ -21,7 +21,8 @@ pub(super) struct RealTimeLabs<'a, 'b> {
 
 pub(super) struct RealTimeLab<'a> {
     pub(super) setup: HuntSetup<'a>,
-    /// The proofs of its run without faults; `None` if the system answered no call in this lab.
+    /// Which conditions for a pass a run without faults met in this lab. `None` if the system
+    /// answered no call.
     pub(super) control: OnceLock<Option<Proofs>>,
     turn: Mutex<()>,
 }

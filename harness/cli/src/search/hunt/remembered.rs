@@ -1,4 +1,4 @@
-//! Remembers the failover of real servers for the next hunts of the same scenario.
+//! Caches the measured failover time of real servers for later hunts of the same scenario.
 
 use std::fs;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Repeats a hunt's run that has left a proof open, as [`repeats::next`] says.
+//! Repeats a hunt's run that had an unexplained symptom, as [`repeats::next`] directs.
 
 use testimony_engine::finding::PATIENCE;
 use testimony_engine::proof::Proof;
@@ -15,14 +15,15 @@ use crate::judge::judged_run::proofs::Proofs;
 use crate::shell::failure::Failure;
 use crate::shell::{console, interrupts};
 
-/// The seed of the first runs, so that a seed gives the same plan wherever the hunt begins.
+/// The seed of a hunt's first runs. It is fixed, so that each later seed gives the same plan
+/// wherever the hunt begins.
 pub(super) const FIRST_RUNS_SEED: u64 = 0;
-/// A simulation that has used up its events gets so many times as many in its repeat.
+/// The factor by which the limit of events is raised when a simulation that hit it is repeated.
 const MORE_EVENTS: u64 = 4;
 
 impl HuntRuns<'_, '_> {
-    /// Repeats a run with an open proof. Returns a repeat that is a violation, or else `first` with
-    /// its settlement.
+    /// Repeats a run that had an unexplained symptom, to see whether that recurs. Returns a repeat
+    /// that is a violation, or else `first` marked with what the repeats showed.
     pub(super) fn settled(
         &self,
         setup: &HuntSetup<'_>,
@@ -31,7 +32,7 @@ impl HuntRuns<'_, '_> {
     ) -> Result<RunResult, Failure> {
         let mut runs = vec![first.proofs.clone()];
         let mut has_left_the_box = false;
-        // The run without faults is the control of the others, and has none itself.
+        // The run without faults is the baseline for the other runs, and has no baseline itself.
         let is_control = first.id.first_run.is_some_and(FirstRun::is_without_faults);
         let has_control = |proof| !is_control && self.control(setup).seen.contains(&proof);
         let settlement = loop {
@@ -79,7 +80,8 @@ impl HuntRuns<'_, '_> {
             draft.lab = Some(lab.setup.lab.name().to_owned());
             lab.setup.plan(draft).ok()
         };
-        // A lab without the plan's faults still gets the settings that the seed has drawn.
+        // If no lab supports the plan's faults, draw a plan for the lab from the same seed, which
+        // keeps the drawn settings.
         let same_seed =
             |lab: &RealTimeLab<'_>| lab.setup.plan(lab.setup.draft(first.id.seed).ok()?).ok();
         let same_plans = labs.iter().map(|lab| (lab, same_plan(lab)));
@@ -97,7 +99,8 @@ impl HuntRuns<'_, '_> {
         Ok(None)
     }
 
-    /// The proofs of the scenario's run without faults. That is made now if the hunt has none.
+    /// Which conditions for a pass (proofs) the scenario meets without faults. That control run is
+    /// made now if the hunt has none.
     fn control(&self, setup: &HuntSetup<'_>) -> &Proofs {
         self.control.get_or_init(|| {
             let run = self.run_without_faults(setup);
@@ -105,6 +108,8 @@ impl HuntRuns<'_, '_> {
         })
     }
 
+    /// Whether the system answers calls in this real-time lab. A run without faults finds that out
+    /// once.
     fn works_in(&self, lab: &RealTimeLab<'_>) -> bool {
         let control = lab.control.get_or_init(|| {
             let _turn = lab.take_turn();
@@ -121,8 +126,8 @@ impl HuntRuns<'_, '_> {
     }
 }
 
-/// The plan of a repeat. It carries what the earlier run has shown, so that a replay, a shrunk plan
-/// and a regression are decided as the repeat is.
+/// The plan for repeating a run. It names the condition for a pass (proof) that the earlier run
+/// missed, so that missing it again is a finding, also in a replay, a shrunk plan or a regression.
 fn plan_of_repeat(mut plan: RunSpec, repeat: Repeat) -> RunSpec {
     let Some(proof) = repeat.accuses else {
         return plan;
@@ -138,7 +143,8 @@ fn plan_of_repeat(mut plan: RunSpec, repeat: Repeat) -> RunSpec {
     if proof != Proof::Keys {
         return plan;
     }
-    // A key may only be slow to come back, so the final reads wait as long as for a silent node.
+    // A key that could not be read may only be slow to recover, so the final reads wait as long as
+    // for an unresponsive node.
     let mut patient = plan.clone().into_plan();
     let patience = plan.keys().findings.patience.unwrap_or(PATIENCE);
     patient.final_reads = patient.final_reads.max(patience);

@@ -31,12 +31,12 @@ const AFTER_FINDING: Duration = Duration::from_secs(30);
 pub(super) struct HuntRuns<'a, 'b> {
     workers: Workers<'a>,
     pub(super) real_time: RealTimeLabs<'a, 'b>,
-    /// The proofs of the scenario's run without faults.
+    /// Which conditions for a pass the scenario met in its run without faults.
     pub(super) control: OnceLock<Proofs>,
     /// Whether the system has answered a call in any run.
     has_answered: AtomicBool,
     watch: Stopwatch,
-    /// When the hunt's time, with its grace, is over.
+    /// When the hunt's time and the grace period after it are over, counted from the start.
     time_limit: Option<Duration>,
     /// When a finding stopped the hunt.
     stopped_at: OnceLock<Duration>,
@@ -73,7 +73,8 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             .is_some_and(|end| self.watch.left_of(end).is_zero())
     }
 
-    /// The kinds of faults that the hunt has given up.
+    /// The kinds of faults that the hunt no longer injects, because they never took effect on this
+    /// server.
     pub(super) fn dropped(&self) -> BTreeSet<FaultKind> {
         let effects = self.effects();
         let without_effect = effects.iter().filter(|(_, took_effect)| !**took_effect);
@@ -99,8 +100,8 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         }
     }
 
-    /// Makes a run, repeats it if it leaves a proof open, and looks past its violations if the
-    /// scenario knows all of them.
+    /// Makes a run, repeats it if it has an unexplained symptom, and sets aside the violations that
+    /// `hunt.known` covers.
     pub(super) fn perform(
         &self,
         setup: &HuntSetup<'_>,
@@ -143,6 +144,8 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         }
     }
 
+    /// Whether a hunt should repeat this run: it came to its end with an unexplained symptom, in a
+    /// lab where the system answers.
     fn needs_repeat(&self, setup: &HuntSetup<'_>, run: &RunResult) -> bool {
         let has_answered = run.has_answered();
         let had_answered = self.has_answered.fetch_or(has_answered, Ordering::Relaxed);

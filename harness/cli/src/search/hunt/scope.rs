@@ -1,4 +1,5 @@
-//! Fingerprints of how a hunt tests. Only a hunt that tests alike can show that a finding is gone.
+//! Hashes the settings that determine what a hunt tests. Only a hunt with the same settings can
+//! show that a finding is gone.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +46,8 @@ pub(super) fn of(setup: &HuntSetup<'_>) -> BTreeMap<String, String> {
     }
     plan.insert("--no-audit".to_owned(), setup.options.no_audit.into());
     plan.insert("--lab".to_owned(), setup.covers_real_time.into());
-    // A key that is absent is drawn, so it differs from one that is set to its default.
+    // Also record which keys are set. A hunt randomizes an absent key, so that differs from setting
+    // it to its default.
     for key in setup.fixed_keys() {
         plan.insert(format!("whether {key} is set"), true.into());
     }

@@ -22,7 +22,7 @@ use crate::shell::limits::Limits;
 /// The options of a hunt. Those without a comment are explained in `testimony hunt --help`.
 #[derive(Clone, Copy)]
 pub(crate) struct HuntOptions<'a> {
-    /// With [`Method::Run`] a seed draws only its faults and operations.
+    /// The kind of search. With [`Method::Run`], a seed varies only the faults and the operations.
     pub(crate) method: Method,
     /// No run begins after this time.
     pub(crate) duration: Option<Duration>,
@@ -44,17 +44,19 @@ pub(crate) struct HuntSetup<'a> {
     pub(crate) options: HuntOptions<'a>,
     pub(crate) lab: LabKind,
     pub(crate) hunt: Hunt,
-    /// The scenario's plan without a hunt's draws, for what all runs have in common.
+    /// The scenario's base plan, before the hunt randomizes anything.
     pub(crate) usual: RunSpec,
-    /// The settings that a hunt might vary, with their values in that plan.
+    /// The settings that a hunt might vary, with their values in the base plan.
     pub(super) usual_settings: BTreeMap<String, String>,
-    /// The seed that was typed, or that the scenario has.
+    /// The first seed, if the command line or the scenario gives one.
     pub(crate) first_seed: Option<u64>,
     pub(crate) scenario: Option<PathBuf>,
     pub(crate) names_a_system: bool,
-    /// Whether some of its runs are in real time, because the hunt has chosen the virtual lab.
+    /// Whether the hunt also makes some runs in real time, as it does when it chose the virtual lab
+    /// itself.
     pub(crate) covers_real_time: bool,
-    /// For each stronger lab that the hunt has passed over: why, what is lost, and what helps.
+    /// For each stronger lab that the hunt could not use, a sentence with the reason, the lost
+    /// coverage and the remedy.
     pub(crate) weaker_lab: Vec<String>,
     unused_keys: Vec<String>,
     draft: Draft,
@@ -92,7 +94,8 @@ impl<'a> HuntSetup<'a> {
         Ok(HuntSetup {
             options,
             lab: usual.lab_kind(),
-            // A hunt draws its workloads, so only the lab can leave a key unused.
+            // Warn only of scenario keys for other labs. Keys for other workloads may be used,
+            // since a hunt varies its workload.
             unused_keys: usual.keys_of_other_labs(&draft),
             usual_settings: hunt.settings_in(&usual),
             hunt,
@@ -131,7 +134,7 @@ impl<'a> HuntSetup<'a> {
         !lab.repeatable && lab.nodes == NodeSource::Started && is_apart
     }
 
-    /// The keys that a hunt would draw if the scenario did not set them.
+    /// The keys that the scenario sets, and that a hunt would otherwise randomize.
     pub(super) fn fixed_keys(&self) -> impl Iterator<Item = &'static str> {
         let draft = &self.draft;
         let keys = [
@@ -146,7 +149,7 @@ impl<'a> HuntSetup<'a> {
             .filter_map(|(key, is_set)| is_set.then_some(key))
     }
 
-    /// The run of a seed.
+    /// The draft of the plan for one seed.
     pub(crate) fn draft(&self, seed: u64) -> Result<Draft, PlanError> {
         match self.options.method {
             Method::Hunt => self.hunt.draft(seed),

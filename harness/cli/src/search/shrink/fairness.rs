@@ -1,7 +1,7 @@
-//! Keeps the smaller plans to those that a system passes once its bug is fixed.
+//! Restricts shrinking to plans that the system would pass once its bug is fixed.
 //!
-//! Every plan that the shrinker tries passes through here twice: before its run, which it gets only
-//! if it asks no more of a system than the original did, and after it.
+//! Each candidate plan is checked twice. Before its run, it must demand no more of the system than
+//! the original did. After its run, it must meet every other condition for a pass.
 
 use testimony_engine::finding::{Finding, FindingKind, Symptom};
 use testimony_engine::plan::Until;
@@ -9,8 +9,8 @@ use testimony_engine::{Plan, Recovery, RunSpec, RunSummary};
 
 use crate::judge::judged_run::proofs::Proofs;
 
-/// A key by which a scenario demands service. The demand is meant for the scenario's own load: with
-/// a single call that meets a dead node, no system is available.
+/// A scenario's demand for availability, progress or recovery. It only makes sense under the
+/// scenario's own load: if the only call meets a dead node, no system is available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Requirement {
     Availability,
@@ -22,7 +22,7 @@ enum Requirement {
 #[derive(Clone)]
 pub(super) struct Original {
     plan: RunSpec,
-    /// The requirement that its finding violates.
+    /// The requirement that the original run's finding violates, if any.
     violated: Option<Requirement>,
 }
 
@@ -45,8 +45,9 @@ impl Original {
         }
     }
 
-    /// The smaller plan as it is run and written: marked as shrunk, and without the requirements
-    /// that were not meant for it. `None` if the finding needs one of those.
+    /// Prepares a candidate plan: marks it as shrunk, and drops the requirements, such as
+    /// availability, that make no sense under its smaller load. `None` if the finding depends on
+    /// such a requirement.
     pub(super) fn fit(&self, smaller: &Plan) -> Option<RunSpec> {
         let mut fitted = RunSpec::try_from(smaller).ok()?;
         fitted.change_keys(|keys| keys.shrunk = true);
@@ -61,13 +62,16 @@ impl Original {
                     return None;
                 }
             } else if !applies || smaller.script.is_some() {
-                // The probes that may follow listed calls are no part of the original load either.
+                // Also drop the requirement if the calls are scripted, since the probe calls after
+                // them are not the original load either.
                 fitted = without(requirement, fitted)?;
             }
         }
         Some(fitted)
     }
 
+    /// Whether `smaller` keeps enough of the original's load and duration for `requirement` to be a
+    /// fair demand.
     fn is_meant_for(&self, requirement: Requirement, smaller: &Plan) -> bool {
         let original = &self.plan;
         let has_same_load = smaller.script == original.script
@@ -75,7 +79,8 @@ impl Original {
             && smaller.rate == original.rate;
         let has_same_time = smaller.time == original.time && smaller.warm_up == original.warm_up;
         if requirement == Requirement::Availability {
-            // With less calm, fewer nodes or fewer keys, a greater share of the calls fails.
+            // Availability also depends on the time without faults, the nodes and the keys: with
+            // less of any, a greater share of the calls fails.
             let has_same_keys = smaller.workload == original.workload;
             has_same_load && has_same_time && has_same_keys && smaller.nodes == original.nodes
         } else {
@@ -94,7 +99,7 @@ fn without(requirement: Requirement, mut plan: RunSpec) -> Option<RunSpec> {
             }
         }),
         Requirement::Recovery => {
-            // The nodes keep the time that the requirement gave them.
+            // Drop the requirement, but keep waiting for recovery at least as long as it allowed.
             if let Some(limit) = plan.keys().require_recovery {
                 plan.change_keys(|keys| keys.require_recovery = None);
                 let mut patient = plan.into_plan();
@@ -106,10 +111,11 @@ fn without(requirement: Requirement, mut plan: RunSpec) -> Option<RunSpec> {
     Some(plan)
 }
 
-/// Whether a fixed system could pass this smaller plan: its run has missed no proof, and has made
-/// no probes that the plan leaves out.
+/// Whether a fixed system could pass this smaller plan: its run met every other condition for a
+/// pass, and made no probe calls that the plan leaves out.
 pub(super) fn could_pass(plan: &Plan, proofs: &Proofs, summary: &RunSummary) -> bool {
-    // Otherwise the shrinker would leave out every call, and let the drawn probes find the bug.
+    // Reject runs with unlisted probe calls, or the shrinker would remove every listed call and let
+    // the probes find the bug.
     let lists_all_calls = plan.script.as_ref().is_some_and(|script| !script.probes);
     let has_probed = matches!(
         summary.recovery,

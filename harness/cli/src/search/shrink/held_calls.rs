@@ -1,13 +1,13 @@
-//! Proposes smaller plans for a run with strikes before syncs or renames.
+//! Proposes smaller plans for a run whose faults were triggered just before a sync or a rename.
 //!
-//! A fault at a listed time almost never lands just before such a call, so these plans keep a
-//! trigger and leave out the faults around it.
+//! A fault at a fixed time almost never lands just before a sync or a rename, so these plans keep
+//! one trigger and drop the other faults.
 
 use testimony_engine::trigger::{EventPattern, Trigger};
 use testimony_engine::{Plan, RunSpec};
 
-/// For each trigger before a system call, the plan with that trigger alone: first with one strike,
-/// then with all.
+/// Candidate plans that each keep only one trigger on a system call, and no other fault. First each
+/// trigger fires once, and then as often as before.
 pub(super) fn cuts(plan: &RunSpec) -> Vec<(&'static str, Plan)> {
     let alone = |trigger: Trigger| {
         let mut spec = plan.clone();

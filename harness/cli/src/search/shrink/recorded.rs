@@ -24,13 +24,14 @@ use crate::shell::failure::Failure;
 use crate::shell::{console, interrupts};
 
 const WITHIN: Duration = Duration::from_secs(600);
-/// How often each likely cut is tried, round by round. A round in real time takes minutes.
+/// How often each candidate plan is tried in each successive round. A round in real time takes
+/// minutes.
 const VIRTUAL_ROUNDS: [u64; 4] = [1, 2, 4, 8];
 const REAL_ROUNDS: [u64; 2] = [1, 2];
-/// The rate is measured until so many interleavings have shown the finding, or so many have run.
+/// The finding's rate is measured until `HITS` interleavings have shown it, or `SAMPLES` have run.
 const HITS: u64 = 3;
 const SAMPLES: u64 = 20;
-/// A plan is tried often enough to show the finding twice, if it keeps the rate.
+/// Each candidate plan is run often enough to expect this many failures at the measured rate.
 const EXPECTED_HITS: u64 = 2;
 
 pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
@@ -65,7 +66,7 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
         tries.best_folder()?.point_latest_here(&options.out);
         return Ok(with_story(text, &tries.best));
     }
-    // Its second run shows whether the smallest plan is repeatable.
+    // Run the smallest plan once more, to see whether it is repeatable.
     let shrunk = conclude(options, &tries.best_folder()?, tries.best.plan(), text)?;
     console::warn_on_error(disk::remove(tries.best.folder()));
     Ok(shrunk)
@@ -87,7 +88,8 @@ pub(super) fn size_of(run: &JudgedRun) -> Size {
     size
 }
 
-/// Takes likely cuts until none shows the finding in the last of the `rounds`.
+/// Shrinks the best plan in coarse steps, such as fewer faults or less time. Whenever no candidate
+/// fails, each is tried as often as the next entry of `rounds` says, until those run out.
 fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
     let mut round = 0;
     while let Some(times) = rounds.get(round)
@@ -111,8 +113,8 @@ fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The plan without the faults that have failed in its run, if it has any. They can keep every
-/// other cut from being taken, since a fixed system would not pass with them.
+/// The plan without the faults that took no effect in its run, if there are any. They can block all
+/// other shrinking, since even a fixed system would not pass with them.
 fn without_failed_faults(plan: &Plan, run: &JudgedRun) -> Option<Plan> {
     let records = run.report().run?.injections;
     let has_failed = |id| {
@@ -124,7 +126,8 @@ fn without_failed_faults(plan: &Plan, run: &JudgedRun) -> Option<Plan> {
     (cut != *plan).then_some(cut)
 }
 
-/// Leaves out single operations. Returns a line about the rate.
+/// Shrinks the best plan by removing single operations, and tries each candidate as often as the
+/// finding's rate requires. Returns a line about that rate.
 fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
     let Rate {
         hits,

@@ -1,9 +1,9 @@
 //! Shrinks the plan of a simulated run.
 //!
-//! First a brief run is looked for that shows the same after few faults. The operations that it
-//! called are listed in the plan, so that each can be left out without moving the others. What is
-//! left out moves other things, though: messages take other times. So a plan that does not show
-//! what was found is tried with a few more seeds.
+//! The shrinker first looks for a short run that shows the finding after few faults. It lists that
+//! run's operations in the plan, so that each can be removed without moving the others. Removing
+//! one still changes the timing of messages, so a plan that loses the finding is tried with a few
+//! more seeds.
 
 use std::time::Duration;
 
@@ -28,14 +28,15 @@ use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
-/// Seeds tried with a plan that has few operations, and with any other.
+/// How many seeds are tried for a plan with few operations, and for any other plan.
 const SEEDS_OF_SMALL: u64 = 8;
 const SEEDS: u64 = 2;
 /// The most operations with which a plan counts as small.
 const SMALL: usize = 64;
 /// The most seeds for one plan. A plan with n times fewer operations than the best gets n seeds.
 const SEEDS_MAX: u64 = 64;
-/// The search for a briefer run gives up after this many failed excerpts in a row.
+/// The search for a shorter run gives up after this many excerpts of the plan in a row bring no
+/// gain.
 const MISSES_MAX: u32 = 1_500;
 const WITHIN: Duration = Duration::from_secs(120);
 
@@ -88,8 +89,8 @@ struct SimulatedTrials<'a> {
 }
 
 impl SimulatedTrials<'_> {
-    /// The listed plan of an excerpt that shows the finding after fewer faults than `best`. The
-    /// search takes a third of the time at most.
+    /// Searches random excerpts of `plan` for one that shows the finding with fewer faults than
+    /// `best`, and returns it with its operations listed. It uses at most a third of the time.
     fn briefest(&mut self, plan: &Plan, mut best: Plan) -> Option<Plan> {
         let mut chance = Chance::new(plan.seed, "excerpts");
         let mut missed = 0;
@@ -119,13 +120,13 @@ impl SimulatedTrials<'_> {
         has_shrunk.then_some(best)
     }
 
-    /// The plan with its operations listed, if it still shows what was found.
+    /// The plan with the operations in `events` as a fixed script, if it still shows the finding.
     fn listed(&mut self, plan: &Plan, events: &[Event]) -> Option<Plan> {
         let listed = self.symptom.listing(plan, events);
         self.shows(&listed, "list of operations")
     }
 
-    /// The plan with the strikes of its run, if it has kept its triggers.
+    /// Simulates the plan, and replaces its triggers by the faults that they injected.
     fn pinned(&self, plan: &RunSpec) -> Plan {
         let run = self.simulator.run(plan, SimOptions::default()).ok();
         with_strikes(plan, run.and_then(|run| run.strikes).as_ref())
@@ -158,7 +159,7 @@ impl SimulatedTrials<'_> {
         shown
     }
 
-    /// The run of the plan, if it shows what was found.
+    /// Simulates the plan once, and returns the run if it shows the finding.
     fn try_once(&mut self, plan: &RunSpec, what: &'static str) -> Option<SimRun> {
         if !self.allowance.take() {
             return None;
@@ -169,7 +170,8 @@ impl SimulatedTrials<'_> {
             console::progress(&format!("{made} tries: {size}; trying less: {what}"));
             self.silence = Stopwatch::start();
         }
-        // Nodes that disagree may do much useless work, which says nothing more about the finding.
+        // Stop at the first broken invariant if that is the finding, since diverged nodes may go on
+        // with much useless work.
         let options = SimOptions {
             until_breach: matches!(
                 self.symptom.kind,

@@ -17,7 +17,7 @@ use crate::shell::failure::Failure;
 
 #[derive(Clone)]
 pub(super) struct Symptom {
-    /// See [`Report::signature`].
+    /// The key that identifies the finding across runs. See [`Report::signature`].
     pub(super) signature: String,
     /// The kind of the finding, unless the symptom is a wrong answer.
     pub(super) kind: Option<FindingKind>,
@@ -41,7 +41,8 @@ impl Symptom {
         })
     }
 
-    /// Whether a run shows the symptom. A stale read never becomes a lost write by shrinking.
+    /// Whether a run shows the same finding with the same kind of damage, so that shrinking never
+    /// turns a stale read into a lost write.
     pub(super) fn is_shown(
         &self,
         signature: Option<&str>,
@@ -56,8 +57,9 @@ impl Symptom {
         has_signature && (self.harm.is_none() || is_same(harm()))
     }
 
-    /// The plan that lists the calls of a run. A stall shows only in probes, and without them a
-    /// node that hangs instead of crashing would pass for fixed.
+    /// The plan with the run's calls as a fixed script. For a hang, crash or panic it keeps the
+    /// final probe calls: only they reveal a hang, and a node that hung instead of crashing would
+    /// look fixed.
     pub(super) fn listing(&self, plan: &Plan, events: &[Event]) -> Plan {
         let mut listed = plan.scripted(events);
         if let Some(script) = &mut listed.script {
@@ -81,7 +83,8 @@ impl Symptom {
         let mut findings = report.run.iter().flat_map(|run| &run.findings);
         let found = findings.find(|finding| finding.cause == self.signature);
         let last = found.map(|finding| finding.time.0).or(last_call(&report))?;
-        // The first event of a workload program may come long after its start.
+        // Count from the run's start for a workload program, whose first event may come long after
+        // it starts.
         let first = match run.plan().workload_program() {
             Some(_) => 0,
             None => report.recording.events.first()?.time?,
@@ -109,7 +112,7 @@ fn last_call(report: &Report<'_>) -> Option<u64> {
     let events: &[Event] = &report.recording.events;
     let time = |index: u64| events.iter().find(|event| event.index == index)?.time;
     let operations = report.counterexample()?.operations.operations().iter();
-    // The counterexample of transactions names no operations: then all of the run counts.
+    // A counterexample of transactions names no operations, so fall back to the run's last event.
     let called = operations.map(|operation| operation.call.index).max();
     called.and_then(time).or(events.last()?.time)
 }

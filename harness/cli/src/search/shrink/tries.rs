@@ -28,11 +28,12 @@ use crate::shell::{console, limits, pool};
 
 pub(super) struct Tries<'a> {
     options: &'a ShrinkOptions,
-    /// The run that is being shrunk. It notes each better one, so that a later call can go on.
+    /// The folder of the run being shrunk. Each better run is noted there, so that a later `shrink`
+    /// can resume.
     original: &'a RunFolder,
     pub(super) symptom: Symptom,
     pub(super) best: JudgedRun,
-    /// Whether a try has replaced the run that `best` started as.
+    /// Whether a smaller plan has been found, so that `best` is no longer the starting run.
     pub(super) has_shrunk: bool,
     pub(super) allowance: Allowance,
     /// The seconds that are kept back for a second run of the best plan.
@@ -48,7 +49,7 @@ pub(super) struct Tries<'a> {
 
 /// A run that shows the finding.
 struct Hit {
-    /// The place of its plan among those that were tried.
+    /// The index of this run's plan among the plans that were tried.
     place: usize,
     folder: RunFolder,
     seconds: f64,
@@ -109,8 +110,8 @@ impl<'a> Tries<'a> {
         self.allowance.is_spent()
     }
 
-    /// Tries each plan so many `times`, and takes the first that shows the finding as the best.
-    /// Returns whether one did.
+    /// Runs each plan up to `times` times, and makes the first run that shows the finding the new
+    /// best. Returns whether there was one.
     pub(super) fn first_of(&mut self, plans: &[(&str, Plan)], times: u64) -> Result<bool, Failure> {
         let first = self.more_interleavings(times);
         // Try the plan's own interleaving first, which repeats the run up to the first change.
@@ -167,6 +168,7 @@ impl<'a> Tries<'a> {
         })
     }
 
+    /// Reserves `count` unused interleaving numbers, and returns the offset at which they begin.
     fn more_interleavings(&mut self, count: u64) -> u64 {
         self.interleavings += count;
         self.interleavings - count

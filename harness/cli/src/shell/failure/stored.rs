@@ -71,16 +71,16 @@ impl StoredFailure {
         fs::write(path, serde_json::to_vec(self)?)
     }
 
-    /// Reads the file and removes it. `None` if the copy has left no failure.
+    /// Reads and removes a child process's failure file. `None` if the child left none.
     pub(crate) fn take(path: &Path) -> Option<Self> {
         let bytes = fs::read(path).ok()?;
-        // A file that stays does no harm.
+        // Failing to remove the file does no harm.
         let _ = fs::remove_file(path);
         serde_json::from_slice(&bytes).ok()
     }
 }
 
-/// The error and its hint.
+/// Prints the error, followed by its hint if it has one.
 impl fmt::Display for StoredFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(broke_off) = &self.broke_off {

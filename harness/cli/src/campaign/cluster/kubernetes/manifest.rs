@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::campaign::cluster::job::{ATTEMPTS, Job, Retry, USUAL_IMAGE};
 
-/// The labels of jobs and their pods. Only a retry has the last two.
+/// The labels of jobs and their pods. Only a retry has `SHARD` and `FIRST_ATTEMPT`.
 pub(super) const CAMPAIGN: &str = "testimony-campaign";
 pub(super) const SHARD: &str = "testimony-shard";
 pub(super) const FIRST_ATTEMPT: &str = "testimony-attempt";

@@ -18,7 +18,7 @@ pub(super) struct Pod {
     pub(super) attempt: u32,
     /// The pod's state, which is only ever waiting, running or ended.
     pub(super) state: ShardState,
-    /// Whether it is being deleted, and its log with it.
+    /// Whether the pod is being deleted, which deletes its log too.
     pub(super) is_being_deleted: bool,
     /// The exit code of the shard, if an injected sidecar keeps its pod running. The job then
     /// never learns of that end.
@@ -40,7 +40,8 @@ pub(super) fn of(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>, Ve
             continue;
         };
         first_attempts.insert(shard, number(&labels[FIRST_ATTEMPT]));
-        // A retry whose pod is gone too is not repeated, since its name is taken.
+        // Report `Ended`, because `Passed` without a log would submit this retry again, under a job
+        // name that is taken.
         let state = match state_in(job, 0) {
             ShardState::Passed => ShardState::Ended,
             state => state,

@@ -33,19 +33,19 @@ const NOT_FOR_SHARDS: [&str; 7] = [
 /// Linux limits a variable of the environment to 128 KiB.
 const CARRIED_BYTES_MAX: usize = 120_000;
 
-/// What the command of the shards asks for.
+/// The parsed command that every shard will run.
 struct ShardCommand {
-    /// One of its plans.
+    /// A sample plan of the command, for validating it before submission.
     plan: RunSpec,
     scenario: Option<PathBuf>,
-    /// How many runs, unless only the time limits them.
+    /// How many runs the command makes. `None` if only the time limits them.
     runs: Option<u64>,
     /// The values of `--set`.
     pairs: Vec<String>,
     tries_regressions: bool,
 }
 
-/// The job, and the path of its folder.
+/// Builds a campaign's job from the arguments, and chooses the path of the campaign's folder.
 pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failure> {
     let needed = arguments.on.zip(arguments.shards);
     let (engine, shards) = needed
@@ -100,7 +100,8 @@ pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failu
     Ok((job, path))
 }
 
-/// Reads the command, and adds what all shards need alike.
+/// Validates the shards' command, and adds the options that all shards need: `--keep-going`, and a
+/// common first seed for a hunt.
 fn complete(words: &mut Vec<String>) -> Result<ShardCommand, Failure> {
     let refuse = |why: &str| Err(Failure::usage(anyhow!("{why}")));
     let options = words.iter().take_while(|word| *word != "--");
@@ -211,7 +212,7 @@ fn check_fit(
 fn carried(path: &Path, words: &mut Vec<String>) -> Result<(String, String), Failure> {
     let name = path.display().to_string();
     let text = fs::read_to_string(path).with_context(|| format!("{name} cannot be read"));
-    // `sbatch` refuses a script with these line endings.
+    // `sbatch` refuses a script with CRLF line endings.
     let text = text.map_err(Failure::usage)?.replace("\r\n", "\n");
     if text.len() > CARRIED_BYTES_MAX {
         let why =
@@ -228,8 +229,8 @@ fn carried(path: &Path, words: &mut Vec<String>) -> Result<(String, String), Fai
     Ok((name, text))
 }
 
-/// The regressions as JSON for the job, since a shard whose image lacked them would pass without
-/// trying them.
+/// Encodes the regression plans as JSON, to ship them with the job. A shard whose image lacked them
+/// would pass without trying them.
 fn carried_regressions() -> Result<Option<String>, Failure> {
     let mut files = BTreeMap::new();
     for path in regressions::files() {
@@ -248,8 +249,8 @@ fn carried_regressions() -> Result<Option<String>, Failure> {
     Ok((!files.is_empty()).then_some(text))
 }
 
-/// Gives the job the scenario's variables that are set here. The job is written to files and stored
-/// by the engine, so it may hold no secret.
+/// Copies into the job the scenario's variables that this process's environment sets. Refuses a job
+/// that contains a secret, since it is written to files and stored by the scheduler.
 fn settle_variables(job: &mut Job, mut plan: RunSpec, pairs: &[String]) -> Result<(), Failure> {
     plan.name_passwords();
     let names = plan.secret_names();

@@ -15,19 +15,20 @@ use crate::running::{scenario_file, virtual_lab};
 use crate::search::hunt::setup::{HuntOptions, HuntSetup};
 use crate::shell::failure::Failure;
 
-/// A scenario with the typed options, whose lab may be open.
+/// A hunt's scenario and command-line options, from which a lab is chosen if they name none.
 pub(super) struct LabChoice<'a> {
     options: HuntOptions<'a>,
     scenario: Option<PathBuf>,
     draft: Draft,
     is_open: bool,
-    /// Why an earlier start of this command has passed over stronger labs.
+    /// Why stronger labs were skipped, as passed on by this command when it restarted itself in a
+    /// weaker lab.
     weaker_lab: &'a [String],
 }
 
 impl<'a> LabChoice<'a> {
-    /// Reads the scenario and the options. The lab is open unless one is named, or this process is
-    /// already `inside` its namespaces.
+    /// Reads the scenario and the options. The hunt may choose the lab, unless one is named or this
+    /// process is already `inside` its namespaces.
     pub(super) fn of(arguments: &'a HuntArguments, inside: bool) -> Result<Self, Failure> {
         let seeds = arguments.seed_range();
         let scenario = arguments.choice().scenario();
@@ -63,7 +64,8 @@ impl<'a> LabChoice<'a> {
         })
     }
 
-    /// The hunt in the lab that is named, or else in the strongest that can have it.
+    /// Sets up the hunt in the named lab, or else in the strongest lab that supports the scenario
+    /// on this machine.
     pub(super) fn first(&self) -> Result<HuntSetup<'a>, Failure> {
         if let Some(setup) = self.in_first_of(&strongest_first(), Vec::new()) {
             return Ok(setup);
@@ -75,8 +77,8 @@ impl<'a> LabChoice<'a> {
         Ok(setup)
     }
 
-    /// The hunt to try if the system turns out not to run in the lab of this one. To see whether a
-    /// lab works here takes seconds, so this is asked only then.
+    /// Sets up the hunt in the next weaker lab, after the system did not run in the lab of
+    /// `failed`. It is not prepared in advance, because probing a lab takes seconds.
     pub(super) fn after(&self, failed: &HuntSetup<'_>, why: &str) -> Option<HuntSetup<'a>> {
         let labs = strongest_first();
         let place = labs.iter().position(|lab| *lab == failed.lab)?;
@@ -88,8 +90,9 @@ impl<'a> LabChoice<'a> {
         self.in_first_of(&labs[place + 1..], passed_over)
     }
 
-    /// The hunt in each lab in real time that works here. A system that has no addresses of its own
-    /// in the virtual lab may listen on loopback only, so the lab without addresses comes first.
+    /// Sets up the hunt in each real-time lab that works on this machine. A system that has no
+    /// addresses of its own in the virtual lab may listen on loopback only, so for it the lab
+    /// without addresses comes first.
     pub(super) fn in_real_time(&self, usual: &RunSpec) -> Vec<HuntSetup<'a>> {
         let mut labs = strongest_first();
         labs.retain(|lab| !lab.row().repeatable && machine_obstacle(*lab).is_none());
@@ -99,6 +102,8 @@ impl<'a> LabChoice<'a> {
             .collect()
     }
 
+    /// Sets up the hunt in the first of `labs` that suits the scenario and this machine, and
+    /// records why the earlier ones were skipped. `None` if the lab is fixed or none suits.
     fn in_first_of(&self, labs: &[LabKind], mut passed_over: Vec<String>) -> Option<HuntSetup<'a>> {
         if !self.is_open {
             return None;
@@ -162,7 +167,7 @@ fn strongest_first() -> Vec<LabKind> {
     labs
 }
 
-/// Why this machine cannot have the lab.
+/// Why the lab does not work on this machine. `None` if it works.
 fn machine_obstacle(lab: LabKind) -> Option<String> {
     if lab.row().has_interleavings {
         return virtual_lab::obstacle();
@@ -180,7 +185,7 @@ fn machine_obstacle(lab: LabKind) -> Option<String> {
 enum Obstacle<'a> {
     Scenario(&'a str),
     Machine(&'a str),
-    /// The system answered no call there.
+    /// The system under test answered no call in that lab.
     System(&'a str),
 }
 

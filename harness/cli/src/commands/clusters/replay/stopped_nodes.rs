@@ -18,7 +18,7 @@ use crate::running::{planning, secrets};
 use crate::shell::failure::Failure;
 use crate::shell::{console, interrupts};
 
-/// How soon a signal is noticed while the input is awaited.
+/// How often to check for Ctrl-C while waiting for Enter.
 const INTERVAL: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 50_000_000,

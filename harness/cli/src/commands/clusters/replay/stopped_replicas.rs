@@ -15,8 +15,8 @@ use crate::running::stopping::{self, Occasion, When};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// A replica's disk that is longer than this may be shown only with `--verbose`, since it holds a
-/// whole log.
+/// The longest dump of a replica's disk that is always printed. A longer one holds a whole log, and
+/// may need `--verbose`.
 const DISK_BYTES: usize = 600;
 
 pub(super) fn show(
@@ -49,7 +49,8 @@ pub(super) fn show(
     standstill.replicas.iter().try_for_each(print)
 }
 
-/// The run at the occasion, and what happens there in words.
+/// Simulates the plan up to `occasion`. Returns the replicas' states there, and a description of
+/// that moment.
 fn stop(
     occasion: Occasion,
     plan: &RunSpec,
@@ -100,7 +101,8 @@ fn print(replica: &StoppedReplica) -> Result<(), Failure> {
     let view = replica
         .view
         .and_then(|view| serde_json::to_string(&view).ok());
-    // Without a store, as in a register, the disk is all that shows the values.
+    // Always print the disk of a live replica without a state machine, such as a register's, since
+    // only the disk shows its values.
     let has_store = replica.store.is_some() || replica.view.is_none();
     let long_disk = replica
         .disk

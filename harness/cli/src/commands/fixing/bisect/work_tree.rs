@@ -1,4 +1,5 @@
-//! A work tree of the user's repository in which `git bisect` runs. Their own stays as it is.
+//! A temporary Git work tree in which `git bisect` runs, so that the user's own checkout is not
+//! changed.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -10,12 +11,12 @@ use tempfile::TempDir;
 const OF_THE_CALLER: [&str; 3] = ["GIT_DIR", "GIT_INDEX_FILE", "GIT_WORK_TREE"];
 
 pub(super) struct WorkTree {
-    /// Where the command was typed.
+    /// The working directory in which the user started `testimony bisect`.
     here: PathBuf,
     /// The path from the top of the repository to `here`.
     prefix: String,
     top: TempDir,
-    /// The two ends of the range.
+    /// The good and the bad commit at the ends of the range.
     pub(super) good: String,
     pub(super) bad: String,
 }

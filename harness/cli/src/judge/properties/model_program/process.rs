@@ -89,7 +89,8 @@ fn sh(script: &str) -> Command {
     command
 }
 
-/// Passes standard error on as our own, which is escaped: a model's traceback quotes the history.
+/// Copies the model program's stderr to ours on a thread, escaped because a traceback may quote the
+/// history. The returned channel closes when all is copied.
 fn relay(stderr: PipeReader) -> io::Result<Receiver<()>> {
     let (running, relayed) = mpsc::channel();
     std::thread::Builder::new().spawn(move || {

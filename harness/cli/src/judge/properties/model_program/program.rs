@@ -22,7 +22,8 @@ pub(super) struct ModelProgram {
     asked: i64,
 }
 
-/// The first line of a program.
+/// The first line that a model program prints: its initial state, and which operations only read or
+/// overwrite the state.
 pub(super) struct Greeting {
     pub(super) initial: Value,
     pub(super) reads: Vec<String>,
