@@ -65,14 +65,14 @@ pub enum Bug {
     RecoveryNeverEnds,
 }
 
-/// Where a mistake is made. Later versions may add variants.
+/// The part of a node in which a planted bug lies. Later versions may add variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Layer {
-    /// In the protocol.
+    /// The bug is in the replication protocol.
     Core,
-    /// In the server that runs the protocol.
+    /// The bug is in the server that runs the protocol.
     Node,
-    /// In the transactions of the replicated state machine.
+    /// The bug is in the transactions or watches of the replicated state machine.
     Machine,
 }
 

@@ -66,7 +66,8 @@ pub trait StateMachine: Default + Debug + PartialEq {
         Comparison::None
     }
 
-    /// The second half of a torn command: what it does after a comparison that held.
+    /// Executes a command as if its comparison held. The planted bug `TornCas` calls this one log
+    /// entry or more after the comparison.
     fn set(&mut self, command: &Self::Command) -> Self::Response {
         self.apply(command)
     }

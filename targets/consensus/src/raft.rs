@@ -68,7 +68,7 @@ pub struct Raft<M: StateMachine> {
     /// The tick at which the election timeout expires.
     deadline: u64,
     election_timeout: ElectionTimeout,
-    /// The ticket that waits for each entry, with the entry's term.
+    /// For each proposed entry, its term and the ticket of the request that waits for it.
     proposals: BTreeMap<Index, RaftProposal>,
     handover: Option<Handover>,
     elections: u64,

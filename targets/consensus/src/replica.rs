@@ -53,8 +53,9 @@ pub trait Replica: Sized {
     /// once. Clients of a system without sessions never send an update twice.
     const SESSIONS: bool;
 
-    /// Only the simulator's bridge to tokio sets this. Its `now` never jumps, and no output waits
-    /// for a save, because its tasks wait for [`saved`](Self::saved) themselves.
+    /// Whether the node runs async tasks; only the simulator's bridge to tokio sets this. Such a
+    /// node's `now` never jumps, and no output waits for a save, because its tasks wait for
+    /// [`saved`](Self::saved) themselves.
     #[doc(hidden)]
     const IS_ASYNC: bool = false;
 
@@ -90,7 +91,8 @@ pub trait Replica: Sized {
         None
     }
 
-    /// Takes the place of [`state`](Self::state) where the state cannot be lent, as behind a lock.
+    /// A hash of the node's state, for comparing replicas. It replaces [`state`](Self::state) where
+    /// the state cannot be borrowed, as behind a lock.
     fn digest(&self) -> Option<Digest> {
         None
     }
@@ -236,7 +238,7 @@ pub struct View {
     pub role: Role,
     /// Its term, round, ballot or epoch; 0 if it has none.
     pub term: u64,
-    /// The node it takes for the leader.
+    /// The leader, according to this node.
     pub leader: Option<NodeId>,
     /// The last log index known to be committed; 0 without a log.
     pub commit: u64,

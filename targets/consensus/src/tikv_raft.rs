@@ -50,7 +50,7 @@ pub struct TikvRaft<M: StateMachine> {
     /// The state after the entries up to `applied`.
     ledger: Ledger<M>,
     applied: Index,
-    /// The voters as of that entry.
+    /// The voters as of the last applied entry.
     members: ConfState,
     /// Take a snapshot when this many entries were applied since the last one; 0: on request only.
     snapshot_every: u64,
@@ -60,7 +60,7 @@ pub struct TikvRaft<M: StateMachine> {
     now: u64,
     /// The reading of the node's clock.
     clock: Duration,
-    /// The ticket that waits for each entry.
+    /// For each proposed entry, its term and the ticket of the request that waits for it.
     proposals: BTreeMap<Index, TikvProposal>,
     reads: BTreeMap<u64, TikvRead<M>>,
     handover: Option<Handover>,
@@ -87,13 +87,14 @@ impl<M: StateMachine> TikvRaft<M> {
         self.tick_handover();
     }
 
-    /// The crate installs a snapshot without checking its content.
+    /// Passes a peer's message to the crate `raft`. Drops one whose snapshot cannot be decoded,
+    /// since the crate installs snapshots unchecked.
     fn receive(&mut self, TikvMessage(message): TikvMessage) {
         let snapshot = message.get_snapshot();
         if !snapshot.is_empty() && Ledger::<M>::decode(&snapshot.data).is_err() {
             return;
         }
-        // The messages that the crate refuses come from former members.
+        // Ignore the error: the messages that the crate `raft` refuses come from former members.
         let _ = self.node.step(message);
     }
 

@@ -222,6 +222,7 @@ impl StateMachine for Store {
         Ok(Store { values, revisions })
     }
 
+    /// Lets a transaction take its snapshot of the current values before the leader logs it.
     fn prepare(&self, command: &mut Command, bug: Option<Bug>) {
         if let Command::Transact(transaction) = command {
             transaction.begin(&self.values, bug);

@@ -92,7 +92,8 @@ impl Transaction {
         self.guarded = guarded.cloned().collect();
     }
 
-    /// A correct read-only transaction reads nothing until the leader has confirmed that it still
+    /// With the planted bug `TxnReadOutsideSnapshot`, reads the first half of the keys early. A
+    /// correct read-only transaction reads nothing until the leader has confirmed that it still
     /// leads.
     pub(super) fn begin_read_only(&mut self, values: &Values, bug: Option<Bug>) {
         if bug == Some(Bug::TxnReadOutsideSnapshot) {

@@ -11,8 +11,8 @@ use crate::replica::node_id::NodeId;
 /// moments in the next term (Ongaro and Ousterhout, "In Search of an Understandable Consensus
 /// Algorithm", section 5.2).
 ///
-/// It depends on the node and the term alone, and not on how many messages came meanwhile. So a run
-/// from which an operation was left out has the same leaders as before.
+/// The timeout depends on the seed, the node and the term alone, and not on how many messages came
+/// meanwhile. So a run from which an operation was left out has the same leaders as before.
 pub(crate) struct ElectionTimeout {
     chance: ChaCha8Rng,
     ticks: Range<u64>,

@@ -28,9 +28,10 @@ pub enum Action<C> {
     /// deposed leader's proposal can be chosen after a change that it did not know of, and would
     /// bring a removed node back.
     Change {
-        /// How many changes its proposer knew of.
+        /// How many membership changes the proposer knew of. The change applies only if that is
+        /// still their number.
         after: u64,
-        /// The acceptors.
+        /// The new set of acceptors.
         members: BTreeSet<NodeId>,
     },
 }

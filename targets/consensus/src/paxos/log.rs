@@ -82,7 +82,8 @@ pub struct Paxos<M: StateMachine> {
     /// The tick at which this node may propose again.
     ready_at: u64,
     rounds: u64,
-    /// How many rounds have failed lately: if they collide at one position, they will at the next.
+    /// How many Paxos rounds have failed lately. A new position starts with this count for its
+    /// back-off, since proposers that collide at one position will at the next.
     failures: u32,
     /// The batches that this step has learnt are chosen.
     learnt: Vec<(Position, Batch<M::Command>)>,

@@ -145,6 +145,8 @@ impl PaxosRegister {
         self.want(&key, ticket, want);
     }
 
+    /// Queues a client's request on a key. Answers at once if the key's value is chosen, and else
+    /// begins a Paxos round unless one is under way.
     fn want(&mut self, key: &str, ticket: u64, want: Want) {
         let state = self.key(key);
         let after = state.instance.round();

@@ -53,8 +53,8 @@ struct Committed<E> {
     entry: E,
     /// The term of the node that first knew the entry to be committed.
     known_in: Term,
-    /// The node that committed it in the very step that saves it, as the only node of a cluster
-    /// does. Until it is saved no other node hears of it, and a crash may take it back.
+    /// The node that committed the entry in the very step that saves it, as the only node of a
+    /// cluster does. Until it is saved no other node hears of it, and a crash may take it back.
     unsaved_by: Option<NodeId>,
 }
 
@@ -64,7 +64,7 @@ struct Seen {
     commit: Index,
     last: Index,
     leads: Option<Term>,
-    /// While the node leads: how many entries of the ledger were already checked against its log.
+    /// While the node leads: how many committed entries were already checked against its log.
     complete: usize,
 }
 

@@ -13,7 +13,7 @@ use crate::replica::node_id::NodeId;
 pub(super) struct Campaign {
     /// Whether this is a pre-vote, which only asks if an election could be won.
     pub(super) pre: bool,
-    /// Whether the leader itself wants to be replaced.
+    /// Whether the old leader asked for this election, to transfer its leadership.
     pub(super) forced: bool,
     /// The nodes that granted their vote, and those that refused it.
     granted: BTreeSet<NodeId>,

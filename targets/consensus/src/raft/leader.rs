@@ -16,7 +16,7 @@ use crate::replica::node_id::NodeId;
 #[derive(Clone, Debug)]
 pub(super) struct Leader<M: StateMachine> {
     pub(super) followers: BTreeMap<NodeId, Follower>,
-    /// The entry that reads wait for: it began the term.
+    /// The index of the entry with which the leader began its term. Reads wait until it is applied.
     pub(super) began: Index,
     pub(super) rounds: Rounds,
     pub(super) reads: VecDeque<RaftRead<M>>,

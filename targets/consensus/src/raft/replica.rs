@@ -20,9 +20,9 @@ use crate::replica::{self, Description, Disk, Note, Replica, Setup, StartError, 
 pub enum RaftRecord<C> {
     /// The term, and the candidate that got this node's vote in it.
     HardState {
-        /// The term.
+        /// The node's current term.
         term: Term,
-        /// The vote.
+        /// The candidate that got this node's vote in the current term.
         vote: Option<NodeId>,
     },
     /// Entries: from the first one's index on they replace what is there.

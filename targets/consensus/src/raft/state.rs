@@ -30,9 +30,10 @@ pub(super) struct Rules {
 
 /// The result of applying an entry.
 pub(super) enum Effect<M: StateMachine> {
-    /// The reply to the request that proposed it.
+    /// The reply to the request that proposed the entry.
     Reply(Reply<M>),
-    /// The first half of a torn command held; the second half is to follow.
+    /// With the planted bug `TornCas`: the comparison held, and this write is to be logged as an
+    /// entry of its own.
     SecondHalf(Payload<M::Command>),
 }
 

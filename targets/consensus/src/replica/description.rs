@@ -44,7 +44,7 @@ impl Description {
 /// Writes as much of the message as fits, and returns the number of bytes.
 fn write_start(message: &dyn Debug, room: &mut [u8]) -> usize {
     let mut cursor = Cursor::new(room);
-    // The error says only that the text is longer.
+    // Ignore the error, which means only that the message's text is longer than the buffer.
     let _ = write!(cursor, "{message:?}");
     usize::try_from(cursor.position()).unwrap_or(BYTES_MAX)
 }

@@ -64,9 +64,9 @@ pub struct PrimaryBackup<M: StateMachine> {
 /// A record that is saved atomically.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum BackupRecord<C> {
-    /// A later epoch, whose primary's state is to come.
+    /// The node has entered this epoch as a backup, and still awaits the new primary's state.
     Epoch(u64),
-    /// A later epoch, whose primary this node is.
+    /// The node has entered this epoch as its primary.
     TakesOver(u64),
     /// One more update.
     Update(Update<C>),

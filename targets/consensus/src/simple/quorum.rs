@@ -61,7 +61,7 @@ pub struct Quorum {
     write_back: bool,
     bug: Option<Bug>,
     cells: Cells,
-    /// Whether this start of the node was counted on the disk.
+    /// Whether the node's count of starts has been saved since it last started.
     life_saved: bool,
     /// The operations in progress, by number.
     operations: BTreeMap<u64, Operation>,
@@ -166,7 +166,7 @@ impl Replica for Quorum {
     }
 }
 
-/// About how many bytes a round takes.
+/// The approximate size of a message without its key and value, in bytes.
 const HEADER_BYTES: usize = 24;
 
 impl Quorum {

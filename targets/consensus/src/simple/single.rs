@@ -30,7 +30,8 @@ pub struct Single<M: StateMachine> {
     /// The node that serves.
     server: NodeId,
     durable: bool,
-    /// Only with [`Bug::RecoveryNeverEnds`].
+    /// Whether the restarted node refuses all requests for ever. Only the planted bug
+    /// [`Bug::RecoveryNeverEnds`] sets this.
     is_recovering: bool,
     ledger: Ledger<M>,
     /// The number of updates on the disk since the last snapshot.

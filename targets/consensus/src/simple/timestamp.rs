@@ -52,7 +52,8 @@ pub struct Stamp {
     pub clock: Duration,
     /// The node that received the write.
     pub node: NodeId,
-    /// How many writes that node had received since its start.
+    /// How many writes the receiving node had taken since its start. It orders writes with equal
+    /// clock readings.
     pub taken: u64,
 }
 
@@ -64,7 +65,7 @@ pub struct Write {
     pub key: String,
     /// The timestamp of the write.
     pub stamp: Stamp,
-    /// Its value.
+    /// The written value; `null` for a removal.
     pub value: Value,
 }
 

@@ -17,7 +17,7 @@ pub struct TikvDisk {
     /// The newest snapshot; of index 0 if there is none.
     #[serde(with = "wire")]
     snapshot: Snapshot,
-    /// The entry before those that are kept.
+    /// The index and term of the last entry that was compacted away.
     base: TikvPosition,
     #[serde(with = "wire::each")]
     entries: Vec<Entry>,

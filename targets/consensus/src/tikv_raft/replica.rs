@@ -140,11 +140,11 @@ impl<M: StateMachine> Insight for TikvRaft<M> {
 /// Which nodes answer reads, and how.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mode {
-    /// The leader, once a majority has confirmed that it leads.
+    /// The leader answers reads, once a majority has confirmed that it leads.
     Usual,
     /// The leader answers from its lease, without asking a majority.
     LeaseReads,
-    /// Every node, once its leader has answered.
+    /// Any node answers reads, once its leader has given it a read index.
     FollowerReads,
 }
 

@@ -16,7 +16,8 @@ pub(super) struct MultiCampaign<C> {
     pub(super) ballot: Ballot,
     /// The nodes that are asked: the members as of what this node knows to be chosen.
     members: BTreeSet<NodeId>,
-    /// Whether the leader itself wants to be replaced.
+    /// Whether the old leader asked for this election, so that acceptors promise even if they have
+    /// just heard from it.
     forced: bool,
     /// The nodes that have promised.
     promised: BTreeSet<NodeId>,

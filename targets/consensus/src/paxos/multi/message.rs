@@ -16,7 +16,8 @@ pub(super) enum MultiBody<C> {
     Prepare {
         ballot: Ballot,
         first: Position,
-        /// Whether the leader itself wants to be replaced.
+        /// Whether the old leader asked for this election, so that acceptors promise even if they
+        /// have just heard from it.
         forced: bool,
     },
     /// Gives the promise, with the accepted actions. The snapshot replaces compacted positions.

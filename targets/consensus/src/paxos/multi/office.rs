@@ -21,7 +21,7 @@ pub(super) struct MultiLeader<M: StateMachine> {
     pub(super) began: Position,
     /// Whether the last position changes the members: nothing may follow.
     pub(super) is_closed: bool,
-    /// The ticket that waits for each position.
+    /// For each proposed position, the ticket of the request to answer once it is chosen.
     pub(super) waiting: BTreeMap<Position, u64>,
     pub(super) reads: VecDeque<MultiRead<M>>,
     /// Heartbeats are numbered, and this is the newest.

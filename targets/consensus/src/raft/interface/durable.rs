@@ -11,9 +11,9 @@ use crate::replica::node_id::NodeId;
 /// The durable state that results from all saved records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Durable<C> {
-    /// The term.
+    /// The node's current term.
     pub term: Term,
-    /// The candidate that got this node's vote in that term.
+    /// The candidate that got this node's vote in the current term.
     pub vote: Option<NodeId>,
     /// The newest snapshot.
     pub snapshot: Option<Snapshot>,
@@ -36,10 +36,10 @@ impl<C> Default for Durable<C> {
 /// Why a node cannot start.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RaftStartError {
-    /// Its settings cannot work.
+    /// The node's settings are invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// Its snapshot cannot be read.
+    /// The node's saved snapshot cannot be decoded.
     #[error("the snapshot up to entry {index} cannot be used: {source}")]
     Snapshot {
         /// The snapshot's last entry.
@@ -52,10 +52,10 @@ pub enum RaftStartError {
     Gap {
         /// The index of the preceding entry.
         after: Index,
-        /// The index found.
+        /// The index of the entry that does not follow its predecessor.
         found: Index,
     },
-    /// An entry is of a term that the node does not know of.
+    /// An entry's term is below that of the entry before it, or above the node's.
     #[error("entry {index} is of term {found}, between the terms {after} and {term}: impossible")]
     Terms {
         /// The entry's index.

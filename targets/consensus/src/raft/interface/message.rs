@@ -54,7 +54,8 @@ pub enum Body<C> {
         entries: Vec<RaftEntry<C>>,
         /// The leader's commit index.
         commit: Index,
-        /// The newest round of the leader; the answer repeats it.
+        /// The number of the leader's newest heartbeat round. The answer repeats it, which confirms
+        /// the leadership for reads.
         round: u64,
     },
     /// Answers an append or a snapshot: the log agrees with the leader's up to here.
@@ -66,7 +67,7 @@ pub enum Body<C> {
     },
     /// Answers an append: the log lacks its previous entry.
     Rejected {
-        /// The previous index of that append.
+        /// The index of the `previous` entry in the rejected append.
         previous: Index,
         /// The last position at which the two logs may agree.
         hint: Position,
@@ -77,7 +78,8 @@ pub enum Body<C> {
     InstallSnapshot {
         /// The whole snapshot.
         snapshot: Snapshot,
-        /// The newest round of the leader; the answer repeats it.
+        /// The number of the leader's newest heartbeat round. The answer repeats it, which confirms
+        /// the leadership for reads.
         round: u64,
     },
     /// Asks the receiver to campaign at once: leadership is handed over.

@@ -14,7 +14,7 @@ use crate::replica::node_id::NodeId;
 pub enum RaftOutput<M: StateMachine> {
     /// Save the term and the vote.
     SaveHardState {
-        /// The term.
+        /// The current term, which is to be saved.
         term: Term,
         /// The candidate that got this node's vote in that term.
         vote: Option<NodeId>,
@@ -45,7 +45,7 @@ pub enum RaftOutput<M: StateMachine> {
 pub enum Event {
     /// This node leads.
     BecameLeader {
-        /// The term that it leads.
+        /// The term in which the node has become leader.
         term: Term,
     },
     /// This node has voted for another one.
@@ -55,7 +55,7 @@ pub enum Event {
     },
     /// This node leads no more.
     SteppedDown {
-        /// The term it led, or a later one.
+        /// The term in which the node led before it stepped down, or a later one.
         term: Term,
     },
     /// This node campaigns.

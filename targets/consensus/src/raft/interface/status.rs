@@ -42,7 +42,7 @@ pub struct Status {
     pub last_index: Index,
     /// The last entry of the newest snapshot; 0 if there is none.
     pub snapshot_index: Index,
-    /// How many elections it has started since it runs.
+    /// How many elections the node has started since its last restart.
     pub elections: u64,
     /// The voters, as the node's log names them.
     pub voters: Vec<NodeId>,

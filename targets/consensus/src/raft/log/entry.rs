@@ -41,22 +41,24 @@ pub enum Payload<C> {
         /// The command to execute.
         command: C,
     },
-    /// The first half of a command that a planted bug tears in two: the comparison.
+    /// The comparison of a compare-and-set, which the planted bug `TornCas` logs apart from its
+    /// write.
     Compare {
         /// The session of the client.
         session: u64,
         /// The command's number within the session.
         sequence: u64,
-        /// The whole command.
+        /// The compare-and-set, of which this entry executes only the comparison.
         command: C,
     },
-    /// The second half of a torn command: the write.
+    /// The write of a compare-and-set, which the planted bug `TornCas` logs apart from its
+    /// comparison.
     Set {
         /// The session of the client.
         session: u64,
         /// The command's number within the session.
         sequence: u64,
-        /// The whole command.
+        /// The compare-and-set, of which this entry executes only the write.
         command: C,
     },
 }
@@ -69,6 +71,6 @@ pub struct Position {
     /// The term: first, since a later term makes a log more up to date, whatever its length
     /// (Raft paper section 5.4.1).
     pub term: Term,
-    /// The index.
+    /// The entry's index in the log.
     pub index: Index,
 }

@@ -9,7 +9,7 @@ use crate::replica::node_id::NodeId;
 /// entry that names them is in the log, committed or not (dissertation section 4.1).
 #[derive(Clone, Debug)]
 pub(in crate::raft) struct Members {
-    /// The index of each such entry and the members that it names, in order. Never empty.
+    /// The index and the voters of each log entry that sets the members, in order. Never empty.
     history: Vec<Membership>,
 }
 

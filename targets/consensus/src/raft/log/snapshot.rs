@@ -7,9 +7,9 @@ use super::entry::{Index, Term};
 /// The result of applying a prefix of the log: the machine's state, the sessions and the members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
-    /// The last entry that it contains.
+    /// The index of the last entry that the snapshot covers.
     pub index: Index,
-    /// The term of that entry.
+    /// The term of the last entry that the snapshot covers.
     pub term: Term,
     /// The contents; only the core reads them. As text in hexadecimal digits.
     #[serde(with = "crate::parts::hex")]

@@ -12,21 +12,21 @@ pub enum BackupMessage<C> {
     Copy {
         /// The primary's epoch.
         epoch: u64,
-        /// Which update it was, counted from the very first one.
+        /// The update's sequence number, counted over all epochs.
         number: u64,
-        /// The update that it executed.
+        /// The update that the primary executed.
         update: Update<C>,
     },
     /// The primary's heartbeat.
     Beat {
         /// The primary's epoch.
         epoch: u64,
-        /// The number of its last update.
+        /// The sequence number of the primary's last update.
         last: u64,
     },
     /// A backup misses updates.
     Missing {
-        /// The epoch.
+        /// The backup's epoch.
         epoch: u64,
         /// The number of the first missing update; `None` if the backup needs the whole state.
         first: Option<u64>,
@@ -35,7 +35,7 @@ pub enum BackupMessage<C> {
     State {
         /// The primary's epoch.
         epoch: u64,
-        /// The state.
+        /// The primary's encoded state machine and sessions.
         #[serde(with = "crate::parts::hex")]
         bytes: Vec<u8>,
     },

@@ -21,7 +21,7 @@ pub struct Tag {
 /// A value and its tag.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Cell {
-    /// Which of two values is the later one.
+    /// The value's version. Of two values, the one with the higher tag is the later.
     pub tag: Tag,
     /// The value; `null` if the key was never written.
     pub value: Value,

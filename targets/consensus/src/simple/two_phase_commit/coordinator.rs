@@ -22,7 +22,7 @@ pub(super) struct Open<C> {
     /// The tickets of its updates, in order.
     tickets: Vec<u64>,
     votes: BTreeSet<NodeId>,
-    /// The tick at which it began.
+    /// The tick at which the vote on the transaction began.
     begun: u64,
 }
 
@@ -46,7 +46,8 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
             number: *begun,
             updates: with_sessions(updates, self.ledger.applied() + 1),
         };
-        // The number must not be used again for other updates: a late vote would count for them.
+        // Save the transaction first, so that its number is not reused after a crash: a late vote
+        // would count for other updates.
         outputs.push(Output::Save(TwoPhaseRecord::Prepared(transaction.clone())));
         *open = Some(Open {
             transaction,

@@ -22,7 +22,7 @@ pub enum TwoPhaseRecord<C> {
     Prepared(TwoPhaseTransaction<C>),
     /// The transaction that was prepared has ended.
     Ended {
-        /// Whether it was committed.
+        /// Whether the transaction was committed; otherwise it was aborted.
         commits: bool,
     },
     /// The state in place of all updates that were committed so far.
@@ -32,9 +32,9 @@ pub enum TwoPhaseRecord<C> {
 /// A node's disk.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Logs<C> {
-    /// The highest number that was prepared.
+    /// The number of the latest transaction that was prepared.
     begun: u64,
-    /// The last number that was committed.
+    /// The number of the latest transaction that was committed.
     committed: u64,
     prepared: Option<TwoPhaseTransaction<C>>,
     journal: Journal<C>,

@@ -63,7 +63,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
         };
         outputs.push(Output::Save(TwoPhaseRecord::Ended { commits }));
         if commits {
-            // The coordinator has answered the clients that sent the updates.
+            // A participant drops the replies, since the coordinator has answered the clients.
             self.execute(&transaction);
             self.compact_if_due(outputs);
         }

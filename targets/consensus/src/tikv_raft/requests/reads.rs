@@ -19,7 +19,7 @@ pub(in crate::tikv_raft) struct TikvRead<M: StateMachine> {
     /// The read's id for the crate. It is never reused, even after a restart, since the leader may
     /// still hold the earlier request.
     name: Vec<u8>,
-    /// When the crate is to be asked.
+    /// The tick at which a read index is next requested from the crate `raft`.
     ask_at: u64,
     /// The read may be answered once this entry is applied.
     index: Option<Index>,

@@ -33,8 +33,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         if actions.is_empty() {
             return;
         }
-        // A node that led for only a part of this step has promised more since, and accepts nothing
-        // lower.
+        // Save the proposals only if the node still leads. One that stepped down in this step has
+        // promised a higher ballot, and accepts nothing lower.
         if let Some(office) = self.leadership() {
             let ballot = office.ballot;
             self.save(MultiRecord::Accepted { ballot, actions });
