@@ -46,7 +46,7 @@ pub enum NodeError {
     Stopped {
         /// The node.
         id: NodeId,
-        /// The reason that it gave.
+        /// The reason that the third-party protocol gave for stopping.
         reason: String,
     },
     /// The thread that owns the core is gone without an error: a defect of this program.

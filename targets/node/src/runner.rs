@@ -55,7 +55,7 @@ pub(crate) struct CoreStatus {
     pub(crate) applied: Option<u64>,
 }
 
-/// The thread's state.
+/// The state of the thread that steps the protocol and saves its records.
 pub(crate) struct Runner<R: Servable> {
     pub(crate) core: R,
     pub(crate) log: DurableLog<R::Disk>,

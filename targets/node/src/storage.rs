@@ -35,7 +35,7 @@ pub enum StorageError {
     /// Another process uses the directory.
     #[error("{} is locked: another process runs this node; stop it first", path.display())]
     Locked {
-        /// The lock.
+        /// The lock file that another process holds.
         path: PathBuf,
     },
     /// The directory belongs to another node, or to another protocol.
@@ -44,7 +44,7 @@ pub enum StorageError {
         path.display()
     )]
     Foreign {
-        /// The directory.
+        /// The data directory that has another owner.
         path: PathBuf,
         /// The node or protocol that owns the directory.
         found: String,
@@ -54,7 +54,7 @@ pub enum StorageError {
     /// The file that says whose the directory is cannot be read.
     #[error("{} is damaged: {reason}; {ADVICE}", path.display())]
     Identity {
-        /// The file.
+        /// The damaged identity file.
         path: PathBuf,
         /// A description of the problem.
         reason: String,
@@ -62,19 +62,19 @@ pub enum StorageError {
     /// The directory has a log but no identity file.
     #[error("{} holds a log but no identity.json; {ADVICE}", path.display())]
     NoIdentity {
-        /// The directory.
+        /// The data directory that lacks its identity file.
         path: PathBuf,
     },
     /// There was a log, and it is gone.
     #[error("{} has lost its log; {ADVICE}", path.display())]
     NoLog {
-        /// The directory.
+        /// The data directory that lacks its log.
         path: PathBuf,
     },
     /// The log is damaged where no interrupted write can have damaged it.
     #[error("{} is corrupt at byte {offset}: {reason}; {ADVICE}", path.display())]
     Corrupt {
-        /// The log.
+        /// The corrupt log file.
         path: PathBuf,
         /// The byte offset of the damage.
         offset: usize,

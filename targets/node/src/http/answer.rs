@@ -22,16 +22,16 @@ pub(crate) struct Answer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Progress {
     pub(crate) term: u64,
-    /// See [`Service::applied`](crate::Service::applied).
+    /// How many commands the node had applied; see [`Service::applied`](crate::Service::applied).
     pub(crate) applied: Option<u64>,
 }
 
 /// The outcome of an operation that returned no result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// It certainly has no effect and never will have one.
+    /// The operation certainly has no effect and never will have one.
     Failed,
-    /// It may have taken effect, or may do so later.
+    /// The operation may have taken effect, or may do so later.
     Unknown,
 }
 

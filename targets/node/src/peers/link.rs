@@ -41,8 +41,8 @@ pub(crate) struct Link {
 impl Link {
     /// Runs until it is dropped.
     pub(crate) async fn run(self) {
-        // The pace holds across connections. A proxy in front of a dead peer accepts each one and
-        // then closes it, which would otherwise be tried a thousand times a second.
+        // One retry timer serves all connections. A proxy in front of a dead peer accepts each one
+        // and then closes it, which would otherwise be tried a thousand times a second.
         let mut retry = interval(RETRY);
         retry.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut next = None;
@@ -70,7 +70,8 @@ impl Link {
         }
     }
 
-    /// Feeds the connection until it breaks, or until a challenger replaces it.
+    /// Sends messages and pings over the connection until it breaks. While a ping is unanswered, it
+    /// opens other connections, and returns the first that answers as the replacement.
     async fn feed(&self, mut connection: Connection) -> io::Result<Connection> {
         let mut challengers = Attempts::new();
         let mut silence = SilentSince::default();
@@ -122,6 +123,8 @@ enum LinkStep {
 }
 
 impl SilentSince {
+    /// Decides whether to send a ping, to wait for its pong, or to try another connection because
+    /// the pong is overdue.
     fn tick(&mut self) -> LinkStep {
         match self.asked {
             None => {

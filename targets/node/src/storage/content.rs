@@ -32,7 +32,7 @@ pub(crate) struct Recovered<D> {
     pub(crate) base: Base<D>,
     /// The length of the file's prefix that consists of whole frames.
     pub(crate) valid: usize,
-    /// The damage in any bytes after them, left by an interrupted write.
+    /// The damage in the bytes after the last whole frame, if an interrupted write has left any.
     pub(crate) torn: Option<Damage>,
 }
 

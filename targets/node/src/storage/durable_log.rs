@@ -28,7 +28,8 @@ pub(crate) struct DurableLog<D: Disk> {
     directory: DataDirectory,
     id: NodeId,
     generation: u64,
-    /// The generation that began with this start.
+    /// The number of the log file that was created at this start of the node. It identifies the
+    /// start.
     life: u64,
     file: File,
     /// How many bytes the file began with, and how many it has got since.
@@ -40,7 +41,7 @@ pub(crate) struct DurableLog<D: Disk> {
     disk: D,
     /// The records that wait for the next commit.
     staged: Vec<D::Record>,
-    /// False only with the planted bug `write-without-sync`.
+    /// Whether a commit syncs the file. False only with the planted bug `write-without-sync`.
     pub(crate) syncs: bool,
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct RecordTooLarge {
 pub(crate) enum Damage {
     /// The file ends within the frame.
     Incomplete,
-    /// The mark is not there.
+    /// The bytes do not begin with the four-byte mark of a frame.
     Mark,
     /// The checksum does not fit.
     Checksum,
