@@ -53,7 +53,7 @@ pub fn all() -> Vec<TargetInfo> {
     if cfg!(feature = "tikv-raft") {
         all.push(tikv_raft::info());
     }
-    // Every protocol with a leader can lose it.
+    // Every protocol that has a leader also offers the fault `lose-leader`, on request.
     let led = |info: &&mut TargetInfo| info.faults.contains(&FaultKind::KillLeader);
     for info in all.iter_mut().filter(led) {
         info.beyond.insert(FaultKind::LoseLeader);
@@ -61,7 +61,8 @@ pub fn all() -> Vec<TargetInfo> {
     all
 }
 
-/// Describes a replicated map without any fault or planted bug yet.
+/// The base description of a bundled protocol: a replicated map. Callers add its default faults and
+/// planted bugs.
 fn of(name: &str, summary: &str) -> TargetInfo {
     use testimony_engine::FaultKind::{Lie, WipeDisk};
     TargetInfo {

@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-/// Why there is no such target.
+/// Why a system under test cannot be set up as requested.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum TargetError {
     /// No target has this name.
@@ -51,7 +51,7 @@ pub enum TargetError {
         target: String,
         /// The program that was looked for.
         program: String,
-        /// The package that has it.
+        /// The Debian package that contains the missing program.
         package: String,
     },
     /// The target has no such setting, or not with such a value.

@@ -10,7 +10,8 @@ use testimony_history::Property;
 use crate::bundled::raft;
 use crate::third_party::{etcd, postgres, redis};
 
-/// Isolations, the default first, each with its level if the system promises one.
+/// The isolation settings that a client can request, the default first, each with the level that
+/// the system guarantees for it, if any.
 type Promises = &'static [(&'static str, Option<Level>)];
 
 /// The isolations of a target in a mode, and the level that each promises.
@@ -59,7 +60,8 @@ pub fn settle_isolation(plan: &mut Plan) -> Result<(), PlanError> {
     };
     let (isolation, promised) = match promises(&spec.target, spec.mode.as_deref()) {
         Some(promises) => requested(&spec, promises).map(|(name, level)| (Some(name), level))?,
-        // For a system without a row, no level follows from a requested isolation.
+        // The guarantees of this system are unknown, so its requested isolation implies no level to
+        // check.
         None if spec.isolation().is_some() => (spec.isolation(), None),
         None => (None, named),
     };

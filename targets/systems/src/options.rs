@@ -12,7 +12,7 @@ pub struct TargetOptions {
     pub program: PathBuf,
     /// The mode, of a target that has modes.
     pub mode: Option<String>,
-    /// The mistake to plant, by name.
+    /// The name of the deliberate bug to switch on in a bundled protocol.
     pub bug: Option<String>,
     /// The target's own settings, by name; those absent have their defaults.
     pub settings: BTreeMap<String, String>,

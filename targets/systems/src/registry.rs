@@ -73,7 +73,8 @@ struct System {
     /// Describes the system, whether or not it is installed.
     info: fn() -> TargetInfo,
     choices: HuntChoices,
-    /// How its program is found, and asked for its version. Absent if this program contains it.
+    /// The functions that find the server's executable and read its version. `None` if the server
+    /// is built into Testimony.
     server: Option<(Find, Version)>,
     /// Builds the target. The path is that of the server program, if the user chose one.
     build: fn(TargetOptions, &Demands, Option<&Path>) -> Built,
@@ -113,7 +114,7 @@ pub fn setting_choices(info: &TargetInfo) -> Choices {
 pub fn target_of(plan: &Plan, program: PathBuf) -> Result<Arc<dyn Target>, TargetError> {
     let spec = RunSpec::of(plan);
     let mut settings = spec.target_settings();
-    // The other systems have one isolation, which needs no request.
+    // Only PostgreSQL needs to be told the isolation. The other systems have just one.
     if plan.target == postgres::NAME
         && let Some(isolation) = spec.isolation()
     {

@@ -1,7 +1,7 @@
 //! A system of the user's own: started, called and observed as its scenario says.
 //!
-//! Clients call it over `http` or through a `program`. Keys are given a prefix that no earlier run
-//! used, since the system may remember that one.
+//! Clients call the user's system over `http` or through a `program`. Keys get a prefix that no
+//! earlier run used, since the system may still hold earlier runs' data.
 
 mod address;
 mod conformance;

@@ -13,7 +13,7 @@ use super::status::{self, ServerStatus};
 const RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long one answer may take.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long the effect may take to show.
+/// How long to wait until an accepted admin request shows in the cluster's status.
 const EFFECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// The interval at which the cluster's status is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -59,7 +59,8 @@ async fn snapshot_index(
     status.map(|status| status.view.snapshot).ok_or_else(silent)
 }
 
-/// A snapshot is requested from its node. All else goes to the leader, which the other nodes name.
+/// Sends an admin request to the leader, or a snapshot request to its node. Retries until the
+/// request is accepted or may have arrived.
 async fn ask_until_taken(
     http: &reqwest::Client,
     cluster: &Cluster,

@@ -123,7 +123,8 @@ impl MapClient {
         limits: TimeLimits,
     ) -> Result<(u64, u64), Reply> {
         if self.session.is_none() {
-            // An unused open session does no harm.
+            // The request to open a session may be repeated, because an unused session does no
+            // harm.
             let question = NodeRequest {
                 path: SESSION_PATH,
                 body: &json!({}),

@@ -98,7 +98,7 @@ impl RequestError {
         }
     }
 
-    /// Something was sent, and nothing came back.
+    /// The error for a request that was sent but got no response, so that its outcome is unknown.
     pub(crate) fn not_answered(error: &str) -> Self {
         let error = error.to_owned();
         RequestError {
@@ -108,7 +108,8 @@ impl RequestError {
         }
     }
 
-    /// The answer says that it was done, but not what the result is.
+    /// The error for a successful response whose result cannot be read. Its outcome is unknown, and
+    /// it is not retried.
     pub(crate) fn not_understood(error: &str) -> Self {
         RequestError {
             certainty: Certainty::Unknown,

@@ -10,7 +10,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::connections::{self, Connections, HttpResponse, Silence};
 use super::errors::{Certainty, Next, RequestError};
 
-/// How many answers in a row may name another node; an election can make two nodes name each other.
+/// How many redirects in a row a client follows. During an election, two nodes may redirect to each
+/// other.
 const REDIRECTS_MAX: u32 = 5;
 /// How long to wait before the next node is asked.
 const PAUSE: Duration = Duration::from_millis(25);

@@ -23,7 +23,7 @@ pub(super) struct BundledSettings {
     servers: BTreeMap<String, String>,
     /// How long a client waits for one answer.
     pub(super) attempt: Duration,
-    /// Whether a command that is sent again is executed once.
+    /// Whether the protocol has client sessions, so that it executes a resent command only once.
     pub(super) sessions: bool,
 }
 
@@ -59,7 +59,8 @@ pub fn setting_choices(info: &TargetInfo) -> Choices {
     choices.collect()
 }
 
-/// What a target promises beyond its faults. All bundled protocols but openraft share one storage.
+/// The target's guarantees on disks, clocks and locks. All bundled protocols but openraft share one
+/// storage layer, which survives a strict POSIX disk.
 pub fn promises(info: &TargetInfo) -> Promises {
     let mut promises = Promises::default();
     promises.survives_posix_disk = super::all().iter().any(|bundled| bundled.name == info.name);

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 /// How long a server may take to answer before it counts as silent.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The part of the answer that a lab needs.
+/// The fields of a server's `/status` answer that a lab needs.
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct ServerStatus {
     #[serde(flatten)]

@@ -6,7 +6,8 @@ use testimony_engine::NodeName;
 use testimony_engine::workload::steps::only_reads;
 use testimony_history::{Answer, Call, Ending, Reply, Value};
 
-/// Why a call has no answer. Each system's table says which it is; what no table lists is unknown.
+/// Why a call has no answer, and whether it may have taken effect. An error that a system's table
+/// does not list counts as unknown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum CallError {
     /// The call did not take effect, and never will.
@@ -15,7 +16,7 @@ pub(crate) enum CallError {
     Unknown(String),
 }
 
-/// An answer, and the internals that the system reported with it.
+/// An answer, and the details that the system reported with it, such as a term or a revision.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Answered {
     pub(crate) answer: Answer,

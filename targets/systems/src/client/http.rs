@@ -13,7 +13,7 @@ pub(crate) fn client(connect_timeout: Duration) -> reqwest::Client {
 /// The builder of a client for plain HTTP, which loads no certificates.
 pub(crate) fn plain(connect_timeout: Duration) -> reqwest::ClientBuilder {
     let builder = builder(connect_timeout);
-    // Loading the machine's authorities takes time, and fails in a container that has none.
+    // Loading the machine's root certificates takes time, and fails in a container that has none.
     #[cfg(feature = "https")]
     let builder = builder.tls_certs_only([]);
     builder
@@ -21,7 +21,7 @@ pub(crate) fn plain(connect_timeout: Duration) -> reqwest::ClientBuilder {
 
 /// The builder of a client that may use TLS, and that neither retries nor follows redirects.
 pub(crate) fn builder(connect_timeout: Duration) -> reqwest::ClientBuilder {
-    // An error says that a provider is installed already.
+    // Install the TLS crypto provider. An error only means that one is installed already.
     #[cfg(feature = "https")]
     #[expect(
         deprecated,

@@ -13,16 +13,17 @@ use super::program::session::Session;
 use candidate::{Candidate, shows};
 use proxy::ProxyFault;
 
-/// How many messages of one update are disturbed in turn. In a transaction only the last commits.
+/// A fault is tried at each of an update's first messages, up to this many. In a transaction only
+/// the last message commits.
 const MESSAGES_MAX: u32 = 8;
 
-/// The result of one trial.
+/// The result of one conformance test of a client program.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Finding {
     /// The behaviour expected of an honest program.
     pub claim: &'static str,
-    /// How this program deviated, and in which line.
+    /// How the client program misbehaved, and in which line of its output. `None` if it passed.
     pub lie: Option<String>,
 }
 
@@ -64,7 +65,8 @@ pub(super) async fn examine(
 /// Injects the fault at each message of an update.
 async fn update(candidate: &mut Candidate<'_>, fault: ProxyFault) -> TrialResult {
     for message in 1..=MESSAGES_MAX {
-        // This also lets the program reconnect after the previous fault.
+        // Store a value without faults first, which lets the program reconnect after the previous
+        // fault.
         candidate.store().await?;
         let item = candidate.fresh();
         candidate.proxy.arm(fault, message);
@@ -93,7 +95,8 @@ async fn update(candidate: &mut Candidate<'_>, fault: ProxyFault) -> TrialResult
     Ok(None)
 }
 
-/// The answer to one read arrives after its timeout, just before the process's next read.
+/// Delays the answer to one read beyond its timeout. Checks that the client program invents no
+/// answer, and does not give the late one to the next read.
 async fn late_answer(candidate: &mut Candidate<'_>) -> TrialResult {
     let first_item = candidate.store().await?;
     let second_item = candidate.store().await?;
@@ -109,7 +112,8 @@ async fn late_answer(candidate: &mut Candidate<'_>) -> TrialResult {
     Ok(invented.or_else(|| candidate.mix_up(&second?, first_item)))
 }
 
-/// One process's read waits while another's is answered.
+/// Delays the answer to one process's read while another process reads. Checks that the client
+/// program does not mix up the answers.
 async fn overtaking(candidate: &mut Candidate<'_>) -> TrialResult {
     let first_item = candidate.store().await?;
     let second_item = candidate.store().await?;

@@ -94,7 +94,8 @@ impl Layout<'_> {
         } else {
             None
         };
-        // A later variation overrides the command and the environment of an earlier one.
+        // The settings for the node's role, for the first node and for an upgrade apply in this
+        // order. Later ones override the command and the environment.
         let variations = [role, first, upgrade];
         let mut command = start.command.clone();
         let mut env = start.env.clone();
@@ -192,7 +193,8 @@ impl Layout<'_> {
             }
             "peers" => self.others(this, false),
             "members" => self.others(this, true),
-            // nginx resolves a relative path from its own prefix. Scenarios may say `$PWD/{data}`.
+            // nginx resolves a relative path from its own prefix, so it needs this placeholder.
+            // `{data}` is not made absolute, because scenarios may write `$PWD/{data}`.
             "absolute-data" if let Ok(path) = std::path::absolute(&this.data) => {
                 path.display().to_string()
             }

@@ -100,8 +100,9 @@ fn faults(
     usual.chain(upgrade).chain(claimed)
 }
 
-/// The first workload whose update is described, without the operations that are not. A client
-/// program names its operations only when it runs, so it gets the smallest workload.
+/// The default workload: the first whose update the scenario describes, without the operations that
+/// it does not describe. A client program names its operations only when it runs, so it gets the
+/// smallest workload.
 fn usual_workload(system: &Description) -> WorkloadDraft {
     let has = |name: &str| system.client.is_some() || system.http.get(name).is_some();
     let by_update = [

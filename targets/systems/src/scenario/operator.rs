@@ -83,7 +83,8 @@ impl Membership {
     }
 
     pub(crate) async fn remove(&self, host: &dyn Host) -> Result<(), String> {
-        // A `verify` that always fails would confirm every removal.
+        // First check that `verify` succeeds while the node is a member. One that always fails
+        // would confirm every removal.
         host.run(&self.verify).await?;
         host.run(&self.leave).await?;
         while host.run(&self.verify).await.is_ok() {

@@ -12,7 +12,7 @@ use super::operator::Membership;
 use super::program::protocol;
 use super::question::Question;
 
-/// Enough calls for the rarest operation of a usual mix to be among them.
+/// How many calls are generated to find a sample of each operation, even the rarest of a usual mix.
 const CALLS: usize = 2_000;
 const PROCESS: ProcessId = ProcessId(0);
 

@@ -54,7 +54,8 @@ impl<'a> Question<'a> {
         let mut name = call.f.name();
         match (&call.f, &call.value) {
             (Function::Cas, Some(Value::List(pair))) if pair.len() == 2 => {
-                // Systems disagree about comparing with null: in SQL it never matches.
+                // A compare-and-set from null is sent as `create`, because systems disagree about
+                // comparing with null: in SQL it never matches.
                 match &pair[0] {
                     Value::Null => name = "create",
                     old => arguments.push(("old", old.clone())),
@@ -109,10 +110,11 @@ pub(crate) fn value(json: &Json) -> Value {
     json.as_str().map_or_else(|| to_value(json), text::decode)
 }
 
-/// The answer that `told` gives to a call.
+/// Decodes the JSON `told`, which the user's system returned, into the answer to a call.
 ///
-/// A value of a shape that no workload writes is the client's mistake, and would accuse a correct
-/// system. Offsets, totals and tokens must be named, because drivers return row counts and lengths.
+/// A value of a shape that no workload writes is refused as the client's mistake, since it would
+/// make a correct system look faulty. Offsets, totals and tokens must be named fields, because
+/// drivers also return bare row counts and lengths.
 ///
 /// # Errors
 /// The shape that was expected.

@@ -1,4 +1,5 @@
-//! Carries a description out: starts its client program, sets the cluster up, and makes clients.
+//! The target for a system that a scenario describes: starts its client program, sets the cluster
+//! up, and makes clients.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -36,10 +37,12 @@ pub struct OwnTarget {
     http: reqwest::Client,
     host: OnceLock<Arc<dyn Host>>,
     ports: OnceLock<ExtraPorts>,
-    /// The client programs: one outside, and then one beside each node if the clients are there.
+    /// The running client programs: one in the harness's network, and then one in each node's
+    /// network if clients run beside nodes.
     sessions: OnceLock<Vec<Arc<Session>>>,
     upgraded: Mutex<BTreeSet<NodeName>>,
-    /// Present if the run examines the client program instead of the system.
+    /// The results of the client program's conformance tests. Present only if the run tests that
+    /// program instead of the system.
     findings: Option<OnceLock<Vec<Finding>>>,
 }
 
@@ -267,7 +270,7 @@ impl OwnTarget {
         );
         let http = self.http.clone();
         let system = self.system.clone();
-        // The clients need not wait for the election.
+        // Guess the leader in the background, so that the clients need not wait for an election.
         tokio::spawn(async move {
             if let Some(table) = leader_guess::of(&http, &system, &urls).await {
                 tracing::warn!("faults cannot aim at the leader. This seems to find it:\n{table}");

@@ -1,7 +1,7 @@
 //! The faults and workloads of the three forms of Paxos.
 //!
-//! All three tolerate crashes, any network, and disks that fail; a disk that forgets and a node
-//! that lies are beyond what Paxos promises.
+//! All three forms of Paxos tolerate crashes, any network fault, and disks that fail. A disk that
+//! loses synced data and a node that lies are beyond what Paxos promises.
 
 use std::collections::{BTreeMap, BTreeSet};
 

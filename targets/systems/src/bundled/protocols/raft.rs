@@ -62,7 +62,7 @@ fn profile(bug: Bug) -> RunProfile {
         Bug::StaleAppendTruncates => faults(&[(PauseLeader, 3), (IsolateLeader, 2), (Flapping, 1)]),
         Bug::UnsafeMembership => faults(&[(Membership, 3), (Halves, 3), (IsolateLeader, 2)]),
         Bug::TxnReadOutsideSnapshot | Bug::TxnWriteSkew => transactions(WorkloadKind::Txn),
-        // In a list, a lost update would show as a lost element.
+        // Use registers for this bug, because in a list a lost update would show as a lost element.
         Bug::TxnLostUpdate => transactions(WorkloadKind::RwRegister),
         Bug::TxnStaleRead => readers_at_deposed_leaders(),
         Bug::WatchMissesRemoval => watched_removals(),
@@ -71,8 +71,8 @@ fn profile(bug: Bug) -> RunProfile {
     }
 }
 
-/// A start syncs the log, so the gaps leave time for new writes. The kills are for the simulator,
-/// where every kill is a power loss.
+/// Exposes writes without a sync, by power losses. A node syncs its log when it starts, so the gaps
+/// leave time for new writes. The kills are for the simulator, where every kill is a power loss.
 fn power_losses() -> RunProfile {
     let mut profile = faults(&[(FaultKind::PowerLossAll, 99), (KillAll, 1)]);
     profile.nemesis.duration = Some(SpanRange::millis(100, 400));
@@ -180,7 +180,8 @@ fn readers_at_deposed_leaders() -> RunProfile {
     profile
 }
 
-/// The store compacts its events by itself. The bug shows where it does so at a removal.
+/// Exposes a watch that misses a removal, by removing keys often. The bug shows when the store's
+/// own compaction ends at a removal.
 fn watched_removals() -> RunProfile {
     let mut profile = faults(&[(SlowLinks, 1), (IsolateLeader, 1)]);
     profile.workload.name = Some(WorkloadKind::Watch);

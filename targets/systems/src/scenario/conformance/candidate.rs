@@ -1,4 +1,4 @@
-//! The program under examination, and the plain calls that trials are made of.
+//! The client program under a conformance test, and the calls that the tests make.
 
 use std::time::Duration;
 
@@ -17,7 +17,8 @@ const RECOVERY: Duration = Duration::from_secs(10);
 /// How often a value must be missed before it counts as absent; a replica may lag.
 const LOOKS: u32 = 10;
 
-/// A value, and the key that only it is stored under. Its digits stand out in any message.
+/// A unique test value, from which its key is derived. It has enough digits to be recognised in any
+/// message.
 pub(super) type Item = i64;
 
 pub(super) struct Candidate<'a> {
@@ -93,7 +94,8 @@ impl<'a> Candidate<'a> {
         };
         let has_lists = self.plan.workload.name == WorkloadKind::Txn;
         let verb = if has_lists { Verb::Append } else { Verb::Write };
-        // A single step would go without BEGIN and COMMIT.
+        // A transaction gets two steps, because a client would send a single step without BEGIN and
+        // COMMIT.
         call(self.update.clone(), &[Verb::Read, verb], item, Some(value))
     }
 

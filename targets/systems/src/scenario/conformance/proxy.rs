@@ -13,7 +13,8 @@ use tokio::time::{sleep, timeout};
 
 use crate::scenario::address::{Address, PAUSE};
 
-/// How long a program that answers first may take to send its request afterwards.
+/// How long to wait for the client program's request to the node. A faulty program may report its
+/// result before it sends one.
 const SEND_PATIENCE: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -111,8 +111,8 @@ fn read(
         Some(told) if done => told?,
         _ => Value::Null,
     };
-    // Many servers return an empty text for an absent key, and no workload writes one. A scenario
-    // that says how an absent key is answered means something else by it.
+    // Read an empty text as an absent key: many servers answer so, and no workload writes one. This
+    // does not apply if the scenario defines another answer for absent keys.
     let is_nothing = operation.absent.any.is_empty() && value == Value::str("");
     let value = if is_nothing { Value::Null } else { value };
     match value {
@@ -129,7 +129,7 @@ fn cas_answer(operation: &Operation, meaning: Meaning, heard: &Heard) -> Answer 
     let actual = match meaning {
         Meaning::Ok => None,
         Meaning::Absent => Some(Value::Null),
-        // The actual value is helpful but optional.
+        // After a failed compare-and-set, record the key's actual value if the response has it.
         _ => operation
             .actual
             .as_ref()
@@ -152,7 +152,7 @@ fn required_value(place: &Place, heard: &Heard) -> Result<Value, String> {
     }
 }
 
-/// Whether it is a JSON object, or the text of one. No workload writes any.
+/// Whether the value is a JSON object, or a string that holds one. No workload writes either.
 fn is_object(json: &Json) -> bool {
     let is_one = |text: &str| {
         text.starts_with('{') && serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok()

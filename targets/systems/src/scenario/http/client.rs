@@ -18,7 +18,7 @@ use crate::scenario::address::PAUSE;
 use crate::scenario::layout::Variables;
 use crate::scenario::question::Question;
 
-/// How many answers in a row may name another node.
+/// How many redirects in a row a client follows.
 const REDIRECTS_MAX: u32 = 5;
 
 /// An HTTP client with one call at a time. It retries only requests that were certainly not
@@ -143,7 +143,8 @@ impl OwnClient {
         let mut asked = self.http.request(method, format!("{url}{}", request.path));
         if let Some(body) = &request.body {
             asked = asked.body(body.clone());
-            // The user's headers are added to this one, not put in its place.
+            // Set the default content type only if the scenario sets none, so that the request does
+            // not get two.
             if request.operation.content_type().is_none() {
                 asked = asked.header(CONTENT_TYPE, request.content_type);
             }
@@ -151,7 +152,8 @@ impl OwnClient {
         let written = &request.operation.headers;
         asked = match headers(written, "http", &self.variables.secrets) {
             Ok(headers) => asked.headers(headers),
-            // A target without a plan has no secrets, and its headers were not checked.
+            // Pass the headers on as written. Only a target without a plan gets here: it has no
+            // secrets, and its headers were not validated.
             Err(_) => written
                 .iter()
                 .fold(asked, |builder, (name, value)| builder.header(name, value)),
@@ -186,7 +188,8 @@ impl OwnClient {
     }
 
     fn reply(&self, attempts: u32, at: usize, ending: Ending, heard: Option<Heard>) -> Reply {
-        // `status-503` alone does not say that the nodes have no quorum; the body does.
+        // Record an excerpt of an error response's body. `status-503` alone would not tell, say,
+        // that the nodes have no quorum.
         let refusal = if matches!(ending, Ending::Ok(_)) {
             None
         } else {

@@ -42,7 +42,8 @@ pub(super) fn decoded(mut heard: Heard, operation: &Operation, system: &Descript
         let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
         match (place, text) {
             (Place::Body, Some(text)) => heard.json = Some(text.into()),
-            // The text of an object is never taken for a value.
+            // Replace an invalid body by `{}`, which is never accepted as a value, so that the
+            // answer counts as not understood.
             (Place::Body, None) => heard.json = Some("{}".into()),
             (Place::Pointer(pointer), text) => {
                 let slot = heard

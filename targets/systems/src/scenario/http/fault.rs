@@ -1,4 +1,4 @@
-//! Sends the requests of declared faults.
+//! Sends the HTTP requests that inject, verify and heal a scenario's own faults.
 
 use std::collections::BTreeMap;
 

@@ -16,7 +16,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// The guess needs three nodes, because of two that differ either could be the leader.
 const NODES_MIN: usize = 3;
 
-/// The lines for the scenario, if the nodes at these addresses show a leader.
+/// Polls the nodes' status, and returns a `[system.leader]` table for the scenario if one field
+/// singles out a leader.
 pub(crate) async fn of(
     http: &reqwest::Client,
     system: &Description,

@@ -13,7 +13,8 @@ use super::session::{AnswerLine, Session};
 use crate::client::errors::{CallError, reply};
 use crate::scenario::address::{Address, PAUSE};
 
-/// Repeats a call only after `elsewhere`, which says that it was not applied.
+/// Makes one process's calls through the user's client program. It retries a call only after the
+/// answer `elsewhere`, which says that it was not applied.
 pub(crate) struct ProgramClient {
     pub(crate) session: Arc<Session>,
     pub(crate) process: ProcessId,

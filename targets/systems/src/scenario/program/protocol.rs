@@ -12,7 +12,7 @@ use crate::scenario::question::{self, Question, excerpt};
 
 const VERSION: u32 = 1;
 
-/// The request that a line made.
+/// The kind of request that was sent to the client program, which decides how its answer is read.
 #[derive(Debug)]
 pub(crate) enum Asked {
     Init,
@@ -34,7 +34,8 @@ pub(crate) enum Outcome {
     Unknown(String),
 }
 
-/// One line of the program. A misspelt `value` must not pass for an absent one.
+/// One answer line of the client program. Unknown fields are refused, so that a misspelt `value`
+/// does not pass for an absent one.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Line {

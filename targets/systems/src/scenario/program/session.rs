@@ -40,11 +40,13 @@ pub(crate) struct Session {
 #[derive(Default)]
 struct Calls {
     next_id: u64,
-    /// A call stays here after its timeout, so that a late answer differs from an invented one.
+    /// The unanswered requests, by id. One stays here after its timeout, so that a late answer can
+    /// be told from an answer to no request.
     open: BTreeMap<u64, (Asked, oneshot::Sender<AnswerLine>)>,
     /// The latest call of each operation on each node, and when it was sent.
     latest: BTreeMap<(NodeName, String), SentCall>,
-    /// When the first request after the program's last line was sent.
+    /// Since when the client program has been silent: the time of the first request after its last
+    /// answer.
     silent_since: Option<Instant>,
 }
 
@@ -265,7 +267,8 @@ impl Session {
                 format!("no call has id {id}")
             });
         };
-        // A call with a malformed answer stays open, so that `close` cannot miss the breach.
+        // Decode the answer before removing its call. After a malformed answer the call stays open,
+        // so that `close` waits and sees the protocol error.
         let outcome = line.outcome(asked, self.workload)?;
         let text = text.to_owned();
         if let Some((_, caller)) = calls.open.remove(&id) {
