@@ -13,7 +13,7 @@ pub use draws::{cases, cluster_seeds, histories, history_seeds, seeds};
 
 const MAY_SKIP: &str = "TESTIMONY_MAY_SKIP";
 const MUST_HAVE: &str = "TESTIMONY_MUST_HAVE";
-/// Names a folder of histories that other tools recorded.
+/// The environment variable that names a folder of histories recorded by other tools.
 const HISTORIES: &str = "TESTIMONY_HISTORIES";
 
 /// Everything whose absence can skip a test.

@@ -97,7 +97,7 @@ enum Chore {
     /// Each starts from an empty target folder, so this takes up to 45 minutes on two cores. Run
     /// nothing else meanwhile.
     BuildCost {
-        /// The commit to compare with. Only against the default, release 0.1.2, do limits apply.
+        /// The commit to compare with. Only against the default, release 0.1.3, do limits apply.
         #[arg(long, default_value = build_cost::BASELINE, value_name = "COMMIT")]
         against: String,
     },

@@ -11,7 +11,7 @@ const BATCH: u64 = 500_000;
 /// Histories that the cross-check makes of one seed; see `checker/tests/claims/cross_check.rs`.
 const HISTORIES_EACH: u64 = 16;
 
-/// What to run, and where to begin.
+/// The settings of `cargo xtask soak`: how many random cases to run, and from which seed.
 pub(crate) struct Soak {
     pub(crate) histories: u64,
     pub(crate) from: u64,
@@ -24,7 +24,7 @@ impl Soak {
     /// oracle on random histories and their relaxations, batch by batch, and run randomly
     /// scheduled Raft clusters.
     pub(crate) fn run(&self) -> Result<()> {
-        // A run that resumes has passed this part.
+        // Skip the libraries' tests when resuming with `--from`, since they have passed already.
         if self.from == 0 {
             let times = [("TESTIMONY_TIMES", self.times.to_string())];
             test(&["--tests"], &times)?;

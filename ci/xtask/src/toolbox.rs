@@ -62,7 +62,7 @@ pub(crate) fn program_with(arguments: &[&str]) -> Result<PathBuf> {
 
 /// The exit code and the standard output of a program.
 pub(crate) struct Answer {
-    /// `None` if a signal ended it.
+    /// The program's exit code. `None` if a signal ended it.
     pub(crate) code: Option<i32>,
     pub(crate) stdout: String,
 }

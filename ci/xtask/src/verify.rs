@@ -11,17 +11,18 @@ use crate::toolbox::{self, cargo};
 /// Lints all code but that of the features `https` and `systems`.
 const LINTS: &str = "clippy --workspace --all-targets --locked \
     --features=slow-tests,porcupine,testimony-consensus/tikv-raft -- -D warnings";
-/// The README's second command.
+/// The arguments of cargo for the default tests, as the README gives them.
 const TESTS: &str = "test --workspace --locked";
-/// The protocol that others wrote is behind a feature.
+/// The arguments of cargo for the tests of TiKV's Raft, which is behind a feature.
 const TIKV_TESTS: &str = "test --locked --lib --package=testimony-consensus --all-features tikv";
-/// The slow tests are built as the README's first command builds. The other tests of their programs
-/// run again, and one of those shows that an optimised simulator writes the same bytes.
+/// The arguments of cargo for the slow tests, which use the README's release build. The other tests
+/// in the same binaries run again, and one of them shows that an optimised simulator writes the
+/// same bytes.
 const SLOW_TESTS: &str = "test --release --workspace --locked --no-fail-fast --features=slow-tests";
 const OF_LIBRARIES: &str = "--test=claims --test=engine --test=lab";
 const OF_COMMANDS: &str = "--test=cli";
-/// How many times their default number of cases the optimised tests of the libraries draw. Each
-/// case of the commands starts the program, so those keep their number.
+/// The factor on the number of random cases in the libraries' optimised tests. The tests of the
+/// commands keep their number, since each case starts the program.
 const TIMES: u32 = 3;
 
 /// Many tests wait for their clusters, so more of them run at once than there are cores.
@@ -32,7 +33,8 @@ const THREADS_PER_CORE: usize = 2;
 /// The slow tests of the commands come first, because they leave the cores idle for much of their
 /// time. All other builds use that time.
 pub(crate) fn run() -> Result<()> {
-    // It is silent, because the command that needs this build reports its errors again.
+    // Build the default tests in the background, silently: running them later reports any errors
+    // again.
     let quick_build = Background::start(&format!("{TESTS} --no-run"), Stdio::null())?;
     cargo(&["fmt", "--all", "--check"], &[])?;
     layers::check()?;
@@ -71,8 +73,9 @@ fn words(arguments: &str) -> Vec<&str> {
     arguments.split_whitespace().collect()
 }
 
-/// Code that only slow tests use is unused without their feature, which the lints cannot see. Cargo
-/// repeats the warnings of a finished build, so this costs no second pass of clippy.
+/// Fails if building `tests` gives warnings. Code that only slow tests use is unused without their
+/// feature, which the lints cannot see. Cargo repeats the warnings of a finished build, so this
+/// needs no second pass of clippy.
 fn no_warnings(tests: &str) -> Result<()> {
     let arguments = [&words(tests)[..], &["--no-run", "--quiet", "--color=never"]].concat();
     let output = toolbox::command(toolbox::cargo_program())
@@ -84,7 +87,8 @@ fn no_warnings(tests: &str) -> Result<()> {
     Ok(())
 }
 
-/// A cargo that uses the cores while tests wait for their clusters. It ends when this is dropped.
+/// A cargo process at low priority, which uses the cores while tests wait for their clusters. It is
+/// killed on drop.
 struct Background {
     child: Child,
     arguments: String,
@@ -115,7 +119,7 @@ impl Background {
 
 impl Drop for Background {
     fn drop(&mut self) {
-        // Both fail only if the build has ended already.
+        // Errors are ignored: `kill` and `wait` fail only if cargo has already ended.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

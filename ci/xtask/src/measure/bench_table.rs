@@ -15,7 +15,8 @@ const INTRODUCTION: &str = "# All rows of the benchmark
 [the names and columns](../docs/benchmarks.md#the-library).
 ";
 
-/// The rows that the manual shows: every model, and the worst results against the peer.
+/// The benchmark rows that the manual shows: every model, and the worst results against the peer
+/// checker.
 const SHOWN: [&str; 15] = [
     "register/5000/5p/0u/legal",
     "register/5000/10p/0u/stale",
@@ -34,7 +35,8 @@ const SHOWN: [&str; 15] = [
     "recorded/porcupine-etcd",
 ];
 
-/// How many cells of the grid are shown: those with the lowest ratios.
+/// How many cases of the benchmark's grid the manual shows: those where we do worst against the
+/// other checker.
 const WORST_CELLS: usize = 5;
 
 /// Runs the benchmark, and replaces the file of all rows and the manual's excerpt.
@@ -71,13 +73,14 @@ fn excerpt(tables: &str) -> String {
     format!("{head}\n{shown}\n\n{}", grid(&head, &cells))
 }
 
-/// How many cells each checker decides, the median ratio, and the worst cells.
+/// Summarises the benchmark's grid of cases: how many each checker decides, the median ratio of
+/// their speeds, and the worst cases.
 fn grid(head: &str, cells: &[&str]) -> String {
     let number = |row: &str, column: &str| -> Option<f64> {
         let place = head.split('|').position(|name| name.trim() == column)?;
         row.split('|').nth(place)?.trim().parse().ok()
     };
-    // A cell that only the peer decides has no ratio, and is the worst of all.
+    // A case that only the other checker decides has no ratio, and sorts as the worst.
     let ratio = |row: &str| number(row, "ratio").unwrap_or(0.0);
     let ours = cells.iter().filter_map(|row| number(row, "ns/op")).count();
     let mut compared = cells.to_vec();

@@ -11,14 +11,14 @@ use tempfile::TempDir;
 
 use crate::toolbox::{self, print, say};
 
-/// Release 0.1.3.
+/// The commit against which build costs are limited: release 0.1.3.
 pub(crate) const BASELINE: &str = "e33c78f6";
 
 /// The arguments of cargo in the README's two commands.
 const BUILD: &str = "build --release";
 const TEST: &str = "test --workspace --no-fail-fast";
-/// The most that each may take, as a share of its processor time at [`BASELINE`], for all later
-/// changes together.
+/// The most CPU time that the build and the tests may take, as a multiple of their time at
+/// [`BASELINE`].
 const BUILD_RATIO_MAX: f64 = 1.2;
 const TEST_RATIO_MAX: f64 = 1.2;
 
@@ -95,7 +95,8 @@ fn hash_of(commit: &str) -> Result<String> {
     Ok(hash.trim().to_owned())
 }
 
-/// The tests of the baseline take longest, so a commit's are measured once with each compiler.
+/// The cost of an earlier commit's tests. Measuring takes long, so it is cached for each commit and
+/// compiler.
 fn tests_of_commit(sources: &Path, hash: &str) -> Result<Cost> {
     let compiler = toolbox::stdout_of("rustc", &["--version"])?;
     let version = compiler.split(' ').nth(1).unwrap_or_default();
@@ -122,7 +123,8 @@ fn clone_of(hash: &str) -> Result<TempDir> {
     Ok(clone)
 }
 
-/// The working tree is copied, so that its tests find no more around them than the other's do.
+/// Copies the working tree into a fresh clone, so that it is measured under the same conditions as
+/// the earlier commit.
 fn copy_of_working_tree() -> Result<TempDir> {
     let clone = empty_clone()?;
     let tree = format!("--work-tree={}", toolbox::root().display());
@@ -146,8 +148,8 @@ fn git_in(folder: &Path, arguments: &[&str]) -> Result<String> {
     toolbox::stdout_of("git", &[&["-C", &folder], arguments].concat())
 }
 
-/// Runs cargo from an empty target folder. A shell knows the processor time of its children
-/// on every system.
+/// Runs cargo from an empty target folder, and measures its CPU time with the shell's `times`,
+/// which works on every system.
 fn cost_of(sources: &Path, arguments: &str) -> Result<Cost> {
     let target = sources.join("target");
     if target.exists() {

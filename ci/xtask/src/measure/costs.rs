@@ -13,7 +13,7 @@ use crate::toolbox;
 
 const FILE: &str = "targets/consensus/docs/costs.md";
 const NODES: [u64; 2] = [3, 9];
-/// Protocols, and what kills the node that matters most: the leader, where there is one.
+/// Each measured protocol, with the fault that kills its leader, or any node if it has no leader.
 const PROTOCOLS: [(&str, &str); 4] = [
     ("raft", "kill-leader"),
     ("multi-paxos", "kill-leader"),

@@ -30,14 +30,16 @@ const CORRECT: [&str; 7] = [
     "two-phase-commit",
     "single",
 ];
-/// The columns of a correct protocol, and the fields of a hunt's JSON that each adds up.
+/// The table's columns for a protocol without bugs, each with the fields of a hunt's JSON that it
+/// sums.
 const COUNTS: [(&str, &[&str]); 4] = [
     ("runs of the hunt", &["runs"]),
     ("strikes", &["strikes"]),
     ("with a finding", &["violations"]),
     ("broken or undecided", &["broken", "undecided"]),
 ];
-/// Only a power loss shows this bug on real servers. It stands for the hunts in real time.
+/// The planted bug that is hunted in real time, as a sample of such hunts. On real servers only a
+/// power loss shows it.
 const NEEDS_POWER_LOSS: &str = "write-without-sync";
 const REAL_TIME_LAB: &str = "netns";
 /// The distance between the first seeds of two hunts for one bug. No hunt uses that many seeds.
@@ -53,9 +55,9 @@ struct Column {
     lab: &'static str,
     /// The most hunts for one bug, each from another first seed.
     starts: u64,
-    /// No further start is made once this many have found the bug.
+    /// No further hunt is started once this many have found the bug.
     enough: u64,
-    /// The seconds that a start may take.
+    /// The time limit of one hunt, in seconds.
     limit: f64,
     /// The runs of one batch. The limit of time is checked between batches.
     runs: u64,
@@ -126,7 +128,8 @@ enum Part {
     Known,
 }
 
-/// A cell of a planted bug, or the row of a correct protocol. Each is measured on one core.
+/// One unit of work, which runs on one core: a planted bug's table cell, or a correct protocol's
+/// row.
 enum Measurement {
     Bug(&'static Column, String),
     Correct(&'static str),
@@ -283,6 +286,8 @@ impl Hunts {
         Ok(())
     }
 
+    /// The value that the documentation's table already has in this cell, to resume from. Empty
+    /// with `--anew`.
     fn known(&self, row: &str, column: &str) -> Result<String> {
         if self.anew {
             Ok(String::new())
@@ -293,9 +298,9 @@ impl Hunts {
 }
 
 impl Column {
-    /// How many seconds free cores need to find the bug from this seed on, if that is within the
-    /// limit. It follows from the processor time, so that other load does not change it. Runs in
-    /// real time mostly wait, so for them the clock counts.
+    /// The seconds that a hunt from `seed` needs to find the bug, if that is within the limit. They
+    /// are derived from CPU time, so that other load does not matter. Runs in real time mostly
+    /// wait, so they use the wall clock.
     fn time_to_find(&self, program: &Path, lab: &str, bug: &str, seed: u64) -> Result<Option<f64>> {
         let mut seconds = 0.0;
         let mut runs = 0;
@@ -348,7 +353,8 @@ fn set(row: &str, column: &str, value: &str) -> Result<()> {
     region::set_cell(FILE, row, column, value)
 }
 
-/// A bug's cell: how many starts found it in time, and how long the slowest of those took.
+/// A bug's table cell: how many hunts were made, how many found it in time, and how long the
+/// slowest of those took.
 #[derive(Debug, Default, PartialEq)]
 struct Starts {
     found: u64,

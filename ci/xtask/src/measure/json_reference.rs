@@ -71,7 +71,7 @@ impl Listed {
                 match inner {
                     Some(inner) if inner.heading.is_empty() => rows += &inner.rows(all)?,
                     Some(inner) => writeln!(rows, "| … | | The fields of {}. |", inner.link())?,
-                    // Which fields these have depends on the command.
+                    // Skip these flattened types, whose fields depend on the command.
                     None if ["T", "Report"].contains(&shape.name.as_str()) => {}
                     None => bail!("list {} in json_reference.txt", shape.name),
                 }

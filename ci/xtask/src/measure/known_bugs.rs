@@ -59,7 +59,7 @@ enum Role {
 }
 
 impl KnownBugs {
-    /// Every hunt of the table, one after the other.
+    /// The options for running every hunt of the table, one at a time.
     pub(super) fn all(again: bool) -> Self {
         KnownBugs {
             side_by_side: 1,
@@ -88,7 +88,8 @@ impl KnownBugs {
         let cache = cache.unwrap_or_else(|| toolbox::root().join("target/known-bugs"));
         let cache = path::absolute(cache)?;
         let mut goals = Vec::from_iter(systems.iter().flat_map(|system| self.goals(system)));
-        // Whether the last start is needed depends on the earlier ones.
+        // Run the attempts in order, since the earlier ones decide whether a version's last attempt
+        // is needed.
         goals.sort_by_key(|goal| goal.start);
         if self.check {
             return check(&Hunter::new(cache)?, &goals);
@@ -118,7 +119,7 @@ impl KnownBugs {
     }
 
     /// The hunts to make for a system. One hunt looks for all bugs of its version. A version's
-    /// first start also serves as the control of a fix, and as the hunt for new bugs.
+    /// first attempt also serves to check that a fix works, and to look for new bugs.
     fn goals<'a>(&self, system: &'a System) -> Vec<Goal<'a>> {
         let has_role = |role| self.only.is_empty() || self.only.contains(&role);
         let is_chosen = |bug: &&Bug| self.chooses(&system.name) || self.chooses(&bug.name);

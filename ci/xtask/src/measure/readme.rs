@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use super::region;
 use crate::toolbox;
 
-/// A simulated run, so the output is the same on every machine.
+/// The arguments of the example run. It is simulated, so its output is the same on every machine.
 const RUN: &str = "run --lab sim --bug stale-leader-read --time 5s --seed 1";
 const PICTURE: &str = "docs/start/violation.svg";
 const PAGE: &str = "docs/start/report.md";

@@ -53,7 +53,7 @@ impl Shrinking {
 
     fn measure(&self, program: &Path, target: &str, bug: &str) -> Result<String> {
         let folder = toolbox::root().join("target").join("shrinking").join(bug);
-        // What an earlier measurement has shrunk must not be resumed.
+        // Delete earlier results, or `shrink` would resume from them.
         let _ = fs::remove_dir_all(&folder);
         let [red, small] = ["red", "small"].map(|name| folder.join(name).display().to_string());
         let seeds = format!("0..{}", self.seeds);
@@ -75,7 +75,7 @@ impl Shrinking {
             let words = ["--within", &within, "--jobs", "1", "--out", &small];
             toolbox::timed_output(program, &[&["shrink", &red], &words[..]].concat(), &[])?;
             seconds += turn;
-            // A turn that finds no smaller plan may record no run.
+            // A call of `shrink` that finds no smaller plan may record no run.
             after = injections(&format!("{small}/latest")).unwrap_or(after);
             if after <= INJECTIONS_MAX {
                 break;

@@ -22,7 +22,8 @@ const PAGE: &str = "checker/docs/benchmarks.md";
 const HEAD: &str = "| history | operations | verdict | time | CPU | memory |\n\
                     |---|--:|---|--:|--:|--:|";
 
-/// A history is checked this often, unless its runs have taken [`ENOUGH`]. The fastest one counts.
+/// How often each history is checked, unless the checks have already taken [`ENOUGH`]. The fastest
+/// one counts.
 const RUNS: usize = 3;
 const ENOUGH: Duration = Duration::from_secs(5);
 
@@ -101,7 +102,7 @@ const SERIES: &[Series] = &[
     series("appends", stores::text, &[1_000]),
 ];
 
-/// One run of the program.
+/// The measurements of one `testimony check`.
 struct TimedCheck {
     code: Option<i32>,
     time: Duration,

@@ -16,7 +16,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use super::imports::Segments;
 use super::modules::Modules;
 
-/// An import, seen as an arrow between two children of the module where the two paths part.
+/// An import, as an edge between the two sibling modules that contain the importer and the imported
+/// item.
 struct Arrow {
     from: Segments,
     to: Segments,
@@ -24,7 +25,8 @@ struct Arrow {
     place: String,
 }
 
-/// Names every import that breaks a rule, and every mistake in the declaration.
+/// Lists each import that breaks a crate's layering, and each mistake in its declared layers
+/// (`floors`).
 pub(super) fn findings(manifest: &str, floors: &[Vec<String>], modules: &Modules) -> Vec<String> {
     let mut findings = misdeclared(manifest, floors, modules);
     let (top, deeper): (Vec<_>, Vec<_>) = arrows(modules)
@@ -69,7 +71,8 @@ fn misdeclared(manifest: &str, floors: &[Vec<String>], modules: &Modules) -> Vec
     findings
 }
 
-/// The first arrow from each module to each target.
+/// The crate's internal imports as edges between sibling modules. Each module gives at most one
+/// edge to each target.
 fn arrows(modules: &Modules) -> Vec<Arrow> {
     let mut arrows = Vec::new();
     for module in &modules.0 {
@@ -97,7 +100,8 @@ fn arrows(modules: &Modules) -> Vec<Arrow> {
     arrows
 }
 
-/// One circle for each pair of sibling folders that reach each other, also by way of files.
+/// Reports an import cycle for each pair of sibling folders that reach each other, directly or
+/// through other files.
 fn circles(arrows: &[Arrow], modules: &Modules) -> Vec<String> {
     let mut folders: BTreeSet<&Segments> = arrows.iter().map(|arrow| &arrow.from).collect();
     folders.retain(|path| modules.is_folder(path));

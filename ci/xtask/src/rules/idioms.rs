@@ -18,7 +18,7 @@ enum Idiom {
 
 struct IdiomLimit {
     idiom: Idiom,
-    /// How often the workspace has it. This number may only fall.
+    /// How often the idiom occurs in the workspace. This number may only fall.
     count: usize,
     name: &'static str,
     advice: &'static str,

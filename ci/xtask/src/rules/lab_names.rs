@@ -1,5 +1,5 @@
-//! Checks that code asks a lab's row and never its name, so that a new lab is one row and one
-//! folder.
+//! Checks that code looks up a lab's properties in the table of labs and never branches on its
+//! name, so that a new lab needs only one row and one folder.
 //!
 //! Outside the table and the lab's own folder, code may choose a lab (`LabKind::Sim`). It may not
 //! spell the name, use a constant for it, or compare with a variant. Test code is exempt.
@@ -41,7 +41,7 @@ pub(super) fn names(table: &str) -> Result<Vec<String>> {
     Ok(names.map(str::to_owned).collect())
 }
 
-/// Every place in one source file that breaks the rule.
+/// Each place in one source file that spells a lab's name or compares with its variant.
 pub(super) fn findings(file: &Path, text: &str, names: &[String]) -> Result<Vec<String>> {
     let module = file.with_extension("");
     let is_in = |place: &str| module.starts_with(Path::new(place).with_extension(""));
@@ -81,7 +81,8 @@ fn named_at(words: &[Word], at: usize) -> Option<String> {
     match word {
         "VIRTUAL" => Some(word.to_lowercase()),
         "LAB" if before.ends_with("::") => Some(words.get(at.checked_sub(3)?)?.text.clone()),
-        // Every event of a history has a `process` too.
+        // `"process"` is also a field of history events, so it names a lab only shortly after the
+        // word "lab".
         "\"process\"" if !before.to_lowercase().replace("label", "").contains("lab") => None,
         _ => unquoted(word).map(str::to_owned),
     }

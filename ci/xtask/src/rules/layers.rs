@@ -56,7 +56,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
 /// This example shows what a user can do from outside, so no crate of ours may depend on it.
 const EXAMPLE: &str = "own-protocol";
 
-/// The one edge that even a test may not have.
+/// The one dependency between crates that is forbidden even as a dev-dependency.
 const FORBIDDEN_IN_TESTS: (&str, &str) = ("testimony-engine", "testimony-checker");
 
 /// Fail, naming every edge that the design does not allow.

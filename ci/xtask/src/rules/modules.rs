@@ -16,7 +16,7 @@ pub(super) struct Module {
     /// The module's path, which begins with `crate`.
     pub(super) path: Segments,
     pub(super) file: PathBuf,
-    /// Whether it stands between braces in its parent's file.
+    /// Whether the module is declared inline, between braces in its parent's file.
     pub(super) inline: bool,
     pub(super) imports: Imports,
 }
@@ -26,7 +26,8 @@ pub(super) struct Modules(pub(super) Vec<Module>);
 /// Gives the text of a file, if the file exists.
 type Files<'a> = &'a dyn Fn(&Path) -> Option<String>;
 
-/// Says whether a name that this module imports is followed to where it is defined.
+/// Decides, for a module's path, whether the names that it imports are followed to their
+/// definitions.
 type Follow<'a> = &'a dyn Fn(&[String]) -> bool;
 
 impl Modules {
@@ -56,7 +57,8 @@ impl Modules {
         Ok(modules)
     }
 
-    /// Returns whether the file exists. The files of its child modules are in `folder`.
+    /// Parses the module in `file`, and its child modules in `folder`. Returns whether the file
+    /// exists.
     fn add_file(
         &mut self,
         path: &[String],

@@ -19,7 +19,8 @@ pub(super) fn shared(
 ) -> Result<Vec<String>> {
     let mut places: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let mut seen = BTreeSet::new();
-    // A second file for the same module takes the place of the first on another platform.
+    // Read only the first file of each module, since further ones are its variants for other
+    // platforms.
     for module in modules
         .0
         .iter()

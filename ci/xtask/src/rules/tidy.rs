@@ -81,7 +81,8 @@ fn full_folders(files: &[String]) -> Vec<String> {
         .collect()
 }
 
-/// The checker's engines know no object: only `objects` names a variant of the history's `Model`.
+/// Lists the places in the checker that name a variant of the history's `Model` outside of
+/// `objects`. The searches must not know specific objects.
 fn named_kinds(checker: &Modules) -> Vec<String> {
     let is_variant =
         |name: &str| name.starts_with(char::is_uppercase) && name.contains(char::is_lowercase);
@@ -165,7 +166,8 @@ fn judge_lines(name: &str, text: &str) -> Vec<String> {
     findings
 }
 
-/// Lines before the tests. A bare `mod tests;` may stand at the top, and ends nothing.
+/// The number of lines before the inline test module. A bare `mod tests;` may stand at the top, and
+/// is ignored.
 fn body_lines(file: &syn::File, text: &str) -> usize {
     let is_tests = |item: &&syn::Item| match item {
         syn::Item::Mod(module) => module.ident == "tests" && module.content.is_some(),

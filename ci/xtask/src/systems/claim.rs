@@ -1,4 +1,4 @@
-//! Measures what a row claims of the virtual lab: that a run repeats, is fast, or finds a race.
+//! Measures a claim about the virtual lab: that a run is repeatable, is fast, or finds a race.
 
 use std::num::NonZeroU64;
 use std::path::{self, Path, PathBuf};
@@ -180,7 +180,7 @@ fn while_cores_are_busy<T>(work: impl FnOnce() -> T) -> T {
         let _stop = Stop(&is_done);
         for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
             scope.spawn(|| {
-                // On Linux, which the virtual lab needs, this changes only the calling thread.
+                // On Linux, which the virtual lab needs, `nice` affects only the calling thread.
                 let _ = rustix::process::nice(BUSY_NICE);
                 while !is_done.load(Ordering::Relaxed) {
                     hint::spin_loop();

@@ -1,4 +1,4 @@
-//! Reads from a run folder what the tables ask about.
+//! Reads from a run's folder the facts that the tables of `ci/systems` make claims about.
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};

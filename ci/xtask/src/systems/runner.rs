@@ -16,16 +16,16 @@ pub(super) struct Runner {
 
 /// A command that has ended.
 pub(super) struct Ended {
-    /// `None` if a signal ended it.
+    /// The command's exit code. `None` if a signal ended it.
     pub(super) code: Option<i32>,
-    /// What it wrote to stdout and stderr.
+    /// What the command wrote to stdout and stderr.
     pub(super) log: String,
     /// The processor time of the command and all that it waited for.
     pub(super) cpu_seconds: f64,
 }
 
 impl Runner {
-    /// A program without a folder is looked up in `PATH`.
+    /// A runner for this `testimony` binary. A bare name is looked up in `PATH`.
     pub(super) fn new(program: &Path) -> Result<Self> {
         // A recipe runs in its own folder, so it needs an absolute path.
         let program = match program.components().count() {

@@ -1,7 +1,7 @@
 //! Measures how many bugs a hunt finds that played no part in its tuning.
 //!
-//! Such bugs stay out of the repository. `TESTIMONY` names a binary into which they were patched,
-//! and in which `UNSEEN_BUG` switches one on.
+//! The held-out bugs are not in the repository. `TESTIMONY` names a binary into which they were
+//! patched, and in which `UNSEEN_BUG` switches one on.
 
 use std::path::Path;
 
@@ -17,7 +17,8 @@ const FIRST_SEED: u64 = 1_000;
 const BATCH: u64 = 40;
 
 impl Hunts {
-    /// Each line of the `list` has a value of `UNSEEN_BUG` and a target. The file names the row.
+    /// Hunts each held-out bug in `list`, and writes how many were found into the row named after
+    /// that file. Each line has a value of `UNSEEN_BUG` and a target.
     pub(super) fn unseen(&self, program: &Path, list: &Path) -> Result<()> {
         let text = std::fs::read_to_string(list).with_context(|| list.display().to_string())?;
         let row = list.file_stem().unwrap_or_default().to_string_lossy();

@@ -1,4 +1,5 @@
-//! Installs a version, hunts in it leg by leg, and matches each red run to the table's bugs.
+//! Installs a version of a system, runs `testimony hunt` on it repeatedly, and matches each failed
+//! run to the table's bugs.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -17,24 +18,27 @@ use crate::toolbox;
 
 /// The first seed of `--check`, which is a test and so must be repeatable.
 const CHECKED_SEED: u64 = 1_000_000;
-/// A leg of at least this many seconds is long enough for a run of every system.
+/// A call of `testimony hunt` with at least this many seconds has time to finish a run of any
+/// system.
 const ENOUGH_SECONDS: f64 = 200.0;
-/// A hunt gives up if its first cluster does not start, which now and then happens to NATS.
+/// How often a hunt is launched if no call is answered. It gives up if its first cluster does not
+/// start, which now and then happens with NATS.
 const ATTEMPTS: u32 = 3;
 
-/// One start of one version, and when it may end.
+/// One attempt ("start") at hunting in one version of a system, with the conditions for ending it.
 pub(super) struct Goal<'a> {
     pub(super) system: &'a System,
     pub(super) version: &'a str,
     pub(super) start: u64,
-    /// The hunt goes on until these bugs are found, other starts have decided them, or time is up.
+    /// The bugs to look for. The hunt goes on until each is found or decided by other attempts, or
+    /// until time is up.
     pub(super) sought: Vec<&'a Bug>,
     /// The least duration of the hunt, in seconds.
     pub(super) least: f64,
 }
 
 impl<'a> Goal<'a> {
-    /// The goal of this start, which is added if it is new.
+    /// Returns the goal for this version and attempt number, and adds it if it is missing.
     pub(super) fn find_or_add<'b>(
         goals: &'b mut Vec<Goal<'a>>,
         system: &'a System,
@@ -55,8 +59,9 @@ impl<'a> Goal<'a> {
         &mut goals[index]
     }
 
-    /// The first seed and the seconds of the next leg, unless the goal is reached. A leg gets all
-    /// the time that is left, because its end cuts off the longest runs, and stalls are among them.
+    /// The first seed and the seconds for the next call of `testimony hunt` (a leg). `None` once
+    /// the goal is reached. A leg gets all the remaining time, because its end cuts off the longest
+    /// runs, which include those in which the system hangs.
     fn next_leg(&self, results: &Results) -> Option<(Option<u64>, f64)> {
         let hunt = results.hunt(self.version, self.start);
         let is_missing = |bug: &&Bug| {
@@ -96,8 +101,8 @@ struct HuntTally {
 }
 
 impl HuntTally {
-    /// Whether a hunt that was given this many seconds is recorded. A start's last leg may be too
-    /// short for any run to end, and then adds only its time.
+    /// Whether a call of `testimony hunt` that was `given` this many seconds is recorded instead of
+    /// retried. The last call may be too short for any run to end, and then adds only its time.
     fn counts_as_leg(&self, given: f64) -> bool {
         let was_too_short = given < ENOUGH_SECONDS && self.runs == 0 && self.troubles.is_empty();
         self.operations > 0 || !self.findings.is_empty() || was_too_short
@@ -112,7 +117,8 @@ struct Cause {
     folder: Option<PathBuf>,
 }
 
-/// The program under test, and the cache.
+/// Runs hunts with a `testimony` binary, and keeps the installed versions and failed runs in a
+/// cache folder.
 pub(super) struct Hunter {
     program: PathBuf,
     cache: PathBuf,
@@ -121,7 +127,7 @@ pub(super) struct Hunter {
 impl Hunter {
     pub(super) fn new(cache: PathBuf) -> Result<Self> {
         let program = toolbox::program()?;
-        // A hunt runs in its scenario's folder.
+        // Make the path absolute, since a hunt runs in its scenario's folder.
         let program = match program.components().count() {
             1 => program,
             _ => path::absolute(program)?,
@@ -129,7 +135,7 @@ impl Hunter {
         Ok(Hunter { program, cache })
     }
 
-    /// Hunts until the goal is reached, and records each leg.
+    /// Calls `testimony hunt` until the goal is reached, and saves the result of each call.
     pub(super) fn pursue(&self, goal: &Goal<'_>) -> Result<()> {
         while let Some((seed, seconds)) = goal.next_leg(&Results::read(goal.system)?) {
             let leg = self.leg(goal, seed, seconds);
@@ -154,11 +160,14 @@ impl Hunter {
         Ok(results)
     }
 
+    /// Installs the version and calls `testimony hunt` once (a leg), with retries if the system
+    /// answers nothing. Keeps the failed runs, and returns the counts.
     fn leg(&self, goal: &Goal<'_>, seed: Option<u64>, seconds: f64) -> Result<Leg> {
         let home = home(&self.cache, goal.system, goal.version);
         self.install(goal, &home)?;
         toolbox::say(&format!("{}: hunting for {seconds} s", goal.title()));
-        // This folder stays until the next leg, for a look at the runs that were broken.
+        // This folder stays until the next call of `testimony hunt`, so that its broken runs can be
+        // inspected.
         let out = home.join(format!("start-{}", goal.start));
         let mut attempts = 0;
         let tally = loop {
@@ -227,7 +236,8 @@ impl Hunter {
         Ok(tally)
     }
 
-    /// Runs the system's script in an empty folder, unless that has succeeded before.
+    /// Runs the system's `install` script for this version in an empty folder, unless that has
+    /// succeeded before.
     fn install(&self, goal: &Goal<'_>, home: &Path) -> Result<()> {
         let versions = self.cache.join(&goal.system.name);
         fs::create_dir_all(&versions).with_context(|| versions.display().to_string())?;
@@ -256,7 +266,7 @@ impl Hunter {
     }
 }
 
-/// Applies today's table to the red runs that the cache still has.
+/// Matches the cached failed runs against the current table of bugs again, and updates the results.
 pub(super) fn match_again(cache: &Path, system: &System) -> Result<()> {
     if !system.folder().exists() {
         return Ok(());
@@ -278,7 +288,8 @@ fn home(cache: &Path, system: &System, version: &str) -> PathBuf {
     cache.join(&system.name).join(version)
 }
 
-/// Moves a red run to where no later leg removes it.
+/// Moves a failed run to a folder that later hunts do not clear, and matches it to the table's
+/// bugs.
 fn keep(system: &System, home: &Path, cause: Cause) -> Result<Finding> {
     let recorded = cause.folder.context("a finding has no recording")?;
     let run = recorded.file_name().unwrap_or_default();

@@ -1,7 +1,7 @@
 //! The results of a system's hunts, which its folder keeps as `results.jsonl`.
 //!
-//! A hunt is made in legs, and each line is one leg. A leg ends at a finding, and the next goes on
-//! with the next seed. So every red run is kept, and a hunt can be resumed from its last finding.
+//! Each line is one *leg*: a call of `testimony hunt`. A leg ends at a finding, and the next goes
+//! on with the next seed. So every failed run is kept, and a hunt can resume from its last finding.
 
 use std::fs::{self, File};
 use std::io::ErrorKind;
@@ -18,7 +18,8 @@ const FILE: &str = "results.jsonl";
 pub(super) struct Leg {
     pub(super) version: String,
     pub(super) start: u64,
-    /// Its first seed. Results of hunts that did not draw their seeds have none.
+    /// The first seed of this call of `testimony hunt`. Absent in the results of hunts that did not
+    /// draw their seeds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) seed: Option<u64>,
     pub(super) lab: String,
@@ -32,15 +33,15 @@ pub(super) struct Leg {
     pub(super) findings: Vec<Finding>,
 }
 
-/// A red run.
+/// A run with a violation.
 #[derive(Clone, Default, PartialEq, Deserialize, Serialize)]
 pub(super) struct Finding {
     pub(super) kind: String,
     pub(super) what: String,
     pub(super) seed: u64,
-    /// The name of its folder in the cache.
+    /// The name of the run's folder in the cache.
     pub(super) run: String,
-    /// The bugs of the table whose evidence it has.
+    /// The names of the table's bugs whose evidence this run shows.
     pub(super) bugs: Vec<String>,
 }
 
@@ -49,7 +50,7 @@ pub(super) struct Results {
     pub(super) legs: Vec<Leg>,
 }
 
-/// The legs of one start of one version, in order.
+/// One attempt at hunting in one version: its calls of `testimony hunt`, in order.
 pub(super) struct Hunt<'a> {
     legs: Vec<&'a Leg>,
 }
@@ -118,7 +119,8 @@ impl Hunt<'_> {
         self.sum(|leg| leg.runs.saturating_sub(leg.unjudged))
     }
 
-    /// The seed after those of its last leg. Without one, `testimony hunt` draws it.
+    /// The seed at which the hunt resumes, after those of its last call of `testimony hunt`. With
+    /// `None`, that command draws one.
     pub(super) fn next_seed(&self) -> Option<u64> {
         let leg = self.legs.last()?;
         // A finding can cut off runs of earlier seeds, which `runs` does not count.

@@ -1,4 +1,4 @@
-//! Decides from the results whether a row counts.
+//! Decides from the results whether a known bug counts as found.
 
 use super::results::Results;
 use super::table::Bug;
@@ -23,7 +23,8 @@ pub(super) enum Sighting {
     Unmeasured,
 }
 
-/// The hunts of one row.
+/// The results for one known bug: the attempts on its buggy version, and the control hunt on its
+/// fixed version.
 pub(super) struct Score {
     pub(super) starts: Vec<Sighting>,
     pub(super) control: Sighting,
@@ -48,7 +49,8 @@ impl Score {
         }
     }
 
-    /// Whether the row counts; `None` while hunts that are not measured could decide that.
+    /// Whether the bug counts as found: enough attempts found it in time, and its fixed version did
+    /// not show it. `None` while unfinished hunts could decide that.
     pub(super) fn counts(&self) -> Option<bool> {
         match (self.is_found_enough(), self.control) {
             (Some(false), _) | (_, Sighting::Found(_) | Sighting::Late(_)) => Some(false),
@@ -57,7 +59,8 @@ impl Score {
         }
     }
 
-    /// Whether enough starts found the bug in time; `None` while another start could decide that.
+    /// Whether enough attempts found the bug in time. `None` while another attempt could decide
+    /// that.
     pub(super) fn is_found_enough(&self) -> Option<bool> {
         let count = |is: fn(&&Sighting) -> bool| self.starts.iter().filter(is).count();
         let in_time = count(|sighting| matches!(sighting, Sighting::Found(_)));

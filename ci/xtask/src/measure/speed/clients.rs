@@ -10,13 +10,14 @@ use rand_chacha::ChaCha8Rng;
 /// The moment at which a call takes effect.
 pub(super) struct Turn<'a> {
     pub(super) rng: &'a mut ChaCha8Rng,
-    /// The number of turns so far, this one included. It serves as a unique value too.
+    /// How many calls have reached the store, including this one. It also serves as a unique value
+    /// to write.
     pub(super) now: usize,
     pub(super) client: usize,
-    /// A client goes on as a new process after an unknown outcome.
+    /// The client's process number, which changes after each unknown outcome.
     pub(super) process: usize,
     pub(super) is_known: bool,
-    /// False for half of the calls whose outcome will be unknown.
+    /// Whether the call takes effect. False for half of the calls whose outcome will be unknown.
     pub(super) happens: bool,
 }
 
@@ -46,11 +47,11 @@ struct Event {
 /// What a client does next.
 enum Phase {
     Call,
-    /// Its open call, which is the event number `line`, takes effect.
+    /// The client's pending call, which is the event number `line`, takes effect.
     TakeEffect {
         line: usize,
     },
-    /// It records the end of its call with these fields.
+    /// The client records the end of its call with these JSON fields.
     Return {
         fields: String,
         is_known: bool,

@@ -1,10 +1,11 @@
-//! Histories of one client, in which the number of keys, ranges or holds grows with the length.
+//! Generates histories of one client, in which the number of keys, ranges or lock acquisitions
+//! grows with the length.
 
 use super::clients::{Exchange, Generated, Load, Turn};
 use super::stores::{acknowledged, answered};
 
-/// Repeats a round of calls, which gets its number from 1 on. Before them stands an `unknown` call
-/// for every 200 of them, which never takes effect.
+/// Generates `calls` sequential calls from `round(1)`, `round(2)`, and so on. They are preceded by
+/// one `unknown` call for every 200, which never takes effect.
 fn rounds(
     header: &'static str,
     calls: usize,

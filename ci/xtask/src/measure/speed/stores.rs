@@ -30,7 +30,7 @@ fn json(value: Option<usize>) -> String {
     value.map_or("null".to_owned(), |value| value.to_string())
 }
 
-/// A call whose answer repeats it.
+/// A call whose answer has the same fields as the call.
 pub(super) fn acknowledged(call: String) -> Exchange {
     Exchange {
         answer: call.clone(),
@@ -168,14 +168,15 @@ pub(super) fn replicas(calls: usize) -> Generated {
 /// One log of writes. Each process sees a prefix of it, which may lag but never shrinks.
 #[derive(Default)]
 struct LaggingLog {
-    /// By key: the turn and the value of each write.
+    /// The logical time and the value of each write, by key.
     writes: HashMap<usize, Vec<Version>>,
-    /// By process: the last turn that it has seen.
+    /// The logical time up to which each process has seen the log.
     seen: HashMap<usize, usize>,
 }
 
 impl LaggingLog {
-    /// Lets the turn's process catch up to at most `lag` turns ago, and returns where it is.
+    /// Advances the calling process's view of the log to at most `lag` calls ago, and returns the
+    /// logical time of that view.
     fn catch_up(&mut self, turn: &mut Turn<'_>, lag: usize) -> usize {
         let seen = self.seen.entry(turn.process).or_default();
         *seen = turn
@@ -227,7 +228,8 @@ fn lagging(header: &str, keys: usize, calls: usize) -> Generated {
     })
 }
 
-/// At the end of a map's history, a process reads a value that it has overwritten.
+/// Makes a map's history illegal, by appending a process that reads a value which it has
+/// overwritten.
 pub(super) fn with_stale_read(history: Generated) -> Generated {
     let old = 1 << 30;
     let new = 1 << 31;

@@ -7,13 +7,13 @@ use rand::RngExt;
 
 use super::clients::{Exchange, Generated, Load};
 
-/// What a table is like.
+/// The parameters of a simulated database table and its transactions.
 #[derive(Clone, Copy, Default)]
 struct TableShape {
     rows: usize,
     /// Whether each row has a value from the start.
     is_filled: bool,
-    /// Whether the header leaves those values out, and calls the history an excerpt.
+    /// Whether the header omits the rows' initial values, and marks the history as an excerpt.
     is_excerpt: bool,
     has_deletes: bool,
     /// Whether one transaction in ten reads by a predicate that about ten rows match.
