@@ -349,6 +349,26 @@ fn logs_are_read_as_a_whole_and_at_offsets_near_their_end() {
 }
 
 #[test]
+fn a_log_that_is_read_only_by_offset_is_appended_to_after_a_fault() {
+    let params = WorkloadParams {
+        offsets: 100,
+        ..WorkloadParams::of(WorkloadKind::Log)
+    };
+    let mut workload = Workload::new(1, &params);
+    for round in 0..2 {
+        let mut appends = 0;
+        for number in 0..100 {
+            let now = Nanos((round * 100 + number) * 100_000_000);
+            let call = workload.next(ProcessId(number), now);
+            appends += u32::from(call.f == Function::Append);
+            workload.observe(ProcessId(number), &call, &Ending::Ok(Answer::default()));
+        }
+        assert!(appends > 0, "round {round}");
+        workload.look_back(Nanos(10_000_000_000));
+    }
+}
+
+#[test]
 fn sets_are_mostly_asked_for_what_was_added() {
     let seen = run_of(WorkloadKind::Set, None);
     let answered = |f: Function, was: bool| {

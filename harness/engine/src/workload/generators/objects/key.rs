@@ -147,6 +147,9 @@ impl Key {
         if is_full_read {
             self.unread = false;
             self.reading += 1;
+        }
+        // A read of one offset counts too, since a workload may have no other reads.
+        if *f == Function::Read {
             self.reads_due = self.reads_due.saturating_sub(1);
         }
     }
