@@ -60,6 +60,11 @@ fn what_an_object_has_come_to_is_said_where_the_operation_does_not() {
         r#"append "key":"x","value":"c""#,
     ];
     assert_eq!(states(Model::Kv, Some("\"_\""), &map), r#""_a" "_ab" "c""#);
+    let numbers = [
+        r#"add "key":"x","value":2"#,
+        r#"cas "key":"x","value":[1,5] -> "value":[1,5],"swapped":false"#,
+    ];
+    assert_eq!(states(Model::Kv, Some("1"), &numbers), "3");
     let counter = [r#"add "value":5"#, "decrement", r#"read -> "value":14"#];
     assert_eq!(states(Model::Counter, Some("10"), &counter), "15 14");
     let set = [

@@ -148,6 +148,9 @@ fn written_by(operation: &Operation<Call, Answer>, current: impl Fn() -> Value) 
     match (f, value) {
         (Function::Write, value) => Some(value.clone().unwrap_or_default()),
         (Function::Remove, _) => Some(Value::Null),
+        (Function::Add, Some(amount)) => Some(Value::Int(
+            number(&current()).saturating_add(number(amount)),
+        )),
         (Function::Cas, Some(Value::List(pair))) if pair.len() == 2 => {
             let matches = swapped.unwrap_or_else(|| pair[0] == current());
             matches.then(|| pair[1].clone())
