@@ -42,6 +42,8 @@ pub(super) struct Mailbox {
     senders: VecDeque<Option<SocketAddr>>,
     /// The only address that the socket talks to, if it is connected.
     pub(super) partner: Option<SocketAddr>,
+    /// The address that the socket was bound to before `connect` chose a source address.
+    unconnected: Option<SocketAddr>,
 }
 
 /// A datagram in flight between two hosts.
@@ -83,6 +85,7 @@ impl Mailbox {
             feed,
             senders: VecDeque::new(),
             partner: None,
+            unconnected: None,
         })
     }
 
@@ -120,14 +123,22 @@ impl Network {
         let [family] = call.thread.read(call.args[1], 1)?[..] else {
             return Err(Errno::INVAL);
         };
-        let mut partner = None;
-        if i32::from(family) != libc::AF_UNSPEC {
-            let asked = address::read(call, call.args[1], call.int(2))?;
-            let Addressing { from, to, .. } = self.resolve_addresses(on, index, asked)?;
-            self.sockets[index].local = Some(from);
-            partner = Some(to);
+        if i32::from(family) == libc::AF_UNSPEC {
+            // Linux forgets the chosen source address too. glibc's `getaddrinfo` connects one
+            // socket to both families in turn, and aborts if the source keeps the wrong family.
+            let mailbox = self.mailbox(index)?;
+            mailbox.partner = None;
+            if let Some(bound) = mailbox.unconnected.take() {
+                self.sockets[index].local = Some(bound);
+            }
+            return Reply::DONE;
         }
-        self.mailbox(index)?.partner = partner;
+        let asked = address::read(call, call.args[1], call.int(2))?;
+        let Addressing { from, to, .. } = self.resolve_addresses(on, index, asked)?;
+        let bound = self.sockets[index].local.replace(from);
+        let mailbox = self.mailbox(index)?;
+        mailbox.unconnected = mailbox.unconnected.or(bound);
+        mailbox.partner = Some(to);
         Reply::DONE
     }
 

@@ -1,5 +1,6 @@
 """Checks that UDP behaves as on Linux, although the supervisor carries it in the box."""
 
+import ctypes
 import errno
 import select
 import socket
@@ -53,3 +54,10 @@ both.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
 both.bind(("::", there[1]))
 other.sendto(b"mapped", there)
 assert both.recvfrom(9)[1][0] == "::ffff:127.0.0.1"
+
+# A disconnected socket forgets its source address. glibc relies on that to sort wildcard addresses.
+other.connect(there)
+assert other.getsockname()[0] == "127.0.0.1"
+assert ctypes.CDLL(None).connect(other.fileno(), bytes(16), 16) == 0
+assert other.getsockname()[0] == "0.0.0.0"
+assert socket.getaddrinfo(None, 80, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
