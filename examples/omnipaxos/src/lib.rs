@@ -111,7 +111,9 @@ impl Replica for Node {
             } else if let LogEntry::Snapshotted(snapshotted) = entry {
                 self.store = Store::default();
                 self.applied = snapshotted.trimmed_idx;
-                snapshotted.snapshot.0.iter().for_each(|call| drop(execute(&mut self.store, &call.2)));
+                for call in &snapshotted.snapshot.0 {
+                    execute(&mut self.store, &call.2);
+                }
             }
         }
     }

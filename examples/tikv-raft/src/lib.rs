@@ -39,7 +39,7 @@ impl Replica for Node {
         };
         let mut saved = disk.clone();
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        let voters = setup.nodes.iter().map(|it| it.0).collect();
+        let voters = setup.nodes.iter().map(|node| node.0).collect();
         saved.snapshot.mut_metadata().mut_conf_state().voters = voters;
         let raw = RawNode::new(&config, saved, &logger).map_err(|e| setup.refuse(e.to_string()))?;
         let store = if disk.compacted() > 0 { restore(&disk.snapshot) } else { Store::default() };

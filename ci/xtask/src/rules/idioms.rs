@@ -27,31 +27,31 @@ struct IdiomLimit {
 const LIMITS: [IdiomLimit; 5] = [
     IdiomLimit {
         idiom: Idiom::ArgumentCalledIt,
-        count: 3_191,
+        count: 0,
         name: "closure arguments called `it`",
         advice: "name the argument for what it is",
     },
     IdiomLimit {
         idiom: Idiom::PackedAssignment,
-        count: 1_764,
+        count: 3,
         name: "assignments packed into tuples",
         advice: "write one `let` for each value",
     },
     IdiomLimit {
         idiom: Idiom::FilterAsIf,
-        count: 351,
+        count: 3,
         name: "uses of `.filter(|_| condition)`",
         advice: "write an `if`",
     },
     IdiomLimit {
         idiom: Idiom::MatchOnBool,
-        count: 344,
+        count: 0,
         name: "matches on a bool",
         advice: "write an `if`",
     },
     IdiomLimit {
         idiom: Idiom::PackedParameter,
-        count: 121,
+        count: 0,
         name: "parameters packed into tuples",
         advice: "pass the values one by one, or in a struct",
     },
@@ -227,9 +227,9 @@ mod tests {
             counts.counts.insert(limit.idiom, limit.count);
         }
         assert_eq!(counts.findings(), [""; 0]);
-        counts.note(Idiom::MatchOnBool);
-        assert!(counts.findings()[0].starts_with("a rise of the matches on a bool"));
-        counts.counts.remove(&Idiom::MatchOnBool);
-        assert!(counts.findings()[0].starts_with("a fall of the matches on a bool"));
+        counts.note(Idiom::FilterAsIf);
+        assert!(counts.findings()[0].starts_with("a rise of the uses of `.filter"));
+        counts.counts.remove(&Idiom::FilterAsIf);
+        assert!(counts.findings()[0].starts_with("a fall of the uses of `.filter"));
     }
 }
