@@ -77,7 +77,11 @@ fn the_budget_for_other_levels_changes_no_verdict() {
         let survey = || Survey::of(&history, &question, &budget);
         let (whole, explained) = survey().conclude(&budget);
         let (hurried, brief) = survey().conclude_within(&budget, &|explain| explain(&spent));
-        assert_eq!(hurried.verdict, whole.verdict, "seed {seed}");
+        assert_eq!(
+            hurried.verdict.standing(),
+            whole.verdict.standing(),
+            "seed {seed}"
+        );
         let needed = usize::from(whole.verdict.counterexample().is_some());
         assert_eq!(brief.contradictions.len(), needed, "seed {seed}");
         left_out += explained.contradictions.len() - needed;

@@ -110,7 +110,7 @@ mod slow {
                 _ => {}
             }
         }
-        assert!(outputs >= 4);
+        assert!(outputs >= 5);
         assert!(folder.path().join("junit.xml").is_file());
         if should_rewrite {
             fs::write(PAGE, parts.join("```")).unwrap();
