@@ -121,7 +121,8 @@ impl Extras {
         })
     }
 
-    /// Whether an event that has been seen has a condition.
+    /// Whether an extra field of `event` gives the value that a conditional update expects. Call
+    /// [`Self::see`] on the event first.
     pub(super) fn has_condition(&self, event: &Event) -> bool {
         self.usages().any(|(name, usage)| {
             field(event, name).is_some_and(|value| usage.role.condition(value).is_some())

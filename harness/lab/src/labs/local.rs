@@ -56,18 +56,18 @@ pub async fn run(
                     .get_or_init(|| local.nodes.names().map(space).collect());
             }
             let lab = LocalLab::new(Arc::new(local), plan, folder, clock);
-            let planned = || {
+            let scheduled_ids = || {
                 plan.injections
                     .iter()
                     .map(|injection| injection.id)
                     .collect()
             };
-            let planned = (!plan.keys().triggers.is_empty()).then(planned);
+            let scheduled_ids = (!plan.keys().triggers.is_empty()).then(scheduled_ids);
             let shell = host.as_ref().map(|host| Arc::clone(&host.shell));
             Ok(BuiltLab {
                 lab: Arc::new(LocalLab {
                     host,
-                    planned,
+                    scheduled_ids,
                     ..lab
                 }),
                 shell,
@@ -84,7 +84,7 @@ pub(crate) struct LocalLab {
     host: Option<Arc<LabHost>>,
     /// The ids of the scheduled injections, if the plan has triggers. An injection with any other
     /// id comes from a trigger.
-    planned: Option<BTreeSet<u64>>,
+    scheduled_ids: Option<BTreeSet<u64>>,
 }
 
 impl LocalLab {
@@ -98,7 +98,7 @@ impl LocalLab {
             power: Arc::new(Power::new(Arc::clone(&local), plan, folder, clock)),
             local,
             host: None,
-            planned: None,
+            scheduled_ids: None,
         }
     }
 }
@@ -160,9 +160,9 @@ impl Lab for LocalLab {
 
     fn prepare(self: Arc<Self>, id: u64, action: &Action) -> Result<Prepared, String> {
         let is_strike = self
-            .planned
+            .scheduled_ids
             .as_ref()
-            .is_some_and(|planned| !planned.contains(&id));
+            .is_some_and(|scheduled_ids| !scheduled_ids.contains(&id));
         if is_strike && matches!(action, Action::Cut { .. }) {
             return Ok(Arc::clone(&self.local.network).cut_at_once(LinkFault::of(action)));
         }

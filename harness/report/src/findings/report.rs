@@ -95,7 +95,7 @@ pub struct Detail {
 /// How long the parts of a check took, in seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Timings {
-    /// Reading the file.
+    /// The seconds that reading the file took.
     pub parse: f64,
     /// From the parsed history to the verdict.
     pub check: f64,

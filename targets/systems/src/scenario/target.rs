@@ -85,7 +85,7 @@ impl OwnTarget {
         self
     }
 
-    /// The findings of the examination, if it finished.
+    /// What the check of the user's client program found, if it was asked for and has finished.
     pub fn findings(&self) -> Option<&[Finding]> {
         Some(self.findings.as_ref()?.get()?)
     }
