@@ -195,9 +195,9 @@ func (r *Recorder) completion(f string, argument, result any) event {
 		return event{"type": "ok", "result": answer}
 	case f == "cas":
 		return event{"type": "ok", "swapped": answer}
-	case f == "read" && r.model == "log" && argument != nil:
+	case f == "read" && (r.model == "log" || r.model == "watch") && argument != nil:
 		return event{"type": "ok", "result": answer}
-	case f == "read", f == "get", f == "dequeue", f == "drain", f == "txn":
+	case f == "read", f == "get", f == "dequeue", f == "drain", f == "txn", f == "generate":
 		return event{"type": "ok", "value": answer}
 	case result == nil:
 		return event{"type": "ok"}

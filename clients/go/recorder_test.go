@@ -124,3 +124,17 @@ func TestOnlyAFailureKeepsTheHistoryAndTheReport(t *testing.T) {
 		}
 	}
 }
+
+func TestIdsAndReadsAtARevisionAreJudged(t *testing.T) {
+	ids := NewRecorder("unique-ids")
+	ids.Do("generate", nil, nil, returns(1, nil))
+	ids.Do("generate", nil, nil, returns(1, nil))
+	revisions := NewRecorder("watch")
+	revisions.Do("write", "a", 1, returns(5, nil))
+	revisions.Do("read", "a", 5, returns([][]any{{5, "a", 2}}, nil))
+	for _, history := range []*Recorder{ids, revisions} {
+		if err := Check(history); !errors.Is(err, ErrViolation) {
+			t.Errorf("%s: %v", history.model, err)
+		}
+	}
+}

@@ -168,7 +168,7 @@ class Operation:
     def __init__(self, recorder: Recorder, event: dict[str, object], value: object) -> None:
         self._recorder = recorder
         self._event = event
-        self._has_argument = recorder.model in ("log", "own") and value not in (_NOTHING, None)
+        self._has_argument = value is not _NOTHING and value is not None
         self._open = True
         recorder._record({"type": "invoke", **event, "value": plain(value)})
 
@@ -177,14 +177,23 @@ class Operation:
         f = self._event["f"]
         if f in _QUESTIONS and answer is _NOTHING:
             raise TypeError(f"`{f}` needs its answer: ok(answer)")
-        field = "value" if f in _OBSERVERS and not self._has_argument else "result"
         if answer is None and f not in _QUESTIONS:
             answer = _NOTHING
-        self._end("ok", {"swapped" if f == "cas" else field: answer})
+        self._end("ok", {self._answer_field(): answer})
 
     def fail(self, reason: str) -> None:
         """Reports that it did not happen and never will. A timeout does not prove that."""
         self._end("fail", {"error": reason})
+
+    def _answer_field(self) -> str:
+        """The field in which the model expects this operation's answer."""
+        f = self._event["f"]
+        model = self._recorder.model
+        if f == "cas":
+            return "swapped"
+        if self._has_argument and model in ("log", "watch", "own"):
+            return "result"
+        return "value" if f in _OBSERVERS or model == "unique-ids" else "result"
 
     def _end(self, outcome: str, answer: dict[str, object]) -> None:
         if not self._open:

@@ -128,3 +128,22 @@ def test_a_missing_file_or_binary_is_no_verdict(monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setenv("TESTIMONY", "./missing-binary")
     with pytest.raises(CheckError, match="install Testimony"):
         check("history")
+
+
+def test_a_generated_id_that_repeats_is_a_violation() -> None:
+    history = Recorder("unique-ids")
+    for number in (1, 2, 1):
+        with history.call("generate") as operation:
+            operation.ok(number)
+    with pytest.raises(Violation):
+        check(history)
+
+
+def test_a_wrong_read_at_a_revision_is_a_violation() -> None:
+    history = Recorder("watch")
+    with history.call("write", "a", 1) as operation:
+        operation.ok(5)
+    with history.call("read", "a", 5) as operation:
+        operation.ok([[5, "a", 2]])
+    with pytest.raises(Violation):
+        check(history)
