@@ -223,7 +223,7 @@ fn the_doctor_says_in_one_line_why_a_machine_cannot() {
     let mut command = unshared(env!("CARGO_BIN_EXE_testimony").as_ref(), script);
     let answer = Answer::of(command.current_dir(&folder).output().unwrap()).exits_with(4);
     let answer = answer.says(&[
-        "missing the box: no user namespaces",
+        "missing virtual time: no user namespaces",
         "virtual lab does not work",
     ]);
     answer.complains(&["no user namespaces"]);

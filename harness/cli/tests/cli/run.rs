@@ -109,10 +109,9 @@ fn a_run_stopped_by_a_violation_that_is_none_is_undecided_never_green() {
         serde_json::json!({"event": 9, "line": 11, "key": "k", "seconds": 1.5});
     fs::write(&path, closing.to_string()).unwrap();
     let answer = testimony(folder.path(), &["report", "runs/latest"]).exits_with(3);
-    assert!(answer.stdout.contains("our bug"), "{}", answer.stdout);
+    answer.says(&["a bug in Testimony"]);
 }
 
-/// A simulation from before 0.1.2 stored its stall only as a list of silent nodes.
 #[test]
 fn the_refusal_of_a_fault_names_the_labs_that_have_it() {
     let folder = tempfile::tempdir().unwrap();
@@ -121,6 +120,7 @@ fn the_refusal_of_a_fault_names_the_labs_that_have_it() {
         .complains(&["the process lab cannot inject", "--lab netns"]);
 }
 
+/// A simulation from before 0.1.2 stored its stall only as a list of silent nodes.
 #[test]
 fn a_stored_simulation_with_a_silent_node_is_a_violation_unless_the_silence_was_excused() {
     let folder = folder();

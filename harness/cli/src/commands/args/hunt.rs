@@ -85,7 +85,7 @@ fn with_help_of_hunt(option: Arg) -> Arg {
         "clients" => "How many clients call at a time. [default: varies]",
         "rate" => "Operations a second, over all clients. [default: varies]",
         "workload" => "The operations, such as `register`, `queue` or `txn`. [default: varies]",
-        "nemesis" => "Use only these faults, whether they are scheduled or triggered by an event",
+        "nemesis" => "Use only these faults, both in the schedule and for triggers",
         "keep_going" => "Go on after a finding, and group the runs by their findings",
         "open" => "Open the hunt's page in a browser",
         "jobs" => "How many runs at a time. [default: one per core; in real time, as many as fit]",
