@@ -47,6 +47,9 @@ impl AsyncNode for Node {
             ..Config::default()
         };
         let storage = Storage::new(host.clone());
+        if !setup.truth("restore-leader")? {
+            storage.resign(setup.id.0).await;
+        }
         let link = Link { host, to: setup.id };
         let raft = Raft::new(setup.id.0, config.into(), link, storage.clone(), storage.clone());
         let raft = Seeded::scope(setup.seed ^ (setup.id.0 << 32), raft).await?;

@@ -59,6 +59,15 @@ impl Storage {
         Storage { host, state: Arc::new(Mutex::new(state)) }
     }
 
+    /// Has a restarted leader stand for election, as later releases do with
+    /// `enable_leader_restore = false`.
+    pub async fn resign(&self, id: u64) {
+        let vote = self.host.read(|disk| disk.vote);
+        if let Some(vote) = vote.filter(|vote| vote.leader_id.node_id == id) {
+            self.host.save(Record::Vote(openraft::Vote { committed: false, ..vote })).await;
+        }
+    }
+
     pub fn state(&self) -> MutexGuard<'_, SnapshotOf<C>> {
         self.state.lock().unwrap()
     }

@@ -1,17 +1,26 @@
-//! Red with openraft 0.10.0-alpha.19. `SCENARIO` adds keys to the scenario.
+//! Red with openraft 0.10.0-alpha.19. `SCENARIO` replaces the scenario, and `FAULTS` adds faults.
+
+use std::env;
 
 use openraft_node::Node;
 use testimony::Options;
 use testimony::protocol::Async;
 
-const SETTINGS: &str = "
-settings = { snapshot-every = 100, entries-kept = 100, leases = false }
-hunt.settings = { snapshot-every = ['5..1000'], entries-kept = [0, '1..1000'] }
+// The cluster replaces its leader in 500 ms, so two seconds without progress are four failovers.
+const SCENARIO: &str = "
+require_progress = '2s'
+settings = { snapshot-every = 100, entries-kept = 100, leases = false, restore-leader = false }
+
+[hunt.settings]
+snapshot-every = ['5..1000']
+entries-kept = [0, '1..1000']
+leases = [true, false]
 ";
 
 #[test]
 fn openraft_survives_a_hunt() {
-    let scenario = std::env::var("SCENARIO").unwrap_or(SETTINGS.to_owned());
-    let options = Options::new("openraft").faults("transfer-leader").scenario(&scenario);
+    let scenario = env::var("SCENARIO").unwrap_or(SCENARIO.to_owned());
+    let faults = env::var("FAULTS").unwrap_or_default();
+    let options = Options::new("openraft").scenario(&scenario).faults(&faults).seeds(0..256);
     println!("{}", testimony::hunt::<Async<Node>>(&options).unwrap());
 }
