@@ -39,9 +39,11 @@ impl<M: StateMachine> TikvRaft<M> {
         };
         let base = index.saturating_sub(self.snapshot_every / 2);
         let base = base.max(disk.base());
-        let mut metadata = SnapshotMetadata::default();
-        metadata.index = index;
-        metadata.term = term;
+        let mut metadata = SnapshotMetadata {
+            index,
+            term,
+            ..SnapshotMetadata::default()
+        };
         metadata.set_conf_state(self.members.clone());
         let mut snapshot = Snapshot::default();
         snapshot.set_metadata(metadata);
