@@ -51,6 +51,8 @@ pub(super) struct Updates {
     conditional: Replies,
     /// How many conditional writes have a value in the field of answers.
     conditional_answers: u64,
+    /// The first line on which a conditional write is answered with its own argument.
+    first_echo: Option<u32>,
 }
 
 /// An answer which may mean that an unconditional write had no effect.
@@ -232,6 +234,9 @@ impl Updates {
         let answer = || reply(&first.event, end, answers);
         if expected.is_some() && writes(&end.f) && field(end, answers).is_some() {
             self.conditional_answers += 1;
+            if self.first_echo.is_none() && answer() == first.event.value {
+                self.first_echo = Some(line);
+            }
         }
         self.has_flags |= end.swapped.is_some() && end.f != Function::Cas;
         match expected {

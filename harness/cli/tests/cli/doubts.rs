@@ -489,6 +489,19 @@ fn an_entry_that_applies_to_nothing_is_an_error() {
 }
 
 #[test]
+fn an_update_that_answers_with_its_argument_is_not_dropped_silently() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    let calls = "put,10, putIfAbsent,30,10 putIfAbsent,20,20";
+    file(at, "h.csv", rows("op,value,result", calls));
+    let command = "check h.csv --model cas-register --reading r";
+    file(at, "r", "updates.previous = 'result'");
+    typed(at, command).exits_with(3).says(&["its own argument"]);
+    file(at, "r", "updates.previous = 'result'\nupdates.answer = []");
+    typed(at, command).exits_with(0);
+}
+
+#[test]
 fn equal_times_hide_no_initial_value() {
     for (model, operations) in [
         ("set", ["0 read [4]", "0 add 4", "0 read [4]"]),

@@ -75,6 +75,20 @@ impl ClauseInference<'_> {
         samples.iter().all(inserts)
     }
 
+    /// Withholds a pass if a conditional write counts as unknown because it echoes its argument.
+    /// That answer shows the key's value, which an unknown outcome does not keep.
+    fn doubt_echo(&mut self) {
+        if self.clauses.echoes_on_success
+            && let Some(line) = self.updates.first_echo
+        {
+            let question = "this update answers with its own argument, which it may have stored or \
+                            found, so the answer is not judged";
+            let none = Entry::Updates(Clause::Answer, Vec::new());
+            let doubt = Doubt::new(Concern::Untested, line, question.to_owned(), none);
+            self.ledger.doubt(doubt);
+        }
+    }
+
     /// Raises doubts if the answers of conditional writes may be the values that they found, as
     /// with Java's `putIfAbsent`. Adopts that meaning if the user gave it.
     pub(super) fn found_values(&mut self, updates: &[Sampled], written: &Written) {
@@ -88,6 +102,7 @@ impl ClauseInference<'_> {
             self.clauses.are_bits = false;
             self.clauses.echoes_on_success = replies.silent.is_none();
             self.clauses.silence_refuses_update = false;
+            self.doubt_echo();
             return;
         }
         let echoes = |update: &Sampled| update.call.value.as_ref() == Some(&update.value);
