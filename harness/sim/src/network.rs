@@ -208,6 +208,12 @@ impl SimNetwork {
         link.due = Nanos::ZERO;
     }
 
+    /// When the last message that a throttled link has queued can arrive.
+    pub(super) fn drained_at(&self, from: usize, to: usize) -> Nanos {
+        let link = &self.links[from * self.nodes + to];
+        link.free_at + link.shape.delay + link.shape.jitter
+    }
+
     /// Resets a link, which loses all messages in flight on it.
     pub fn reset(&mut self, from: usize, to: usize) {
         self.links[from * self.nodes + to].breaks += 1;

@@ -24,6 +24,8 @@ pub(super) struct Faults {
     pub(super) lasting: BTreeSet<u64>,
     /// When a fault last began or ended.
     pub(super) last_change: Option<Nanos>,
+    /// Until when messages that a healed fault has delayed may still arrive.
+    pub(super) delayed_until: Nanos,
     pub(super) declared: DeclaredFaults,
     /// For each node, the latest declared fault that may end it.
     exiting: BTreeMap<NodeName, ExitingFault>,
@@ -104,11 +106,16 @@ impl Faults {
             _ => Duration::ZERO,
         };
         let lasted = now.since(open.asked_at).max(jump);
+        self.expect_messages_until(now + longest_delay(&open.action));
         self.remember(now, open.action);
         Some(HealTimes {
             heal: now.since(open.healing_since?),
             fault: lasted,
         })
+    }
+
+    pub(super) fn expect_messages_until(&mut self, time: Nanos) {
+        self.delayed_until = self.delayed_until.max(time);
     }
 
     /// Whether a fault is in effect that should have been healed.
@@ -268,6 +275,15 @@ pub(super) fn restarted(action: &Action) -> BTreeSet<&NodeName> {
     match action {
         Action::Pause { .. } | Action::Starve { .. } => BTreeSet::new(),
         action => action.lives(),
+    }
+}
+
+/// For how long the action can delay a message. A throttled link's queue is known only to the lab.
+fn longest_delay(action: &Action) -> Duration {
+    match action {
+        Action::Slow { delay, jitter, .. } => delay.saturating_add(*jitter),
+        Action::Lossy { flaws, .. } if flaws.late > 0 => flaws.lateness,
+        _ => Duration::ZERO,
     }
 }
 

@@ -283,6 +283,12 @@ impl Monitor {
         }
     }
 
+    /// Messages that are queued on a healed link arrive until `time`. The timer of
+    /// `require_progress` begins no earlier, because they can disturb the nodes like the fault.
+    pub fn expect_messages_until(&mut self, time: Nanos) {
+        self.faults.expect_messages_until(time);
+    }
+
     /// The lab is running at `now`. A long time without this call or a signal counts as starved.
     pub fn tick(&mut self, now: Nanos) {
         if self.is_real {
@@ -425,7 +431,7 @@ impl Monitor {
             self.patience.measure(now.since(last));
         }
         if let Some(Progress { majority, .. }) = self.progress.take() {
-            self.progress = Some(Progress::new(majority, self.patience.begin(now)));
+            self.progress = Some(self.await_progress(majority, now));
         }
     }
 
@@ -604,8 +610,13 @@ impl Monitor {
         self.progress = None;
         if self.required.progress.is_some() && is_whole {
             let majority = self.faults.connected_majority(&self.nodes);
-            self.progress = majority.map(|nodes| Progress::new(nodes, self.patience.begin(now)));
+            self.progress = majority.map(|nodes| self.await_progress(nodes, now));
         }
+    }
+
+    fn await_progress(&self, majority: Vec<NodeName>, now: Nanos) -> Progress {
+        let undisturbed_from = now.max(self.faults.delayed_until);
+        Progress::new(majority, self.patience.begin(now), undisturbed_from)
     }
 }
 

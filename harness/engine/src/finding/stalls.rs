@@ -150,16 +150,20 @@ const ATTEMPTS_MIN: u64 = 3;
 pub(super) struct Progress {
     pub(super) majority: Vec<NodeName>,
     wait: Wait,
+    /// When the last message that a healed fault has delayed can arrive, or else when the wait
+    /// began. Such a message may renew the lease of a deposed leader, so the limit counts from here.
+    undisturbed_from: Nanos,
     attempts: u64,
     /// When the latest failed update was invoked.
     tried_at: Nanos,
 }
 
 impl Progress {
-    pub(super) fn new(majority: Vec<NodeName>, wait: Wait) -> Self {
+    pub(super) fn new(majority: Vec<NodeName>, wait: Wait, undisturbed_from: Nanos) -> Self {
         Progress {
             majority,
             wait,
+            undisturbed_from,
             attempts: 0,
             tried_at: Nanos::ZERO,
         }
@@ -167,14 +171,19 @@ impl Progress {
 
     /// When the wait began, unless it has lasted too long to be judged by `limit`.
     pub(super) fn since(&self, now: Nanos, limit: Duration) -> Option<Nanos> {
-        (now < self.wait.end(limit)).then_some(self.wait.since)
+        let end = self.wait.end(limit) + self.disturbed_for();
+        (now < end).then_some(self.wait.since)
+    }
+
+    fn disturbed_for(&self) -> Duration {
+        self.undisturbed_from.since(self.wait.since)
     }
 
     /// Notes an update that did not complete. It counts only if both its client's `home` and the
     /// node that it `asked` are in the majority, since a lab may put a client on its home node.
     pub(super) fn failed(&mut self, called: Nanos, home: &NodeName, asked: &NodeName) {
         let is_within = self.majority.contains(home) && self.majority.contains(asked);
-        if is_within && called >= self.wait.since {
+        if is_within && called >= self.undisturbed_from {
             self.attempts += 1;
             self.tried_at = self.tried_at.max(called);
         }
@@ -187,19 +196,19 @@ impl Progress {
         limit: Duration,
         patience: &Patience,
     ) -> Option<Finding> {
-        if self.attempts < ATTEMPTS_MIN || self.tried_at < self.wait.since + limit {
+        if self.attempts < ATTEMPTS_MIN || self.tried_at < self.undisturbed_from + limit {
             return None;
         }
         let text = format!(
             "{} from {} on, but completed no update within {} (`require_progress`), in {}.",
             ran_together(&self.majority),
-            self.wait.since,
+            self.undisturbed_from,
             span::format(limit),
             counted(self.attempts, "attempt")
         );
         let finding = Finding::new(FindingKind::Stall, now, self.majority.clone(), text);
         let finding = finding.showing(Symptom::NoProgress);
-        if patience.waited(self.wait, self.tried_at) >= limit {
+        if patience.waited(self.wait, self.tried_at) >= limit + self.disturbed_for() {
             Some(finding)
         } else {
             Some(finding.with_excuse(Excuse::Starved))

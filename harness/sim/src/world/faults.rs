@@ -227,6 +227,8 @@ impl World<'_> {
         for (link, effect) in effects {
             let from = self.place(&link.from);
             let to = self.place(&link.to);
+            let drained_at = self.network.drained_at(from, to);
+            self.conductor.monitor().expect_messages_until(drained_at);
             self.network.shape(from, to, effect.shape, effect.flaws);
         }
     }
