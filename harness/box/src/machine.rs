@@ -15,6 +15,7 @@ use rustix::io::{Errno, Result};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 use testimony_engine::Moments;
 use testimony_engine::Nanos;
+use testimony_engine::plan::virtual_lab::Revision;
 
 use crate::clocks::{Clock, NEVER, START};
 use crate::kernel::tracee::{Stop, Tracee};
@@ -39,6 +40,8 @@ pub(crate) struct Machine {
     pub(crate) journal: Journal,
     /// See [`Order::lean`].
     pub(crate) is_lean: bool,
+    /// See [`Order::revision`].
+    pub(crate) revision: Revision,
     /// Whether a disk's size has been limited, so that it can become full.
     pub(crate) has_small_disks: bool,
     /// The process of the command that the box runs.
@@ -73,6 +76,7 @@ impl Machine {
             scheduler: Scheduler::new(order.seed, order.interleaving),
             journal: Journal::new(order.trace)?,
             is_lean: order.lean,
+            revision: order.revision,
             has_small_disks: false,
             first_process: first,
             exit_code: None,
@@ -172,6 +176,21 @@ impl Machine {
         for thread in Vec::from_iter(over.map(|(thread, _)| *thread)) {
             self.wake(thread);
         }
+    }
+
+    /// The caller's timer and signal descriptors. Linux never lets a program write to them, unlike
+    /// the eventfds that stand in for them.
+    pub(crate) fn read_only_descriptors(&self, call: &Call) -> impl Iterator<Item = i32> {
+        let mut process = None;
+        if self.revision >= Revision::Second {
+            process = self.processes.get(&call.process);
+        }
+        process.into_iter().flat_map(Process::emulated)
+    }
+
+    pub(crate) fn is_read_only(&self, call: &Call, number: i32) -> bool {
+        self.read_only_descriptors(call)
+            .any(|read_only| read_only == number)
     }
 
     /// Adds to the processor time of a thread and of its process.

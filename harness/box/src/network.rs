@@ -8,6 +8,7 @@
 mod address;
 mod buffer;
 mod closing;
+mod connecting;
 mod datagrams;
 mod hosts;
 mod links;
@@ -18,30 +19,32 @@ mod socket;
 mod transfer;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::rc::Rc;
 
 use rustix::event::PollFlags;
 use rustix::io::{Errno, Result};
 use rustix::net::{self, sockopt};
+use testimony_engine::plan::virtual_lab::Revision;
 
 use crate::kernel::{int, register};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::{Descriptor, FileId};
+use crate::machine::journal::Difference;
 use crate::terms::Order;
 use crate::terms::requests::{Conditions, Host, Route};
-use crate::waiting::locks::retry_soon;
-use crate::waiting::streams::{may_block, wait_for, without_blocking};
+use crate::waiting::streams::{may_block, wait_for};
 use address::Slot;
 use buffer::BUFFER_BYTES;
 use datagrams::{Datagram, Mailbox};
 use hosts::{Hosts, Port};
 use links::Links;
 use relay::Relay;
-use socket::{Socket, index_in};
+use socket::{Handshake, Socket, State, index_in};
 
 pub(crate) struct Network {
+    revision: Revision,
     /// Every socket that there has been. The supervisor does not see when one is closed.
     sockets: Vec<Socket>,
     /// The index of the socket that a program's open file stands for.
@@ -62,6 +65,7 @@ pub(crate) struct Network {
 impl Network {
     pub(crate) fn new(order: &Order) -> Result<Self> {
         Ok(Network {
+            revision: order.revision,
             sockets: Vec::new(),
             indexes: BTreeMap::new(),
             bound: BTreeMap::new(),
@@ -80,21 +84,28 @@ impl Network {
         Ok(next.min(self.links.watcher.flush(now)))
     }
 
-    pub(crate) fn set_links(&mut self, links: Vec<(Route, Conditions)>) {
+    pub(crate) fn set_links(&mut self, links: Vec<(Route, Conditions)>) -> Result<()> {
         for (route, conditions) in links {
             self.links.set(route, conditions);
         }
-        self.reset_attempts_during_cuts();
+        self.end_attempts_during_cuts()
     }
 
     pub(crate) fn socket(&mut self, machine: &mut Machine, call: &mut Call) -> Answer {
+        if call.int(0) == libc::AF_NETLINK {
+            return self.list_interfaces(machine, call);
+        }
         let is_v6 = call.int(0) == libc::AF_INET6;
         let is_udp = match (call.int(1) & 0xf, call.int(2)) {
             _ if !is_v6 && call.int(0) != libc::AF_INET => return Ok(Reply::Kernel),
             (libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => false,
             (libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => true,
-            // Refuse other protocols. Go asks for multipath TCP first, which not every kernel has.
-            _ => return Err(Errno::PROTONOSUPPORT),
+            // Go asks for multipath TCP first, which not every kernel has.
+            (libc::SOCK_STREAM, libc::IPPROTO_MPTCP) => return Err(Errno::PROTONOSUPPORT),
+            _ => {
+                machine.journal.note_difference(Difference::OtherProtocol);
+                return Err(Errno::PROTONOSUPPORT);
+            }
         };
         let args = [register(libc::AF_UNIX), call.args[1], 0];
         let number = machine.execute_as(call, call.number, &args)?;
@@ -110,6 +121,15 @@ impl Network {
             self.open_mailbox(&made, index)?;
         }
         Ok(Reply::Value(number))
+    }
+
+    /// Lets the kernel list the network interfaces, which lack the address of the caller's host.
+    pub(crate) fn list_interfaces(&self, machine: &mut Machine, call: &Call) -> Answer {
+        let host = machine.thread(call.thread)?.host;
+        if host != Host::FIRST && self.hosts.has(host, host.address().into()) {
+            machine.journal.note_difference(Difference::Interfaces);
+        }
+        Ok(Reply::Kernel)
     }
 
     /// Registers a program's new file as the socket with this index.
@@ -140,72 +160,28 @@ impl Network {
         Some([socket.local?, self.sockets[socket.peer?].local?])
     }
 
-    pub(crate) fn connect(
-        &mut self,
-        machine: &mut Machine,
-        call: &Call,
-        on: &Descriptor,
-    ) -> Answer {
-        let index = match self.index(on) {
-            None => return Ok(Reply::Kernel),
-            Some(index) if self.sockets[index].is_udp => {
-                return self.connect_datagrams(call, on, index);
-            }
-            Some(index) => index,
-        };
-        let asked = address::read(call, call.args[1], call.int(2))?;
-        let server = self.hosts.destination(asked)?;
-        let socket = &mut self.sockets[index];
-        if socket.peer.is_some() || socket.is_listening {
-            return Err(Errno::ISCONN);
+    /// Where the bytes arrive that the socket with this index sends to the address `asked`.
+    fn destination(&self, index: usize, mut asked: SocketAddr) -> Result<SocketAddr> {
+        if self.revision == Revision::First {
+            return self.hosts.destination(asked);
         }
-        if socket.is_only_v6() && server.is_ipv4() {
+        let socket = &self.sockets[index];
+        let own = socket.local.map(|local| local.ip());
+        let own = own.filter(|ip| !ip.is_unspecified());
+        match own {
+            // A wildcard stands for the socket's own IPv4 address; see `ip_route_output_key_hash_rcu`
+            // and `tcp_v6_connect`.
+            Some(own @ IpAddr::V4(_)) if asked.ip() == Ipv4Addr::UNSPECIFIED => asked.set_ip(own),
+            Some(IpAddr::V4(_)) if asked.ip().is_unspecified() => {
+                asked.set_ip(Ipv4Addr::LOCALHOST.into());
+            }
+            Some(IpAddr::V4(_)) if asked.is_ipv6() => return Err(Errno::AFNOSUPPORT),
+            _ => {}
+        }
+        if asked.is_ipv4() && socket.is_only_v6() {
             return Err(Errno::NETUNREACH);
         }
-        let from = socket.host;
-        let to = self.hosts.of(socket.host, server, false);
-        let client = address::source(from, socket.local, server, || self.hosts.port_for_client());
-        socket.take_name(on, index)?;
-        let place = machine.thread(call.thread)?.place;
-        let chance = machine.scheduler.choices(place, machine.moment);
-        let connect = || {
-            if from != to {
-                self.connect_by_relay(on, index, client, server, to, chance)
-            } else {
-                self.connect_directly(on, index, client, server, to, chance)
-            }
-        };
-        match without_blocking(on, connect) {
-            Err(Errno::AGAIN) => retry_soon(machine),
-            connected => connected.and(Reply::DONE),
-        }
-    }
-
-    /// Connects the named socket with this index to a listener on the host `to`.
-    fn connect_directly(
-        &mut self,
-        on: &Descriptor,
-        index: usize,
-        client: SocketAddr,
-        server: SocketAddr,
-        to: Host,
-        chance: impl FnMut() -> u64,
-    ) -> Result<()> {
-        let port = self.hosts.port(to, server.port(), false);
-        let listener = &self.sockets[self.dial(on, port, server, chance)?];
-        self.sockets.push(Socket {
-            is_v6: listener.is_v6,
-            local: Some(server),
-            peer: Some(index),
-            options: listener.options.clone(),
-            ..Socket::on(listener.host)
-        });
-        self.served.insert(port);
-        let accepted = self.sockets.len() - 1;
-        let socket = &mut self.sockets[index];
-        socket.local = Some(client);
-        socket.peer = Some(accepted);
-        Ok(())
+        self.hosts.destination(asked)
     }
 
     /// `accept` and `accept4`.
@@ -236,21 +212,38 @@ impl Network {
     }
 
     /// `getsockname` and `getpeername`.
-    pub(crate) fn name(&self, call: &Call, of: &Descriptor) -> Answer {
+    pub(crate) fn name(&mut self, call: &Call, of: &Descriptor) -> Answer {
         let Some(index) = self.index(of) else {
             return Ok(Reply::Kernel);
         };
-        let socket = &self.sockets[index];
-        let address = match call.number {
-            libc::SYS_getsockname => socket.local.unwrap_or(address::unspecified(socket.is_v6)),
-            _ => {
-                let peer = socket.peer.and_then(|peer| self.sockets[peer].local);
-                let partner = || self.mailboxes.get(&index)?.partner;
-                peer.or_else(partner).ok_or(Errno::NOTCONN)?
+        let is_v6 = self.sockets[index].is_v6;
+        let address = if call.number == libc::SYS_getsockname {
+            let socket = &self.sockets[index];
+            let mut local = socket.local;
+            if socket.peer.is_none() && (local.is_none() || socket.handshake == Handshake::Refused)
+            {
+                local = socket.refused_from;
             }
+            local.unwrap_or(address::unspecified(is_v6))
+        } else {
+            self.peer_address(index, of)?.ok_or(Errno::NOTCONN)?
         };
         let slot = Slot::of(call, call.args[1], call.args[2])?;
-        address::write(call, slot, address, socket.is_v6).and(Reply::DONE)
+        address::write(call, slot, address, is_v6).and(Reply::DONE)
+    }
+
+    /// The address to which a socket is connected at present.
+    fn peer_address(&mut self, index: usize, of: &Descriptor) -> Result<Option<SocketAddr>> {
+        let Some(peer) = self.sockets[index].peer else {
+            let mailbox = self.mailboxes.get(&index);
+            return Ok(mailbox.and_then(|mailbox| mailbox.partner));
+        };
+        if self.revision >= Revision::Second
+            && matches!(self.state(index, of)?, State::SynSent | State::Close)
+        {
+            return Ok(None);
+        }
+        Ok(self.sockets[peer].local)
     }
 }
 

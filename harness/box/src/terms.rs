@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use testimony_engine::plan::virtual_lab::Revision;
 
 use landmarks::{Breakpoint, Landmark, Standstill};
 
@@ -76,6 +77,9 @@ pub struct Order {
     /// preallocated files. The same seed then gives another run.
     #[serde(default)]
     pub lean: bool,
+    /// How the box answers system calls.
+    #[serde(default)]
+    pub revision: Revision,
     #[serde(default)]
     pub(crate) breakpoint: Option<Breakpoint>,
 }
@@ -98,6 +102,7 @@ impl Order {
             trace: false,
             survey: false,
             lean: false,
+            revision: Revision::First,
             breakpoint: None,
         }
     }

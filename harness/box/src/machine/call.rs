@@ -192,6 +192,8 @@ pub(crate) enum OnSignal {
     /// The kernel executes the call, which the pending signal interrupts at once. It restarts the
     /// call if the handler asks for that.
     Kernel,
+    /// As with `Kernel`, but the kernel executes a `read` of the call's descriptor in its place.
+    AsRead,
     /// The call fails with `EINTR`.
     Fail,
     /// The call fails with `EINTR`, and writes the remaining time to the `timespec` at this

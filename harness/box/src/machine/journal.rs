@@ -21,8 +21,15 @@ const TRACED_BYTES: usize = 80;
 /// has met.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Difference {
+    AnonymousChild,
+    ControlMessages,
     EarlyBrokenPipe,
     FullSocket,
+    Interfaces,
+    Multicast,
+    OtherFamily,
+    OtherProtocol,
+    Reuse,
     ShutForReading,
     TcpInfo,
     TerminalStop,
@@ -32,6 +39,13 @@ pub(crate) enum Difference {
 impl Difference {
     fn sentence(self) -> &'static str {
         match self {
+            Difference::AnonymousChild => {
+                "the SIGCHLD for a child that stopped or continued did not name the child; on \
+                 Linux it does"
+            }
+            Difference::ControlMessages => {
+                "a UDP socket asked for control messages, such as IP_PKTINFO, and got none"
+            }
             Difference::EarlyBrokenPipe => {
                 "sendfile or sendmmsg to a closed peer failed with EPIPE; Linux accepts the first \
                  such call"
@@ -39,6 +53,21 @@ impl Difference {
             Difference::FullSocket => {
                 "a TCP socket was full or nearly so; it holds at most about 400 kB in the box, and \
                  megabytes on Linux"
+            }
+            Difference::Interfaces => {
+                "a list of the network interfaces showed only 127.0.0.1, and not the node's address"
+            }
+            Difference::Multicast => "a datagram for broadcast or multicast was refused",
+            Difference::OtherFamily => {
+                "a connected UDP socket turned to the other family of addresses, and kept its \
+                 source address; Linux has one for each family"
+            }
+            Difference::OtherProtocol => {
+                "a socket for another protocol than TCP or UDP was refused"
+            }
+            Difference::Reuse => {
+                "a TCP socket was used for bind, listen or connect after its connection had ended; \
+                 Linux may answer those calls otherwise"
             }
             Difference::ShutForReading => {
                 "bytes for a peer that had called shutdown(SHUT_RD) were dropped; Linux delivers \

@@ -82,7 +82,7 @@ impl Machine {
                         Cause::Signals(set) => signals.pending() & set,
                         _ => 0,
                     };
-                    awaited.max(signals.interrupting(*number, wait))
+                    awaited | signals.interrupting(*number, wait)
                 }
                 None => signals.interrupting(*number, &Wait::on(Cause::Time)),
             };

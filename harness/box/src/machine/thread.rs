@@ -82,9 +82,8 @@ pub(crate) struct Process {
     pub(crate) busy: u64,
     /// The process's last stop or continuation, until its parent has waited for that.
     pub(crate) change: Option<Change>,
-    /// Whether the process has set `SA_NOCLDSTOP`, and so gets no `SIGCHLD` when a child stops or
-    /// continues.
-    pub(crate) ignores_stops: bool,
+    /// The flags of the process's action for `SIGCHLD`, such as `SA_NOCLDSTOP`.
+    pub(crate) child_signal_flags: i32,
     pub(crate) interceptor: Option<Rc<Interceptor>>,
 }
 
@@ -123,7 +122,7 @@ impl Process {
             timers: BTreeMap::new(),
             busy: 0,
             change: None,
-            ignores_stops: false,
+            child_signal_flags: 0,
             interceptor: None,
         })
     }
@@ -137,7 +136,7 @@ impl Process {
             unchanging: self.unchanging.clone(),
             signal_files: self.signal_files.clone(),
             timers,
-            ignores_stops: self.ignores_stops,
+            child_signal_flags: self.child_signal_flags,
             interceptor: self.interceptor.clone(),
             ..Process::new(child)?
         })
@@ -154,7 +153,7 @@ impl Process {
         }
         self.timers
             .retain(|timer_id, _| !matches!(timer_id, TimerId::Posix(_)));
-        self.ignores_stops = false;
+        self.child_signal_flags = 0;
     }
 
     /// The process's timer and signal descriptors, which are eventfds to the kernel.
@@ -211,6 +210,8 @@ pub(crate) struct Timer {
     pub(crate) due: u64,
     /// The period in nanoseconds, or 0 if the timer expires once.
     pub(crate) every: u64,
+    /// Whether the timer has expired since it was set.
+    pub(crate) has_expired: bool,
     /// The notification that a POSIX timer sends.
     pub(crate) notice: Option<Notice>,
 }

@@ -8,22 +8,27 @@
 use rustix::event::PollFlags;
 use rustix::io::{Errno, Result};
 use rustix::net::{self, Shutdown, sockopt};
+use testimony_engine::plan::virtual_lab::Revision;
 
 use super::Network;
+use super::socket::{Handshake, State};
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::{Descriptor, FileId};
 
 impl Network {
     /// The events that a program is to see of a file for which the kernel has reported a hang-up.
     pub(crate) fn translate_hang_up(&mut self, file: FileId, found: PollFlags) -> PollFlags {
-        let index = self.indexes.get(&file).copied();
-        let Some(index) = index.filter(|index| self.sockets[*index].peer.is_some()) else {
+        let Some(index) = self.indexes.get(&file).copied() else {
             return found;
         };
         self.notice_reset(index, found);
         let socket = &self.sockets[index];
         let mut shown = found;
-        shown.set(PollFlags::HUP, socket.is_reset || socket.shut_write);
+        if socket.handshake == Handshake::Refused {
+            shown |= PollFlags::IN | PollFlags::RDNORM | PollFlags::RDHUP;
+        } else if socket.peer.is_some() {
+            shown.set(PollFlags::HUP, socket.is_reset || socket.shut_write);
+        }
         shown.set(PollFlags::ERR, socket.error.is_some());
         shown
     }
@@ -33,6 +38,20 @@ impl Network {
         let found = on.events(PollFlags::RDHUP)?;
         self.notice_reset(index, found);
         Ok(found)
+    }
+
+    pub(super) fn state(&mut self, index: usize, on: &Descriptor) -> Result<State> {
+        let has_peer_shut = self.poll_socket(index, on)?.contains(PollFlags::RDHUP);
+        let socket = &self.sockets[index];
+        Ok(match (socket.shut_write, has_peer_shut) {
+            _ if socket.is_listening => State::Listen,
+            _ if socket.is_reset || socket.peer.is_none() => State::Close,
+            _ if socket.handshake == Handshake::AwaitsHeal => State::SynSent,
+            (false, false) => State::Established,
+            (false, true) => State::CloseWait,
+            (true, false) => State::FinWait2,
+            (true, true) => State::Close,
+        })
     }
 
     fn notice_reset(&mut self, index: usize, found: PollFlags) {
@@ -82,10 +101,17 @@ impl Network {
         else {
             return Ok(Reply::Kernel);
         };
-        self.poll_socket(index, on)?;
+        let state = self.state(index, on)?;
         let socket = &mut self.sockets[index];
-        if socket.is_reset || socket.peer.is_none() && !socket.is_listening && !socket.is_udp {
+        let is_closed = match self.revision {
+            Revision::First => socket.is_reset || socket.peer.is_none() && !socket.is_listening,
+            _ => state == State::Close,
+        };
+        if is_closed && !socket.is_udp {
             return Err(Errno::NOTCONN);
+        }
+        if socket.handshake == Handshake::Completed {
+            socket.handshake = Handshake::Reported;
         }
         socket.shut_read |= how != libc::SHUT_WR;
         socket.shut_write |= how != libc::SHUT_RD;

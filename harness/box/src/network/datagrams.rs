@@ -5,7 +5,7 @@
 //! remembers the senders in the same order, and tells each in the call that reads the datagram.
 
 use std::collections::VecDeque;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
@@ -13,6 +13,7 @@ use libc::{SYS_recvfrom, SYS_recvmmsg, SYS_recvmsg, SYS_sendmmsg, SYS_sendmsg, S
 use rustix::event::PollFlags;
 use rustix::io::{Errno, Result};
 use rustix::net::{self, AddressFamily, SendFlags, SocketAddrUnix, SocketType, sockopt};
+use testimony_engine::plan::virtual_lab::Revision;
 
 use super::address::{self, Slot};
 use super::buffer::BUFFER_BYTES;
@@ -24,6 +25,7 @@ use crate::kernel::register;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
+use crate::machine::journal::Difference;
 use crate::terms::requests::Host;
 use crate::waiting::streams::{self, Outgoing, flags, may_block, wait_for};
 
@@ -37,8 +39,8 @@ const QUEUE_TIME: u64 = SECOND;
 /// The state of a UDP socket, besides its address.
 pub(super) struct Mailbox {
     feed: OwnedFd,
-    /// The sender of each unread datagram, oldest first. `None` stands for a pending
-    /// `ECONNREFUSED`.
+    /// The sender of each unread datagram, oldest first. In the first revision, `None` stands for
+    /// a pending `ECONNREFUSED`.
     senders: VecDeque<Option<SocketAddr>>,
     /// The only address that the socket talks to, if it is connected.
     pub(super) partner: Option<SocketAddr>,
@@ -89,6 +91,14 @@ impl Mailbox {
         })
     }
 
+    /// Makes the program's socket poll with an error. A Unix socket gets one when its peer
+    /// disconnects with a datagram unread; see `unix_dgram_disconnected` in net/unix/af_unix.c.
+    fn raise_error(&self, file: &Descriptor, index: usize) -> Result<()> {
+        net::send(file, &[], SendFlags::DONTWAIT | SendFlags::NOSIGNAL)?;
+        net::connect_unspec(&self.feed)?;
+        net::connect(&self.feed, &name(index)?)
+    }
+
     /// Puts a datagram into the socket, or drops it if the socket is full.
     fn put(&mut self, from: Option<SocketAddr>, bytes: &[u8]) {
         if net::send(&self.feed, bytes, SendFlags::DONTWAIT | SendFlags::NOSIGNAL).is_ok() {
@@ -116,6 +126,7 @@ impl Network {
 
     pub(super) fn connect_datagrams(
         &mut self,
+        machine: &mut Machine,
         call: &Call,
         on: &Descriptor,
         index: usize,
@@ -124,22 +135,47 @@ impl Network {
             return Err(Errno::INVAL);
         };
         if i32::from(family) == libc::AF_UNSPEC {
-            // Linux forgets the chosen source address too. glibc's `getaddrinfo` connects one
-            // socket to both families in turn, and aborts if the source keeps the wrong family.
-            let mailbox = self.mailbox(index)?;
-            mailbox.partner = None;
-            if let Some(bound) = mailbox.unconnected.take() {
-                self.sockets[index].local = Some(bound);
-            }
-            return Reply::DONE;
+            return self.disconnect(index).and(Reply::DONE);
+        }
+        // Linux chooses a port before it looks at the destination.
+        if self.revision >= Revision::Second {
+            self.choose_port(on, index)?;
         }
         let asked = address::read(call, call.args[1], call.int(2))?;
-        let Addressing { from, to, .. } = self.resolve_addresses(on, index, asked)?;
+        let Addressing { from, to, .. } = self.resolve_addresses(machine, on, index, asked)?;
         let bound = self.sockets[index].local.replace(from);
         let mailbox = self.mailbox(index)?;
         mailbox.unconnected = mailbox.unconnected.or(bound);
         mailbox.partner = Some(to);
         Reply::DONE
+    }
+
+    /// Dissolves a socket's connection. Linux also takes back the address and the port that it has
+    /// chosen for the socket; see `__udp_disconnect` in net/ipv4/udp.c. glibc's `getaddrinfo`
+    /// connects one socket to both families in turn, and aborts if the source keeps its family.
+    fn disconnect(&mut self, index: usize) -> Result<()> {
+        self.mailbox(index)?.partner = None;
+        if self.revision == Revision::First {
+            return Ok(());
+        }
+        if let Some(bound) = self.mailbox(index)?.unconnected.take() {
+            self.sockets[index].local = Some(bound);
+        }
+        if std::mem::take(&mut self.sockets[index].has_chosen_port) {
+            self.unbind(index);
+        }
+        Ok(())
+    }
+
+    /// Binds a socket that has no port to a free one.
+    fn choose_port(&mut self, on: &Descriptor, index: usize) -> Result<()> {
+        let socket = &mut self.sockets[index];
+        if socket.local.is_some() {
+            return Ok(());
+        }
+        socket.has_chosen_port = true;
+        let wildcard = address::unspecified(socket.is_v6);
+        self.bind_to(on, index, wildcard)
     }
 
     /// The `write` and `send` families. `sendmmsg` sends its first message only, as it may.
@@ -150,6 +186,10 @@ impl Network {
         on: &Descriptor,
         index: usize,
     ) -> Answer {
+        // Linux chooses a port before it looks at the destination.
+        if self.revision >= Revision::Second {
+            self.choose_port(on, index)?;
+        }
         let [place, length] = match call.number {
             SYS_sendto => [call.args[4], call.args[5]],
             SYS_sendmmsg if call.int(2) == 0 => return Reply::DONE,
@@ -164,7 +204,10 @@ impl Network {
         if total > PAYLOAD_BYTES_MAX {
             return Err(Errno::MSGSIZE);
         }
-        let Addressing { from, to, host } = self.resolve_addresses(on, index, asked)?;
+        let Addressing { from, to, host } = self.resolve_addresses(machine, on, index, asked)?;
+        if let Some(error) = self.take_error(index, on) {
+            return Err(error);
+        }
         let packet = Packet {
             sender: index,
             from,
@@ -183,6 +226,9 @@ impl Network {
         on: Rc<Descriptor>,
         index: usize,
     ) -> Answer {
+        if let Some(error) = self.take_error(index, &on) {
+            return Err(error);
+        }
         let Some(sender) = self.mailbox(index)?.senders.front().copied() else {
             if !may_block(call, &on)? {
                 return Err(Errno::AGAIN);
@@ -222,17 +268,21 @@ impl Network {
     /// port.
     fn resolve_addresses(
         &mut self,
+        machine: &mut Machine,
         on: &Descriptor,
         index: usize,
         asked: SocketAddr,
     ) -> Result<Addressing> {
-        let socket = &self.sockets[index];
-        let host = socket.host;
-        let is_v6 = socket.is_v6;
-        let to = self.hosts.destination(asked)?;
-        if socket.local.is_none() {
-            self.bind_to(on, index, address::unspecified(is_v6))?;
+        if asked.ip().is_multicast() || asked.ip() == Ipv4Addr::BROADCAST {
+            machine.journal.note_difference(Difference::Multicast);
         }
+        let partner = self.mailbox(index)?.partner;
+        if partner.is_some_and(|partner| partner.is_ipv4() != asked.is_ipv4()) {
+            machine.journal.note_difference(Difference::OtherFamily);
+        }
+        let host = self.sockets[index].host;
+        let to = self.destination(index, asked)?;
+        self.choose_port(on, index)?;
         let from = address::source(host, self.sockets[index].local, to, || 0);
         Ok(Addressing {
             from,
@@ -333,12 +383,25 @@ impl Network {
             Some(index) => self.mailbox(index)?.put(Some(packet.from), &packet.bytes),
             // Only a connected socket hears that the port is closed; see udp(7).
             None => {
-                if let Some(sender) = self.mailboxes.get_mut(&packet.sender)
-                    && sender.partner == Some(packet.to)
-                {
-                    sender.put(None, &[]);
+                let sender = self.mailboxes.get(&packet.sender);
+                if sender.is_some_and(|sender| sender.partner == Some(packet.to)) {
+                    self.refuse(packet.sender)?;
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Gives a socket the error `ECONNREFUSED`, which its next call returns.
+    fn refuse(&mut self, index: usize) -> Result<()> {
+        if self.revision == Revision::First {
+            self.mailbox(index)?.put(None, &[]);
+            return Ok(());
+        }
+        self.sockets[index].error = Some(Errno::CONNREFUSED);
+        if let Some(file) = self.sockets[index].file.upgrade() {
+            // This fails only for a socket that is shut down, which no program waits for.
+            let _ = self.mailbox(index)?.raise_error(&file, index);
         }
         Ok(())
     }

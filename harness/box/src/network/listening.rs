@@ -1,10 +1,11 @@
 //! Which sockets may share a port, and which listener gets a connection; see socket(7) and ipv6(7).
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 
 use libc::{SO_REUSEADDR, SO_REUSEPORT, SOL_SOCKET};
 use rustix::io::{Errno, Result};
 use rustix::net;
+use testimony_engine::plan::virtual_lab::Revision;
 
 use super::hosts::{Port, RANGE};
 use super::socket::{Socket, is_closed, name};
@@ -22,6 +23,7 @@ impl Network {
         let Some(index) = self.index(on) else {
             return Ok(Reply::Kernel);
         };
+        self.note_reuse(machine, index, on)?;
         let local = address::read(call, call.args[1], call.int(2))?;
         let socket = &self.sockets[index];
         if socket.local.is_some() || socket.is_only_v6() && local.is_ipv4() {
@@ -32,7 +34,14 @@ impl Network {
         }
         let is_on = |option| socket.options.is_on(SOL_SOCKET, option);
         let may_reuse = is_on(SO_REUSEADDR) || is_on(SO_REUSEPORT);
-        self.bind_to(on, index, local)?;
+        let options_before = socket.options.clone();
+        // `__inet6_bind` restricts a socket to IPv6 if it gets a particular address of that family.
+        if self.revision >= Revision::Second && local.is_ipv6() && !local.ip().is_unspecified() {
+            let options = &mut self.sockets[index].options;
+            options.switch_on(libc::IPPROTO_IPV6, libc::IPV6_V6ONLY);
+        }
+        self.bind_to(on, index, local)
+            .inspect_err(|_| self.sockets[index].options = options_before)?;
         if !may_reuse && self.served.contains(&self.port(index, local.port())) {
             machine.journal.note_difference(Difference::TimeWait);
         }
@@ -59,6 +68,16 @@ impl Network {
         self.sockets[index].take_name(on, index)
     }
 
+    pub(super) fn unbind(&mut self, index: usize) {
+        let Some(local) = self.sockets[index].local.take() else {
+            return;
+        };
+        let port = self.port(index, local.port());
+        if let Some(bound) = self.bound.get_mut(&port) {
+            bound.retain(|other| *other != index);
+        }
+    }
+
     /// The port with this number that the socket with this index would have.
     fn port(&self, index: usize, number: u16) -> Port {
         let socket = &self.sockets[index];
@@ -83,7 +102,9 @@ impl Network {
         self.forget_closed(port)?;
         let mut others = self.bound.get(&port).into_iter().flatten();
         let socket = &self.sockets[index];
-        Ok(others.any(|other| *other != index && conflicts(socket, &self.sockets[*other])))
+        Ok(others.any(|other| {
+            *other != index && conflicts(socket, &self.sockets[*other], self.revision)
+        }))
     }
 
     pub(super) fn forget_closed(&mut self, port: Port) -> Result<()> {
@@ -98,10 +119,11 @@ impl Network {
         Ok(())
     }
 
-    pub(crate) fn listen(&mut self, on: &Descriptor) -> Answer {
+    pub(crate) fn listen(&mut self, machine: &mut Machine, on: &Descriptor) -> Answer {
         let Some(index) = self.tcp(on) else {
             return Ok(Reply::Kernel);
         };
+        self.note_reuse(machine, index, on)?;
         let socket = &self.sockets[index];
         let local = socket.local;
         match local {
@@ -146,9 +168,13 @@ impl Network {
 }
 
 /// Whether `socket` cannot have its address beside `other`, which has the same port.
-fn conflicts(socket: &Socket, other: &Socket) -> bool {
+fn conflicts(socket: &Socket, other: &Socket, revision: Revision) -> bool {
     let covers = |first: &Socket, second: &Socket| {
-        second.local.is_some_and(|local| first.covers(local.ip()))
+        // A socket of both families stays in the way of the IPv4 wildcard, even after `connect` has
+        // given it an IPv6 address.
+        let has_both = revision >= Revision::Second && second.is_v6 && !second.is_only_v6();
+        let is_wildcard = first.local.map(|local| local.ip()) == Some(Ipv4Addr::UNSPECIFIED.into());
+        second.local.is_some_and(|local| first.covers(local.ip())) || has_both && is_wildcard
     };
     let both = |option| {
         [socket, other]

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use libc::{IPPROTO_IPV6, IPPROTO_TCP, IPV6_V6ONLY, SOL_SOCKET};
 use libc::{SO_DOMAIN, SO_ERROR, SO_LINGER, SO_PROTOCOL, SO_RCVBUF, SO_SNDBUF};
-use rustix::event::PollFlags;
 use rustix::io::Errno;
 
 use super::Network;
 use super::buffer::BUFFER_BYTES;
+use super::socket::State;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
@@ -16,6 +16,16 @@ use crate::machine::journal::Difference;
 
 /// Longer than the value of any option.
 const VALUE_BYTES_MAX: usize = 512;
+
+/// The options that ask for control messages with each datagram.
+const CONTROL_OPTIONS: [(i32, i32); 6] = [
+    (libc::IPPROTO_IP, libc::IP_PKTINFO),
+    (libc::IPPROTO_IP, libc::IP_RECVTOS),
+    (libc::IPPROTO_IP, libc::IP_RECVTTL),
+    (IPPROTO_IPV6, libc::IPV6_RECVPKTINFO),
+    (IPPROTO_IPV6, libc::IPV6_RECVTCLASS),
+    (IPPROTO_IPV6, libc::IPV6_RECVHOPLIMIT),
+];
 
 /// The values of a socket's options, by level and name.
 #[derive(Clone, Default)]
@@ -25,6 +35,10 @@ impl Options {
     pub(super) fn is_on(&self, level: i32, name: i32) -> bool {
         let value = self.0.get(&(level, name));
         value.is_some_and(|value| value.iter().any(|byte| *byte != 0))
+    }
+
+    pub(super) fn switch_on(&mut self, level: i32, name: i32) {
+        self.0.insert((level, name), 1_i32.to_ne_bytes().to_vec());
     }
 
     /// Sets a linger time of zero, so that closing the socket resets its connection.
@@ -57,7 +71,12 @@ fn is_passed_on(call: &Call) -> bool {
 }
 
 impl Network {
-    pub(crate) fn setsockopt(&mut self, call: &Call, on: &Descriptor) -> Answer {
+    pub(crate) fn setsockopt(
+        &mut self,
+        machine: &mut Machine,
+        call: &Call,
+        on: &Descriptor,
+    ) -> Answer {
         if is_passed_on(call) {
             return Ok(Reply::Kernel);
         }
@@ -68,6 +87,9 @@ impl Network {
         let option = (call.int(1), call.int(2));
         if option == (IPPROTO_IPV6, IPV6_V6ONLY) && socket.is_v6 && socket.local.is_some() {
             return Err(Errno::INVAL);
+        }
+        if socket.is_udp && CONTROL_OPTIONS.contains(&option) {
+            machine.journal.note_difference(Difference::ControlMessages);
         }
         let length = usize::try_from(call.int(4)).map_err(|_| Errno::INVAL)?;
         let value = call
@@ -100,8 +122,7 @@ impl Network {
             }
             (_, (IPPROTO_TCP, libc::TCP_INFO)) => {
                 machine.journal.note_difference(Difference::TcpInfo);
-                let events = self.poll_socket(index, on)?;
-                tcp_info(self.state(index, events))
+                tcp_info(self.state(index, on)?)
             }
             (Some(value), _) => value.clone(),
             (_, (SOL_SOCKET, SO_DOMAIN)) if socket.is_v6 => int(libc::AF_INET6),
@@ -117,29 +138,6 @@ impl Network {
             .write(call.args[4], &value.len().to_le_bytes()[..4])
             .and(Reply::DONE)
     }
-
-    /// The state of a socket for which the kernel has these events.
-    fn state(&self, index: usize, events: PollFlags) -> State {
-        let socket = &self.sockets[index];
-        match (socket.shut_write, events.contains(PollFlags::RDHUP)) {
-            _ if socket.is_listening => State::Listen,
-            _ if socket.is_reset || socket.peer.is_none() => State::Close,
-            (false, false) => State::Established,
-            (false, true) => State::CloseWait,
-            (true, false) => State::FinWait2,
-            (true, true) => State::Close,
-        }
-    }
-}
-
-/// The state of a TCP socket, numbered as in include/net/tcp_states.h.
-#[derive(Clone, Copy)]
-enum State {
-    Established = 1,
-    FinWait2 = 5,
-    Close = 7,
-    CloseWait = 8,
-    Listen = 10,
 }
 
 /// The `struct tcp_info` of Linux 5.15 for an idle connection on loopback, with counters of zero.

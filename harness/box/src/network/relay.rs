@@ -6,12 +6,12 @@
 //! sends skip the first socket and go straight into the queue.
 //!
 //! A connection that is open when a cut comes stays open, and delivers after the heal. One that is
-//! attempted during a cut reaches no listener. It is reset at the heal, so that its owner tries
-//! again at once.
+//! attempted during a cut has only the client's end, until `opening` completes it at the heal.
+
+mod opening;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::MaybeUninit;
-use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
@@ -20,12 +20,11 @@ use rustix::io::{Errno, Result};
 use rustix::net::{self, AddressFamily, RecvFlags, Shutdown, SocketAddrUnix, SocketType};
 
 use super::links::Departure;
-use super::socket::Socket;
 use super::{Network, buffer};
 use crate::clocks::{MILLISECOND, NEVER};
 use crate::kernel::size;
 use crate::machine::descriptor::Descriptor;
-use crate::terms::requests::{Host, Route};
+use crate::terms::requests::Route;
 
 /// The most bytes of one connection that a link queues. The sender then has to wait, as for a full
 /// socket.
@@ -129,66 +128,15 @@ impl End {
 }
 
 impl Network {
-    /// Connects the socket with this index to a `server` on another host.
-    pub(super) fn connect_by_relay(
-        &mut self,
-        on: &Descriptor,
-        index: usize,
-        client: SocketAddr,
-        server: SocketAddr,
-        to: Host,
-        chance: impl FnMut() -> u64,
-    ) -> Result<()> {
-        let from = self.sockets[index].host;
-        self.links.note_use((from, to));
-        // The end at index `near` faces the client, and the one at `near + 1` faces the server.
-        // During a cut, only the first is made.
-        let mut far = None;
-        let near = self.sockets.len();
-        if !self.links.is_severed((from, to)) {
-            let file = Rc::new(Descriptor::of(stream_socket()?)?);
-            self.sockets.extend([Socket::on(to), Socket::on(from)]);
-            let dialled = self.sockets[near + 1].take_name(&file, near + 1);
-            dialled
-                .and_then(|()| self.connect_directly(&file, near + 1, client, server, to, chance))
-                .inspect_err(|_| self.sockets.truncate(near))?;
-            far = Some(file);
-        } else {
-            self.sockets.push(Socket::on(to));
-        }
-        net::connect(on, &entrance_name()?)?;
-        let file = Rc::new(Descriptor::of(net::accept(&self.relay.entrance)?)?);
-        self.sockets[near].local = Some(server);
-        self.sockets[near].peer = Some(index);
-        self.sockets[index].local = Some(client);
-        self.sockets[index].peer = Some(near);
-        self.hold(&file, near)?;
-        let other = far.as_ref().map(|_| near + 1);
-        self.relay
-            .add(near, End::new(file, (from, to), true, other))?;
-        far.map_or(Ok(()), |file| {
-            self.hold(&file, near + 1)?;
-            let end = End::new(file, (to, from), false, Some(near));
-            self.relay.add(near + 1, end)
-        })
-    }
-
     /// Resets the connections that were opened over these links, and returns how many there were.
     pub(crate) fn reset(&mut self, routes: &[Route]) -> usize {
         let ends = self.relay.ends.iter();
-        let opened = ends.filter(|(_, end)| end.is_client && routes.contains(&end.route));
+        let opened = ends.filter(|(index, end)| {
+            end.is_client && routes.contains(&end.route) && self.awaiting_client(**index).is_none()
+        });
         let opened = Vec::from_iter(opened.map(|(index, _)| *index));
         opened.iter().for_each(|index| self.hang_up(*index, true));
         opened.len()
-    }
-
-    /// Resets the connections that were attempted during a cut that is now over.
-    pub(super) fn reset_attempts_during_cuts(&mut self) {
-        let is_free = |end: &End| end.other.is_none() && !self.links.is_severed(end.route);
-        let free = self.relay.ends.iter().filter(|(_, end)| is_free(end));
-        for index in Vec::from_iter(free.map(|(index, _)| *index)) {
-            self.hang_up(index, true);
-        }
     }
 
     /// Puts a send straight into the relay's queue, if `index` is a socket of the relay with room

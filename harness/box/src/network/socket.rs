@@ -17,8 +17,13 @@ pub(super) struct Socket {
     pub(super) is_v6: bool,
     pub(super) is_udp: bool,
     pub(super) local: Option<SocketAddr>,
+    /// Whether a UDP socket has got its port without a `bind`.
+    pub(super) has_chosen_port: bool,
     /// The index of the socket at the other end of the connection.
     pub(super) peer: Option<usize>,
+    pub(super) handshake: Handshake,
+    /// The address that a refused `connect` had chosen. `getsockname` still shows it.
+    pub(super) refused_from: Option<SocketAddr>,
     pub(super) options: Options,
     pub(super) is_listening: bool,
     /// Whether the Unix socket is bound to its [`name`].
@@ -34,6 +39,31 @@ pub(super) struct Socket {
     /// The supervisor's copy of the socket's descriptor. While that exists, the socket is open.
     pub(super) file: Weak<Descriptor>,
     pub(super) burst: Burst,
+}
+
+/// How far a socket's `connect` has come, if that call did not wait for the result.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Handshake {
+    /// The socket has made no such call, or a further `connect` has returned the result.
+    #[default]
+    Reported,
+    /// A cut keeps the handshake from the server.
+    AwaitsHeal,
+    /// The connection is made.
+    Completed,
+    /// No listener was there.
+    Refused,
+}
+
+/// The state of a TCP socket, numbered as in include/net/tcp_states.h.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum State {
+    Established = 1,
+    SynSent = 2,
+    FinWait2 = 5,
+    Close = 7,
+    CloseWait = 8,
+    Listen = 10,
 }
 
 impl Socket {

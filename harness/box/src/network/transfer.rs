@@ -5,9 +5,11 @@ use std::rc::Rc;
 use libc::{SYS_recvfrom, SYS_recvmsg, SYS_sendmsg, SYS_sendto};
 use rustix::event::PollFlags;
 use rustix::io::{Errno, Result, ioctl_fionread};
+use testimony_engine::plan::virtual_lab::Revision;
 
 use super::Network;
 use super::buffer::{self, BUFFER_BYTES};
+use super::socket::Handshake;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
@@ -26,6 +28,12 @@ impl Network {
             return streams::read(machine, call, from);
         };
         self.sockets[index].file = Rc::downgrade(&from);
+        if self.sockets[index].handshake == Handshake::Refused {
+            return match self.take_error(index, &from) {
+                Some(error) => Err(error),
+                None => self.end_of_stream(call),
+            };
+        }
         let peer = self.sockets[index].peer.ok_or(Errno::NOTCONN)?;
         if self.sockets[peer].file.strong_count() == 0 {
             self.poll_socket(index, &from)?;
@@ -34,7 +42,7 @@ impl Network {
         if socket.error.is_some() && ioctl_fionread(&from)? == 0 {
             // A FIN that came before the reset still ends the stream in an orderly way.
             return match socket.error {
-                Some(Errno::PIPE) => Reply::DONE,
+                Some(Errno::PIPE) => self.end_of_stream(call),
                 _ => self.take_error(index, &from).map_or(Reply::DONE, Err),
             };
         }
@@ -51,6 +59,16 @@ impl Network {
         }
     }
 
+    /// Answers a read with no bytes, and with no address of a sender.
+    fn end_of_stream(&self, call: &Call) -> Answer {
+        if self.revision >= Revision::Second
+            && let Some(length) = sender_length(call)?
+        {
+            call.thread.write(length, &[0; 4])?;
+        }
+        Reply::DONE
+    }
+
     /// The `write` and `send` families. TCP ignores an address and control messages.
     pub(crate) fn send(
         &mut self,
@@ -65,12 +83,21 @@ impl Network {
             return streams::write(machine, call, to);
         };
         let Some(peer) = self.sockets[index].peer else {
+            if let Some(error) = self.take_error(index, &to) {
+                return Err(error);
+            }
             return match flags(call) & libc::MSG_FASTOPEN {
                 0 => broken_pipe(call),
                 _ => Err(Errno::OPNOTSUPP),
             };
         };
         let Outgoing { bytes, total } = streams::outgoing(machine, call)?;
+        if self.sockets[index].handshake == Handshake::AwaitsHeal {
+            if may_block(call, &to)? {
+                return wait_for(machine, call, to, PollFlags::OUT);
+            }
+            return Err(Errno::AGAIN);
+        }
         self.sockets[index].file = Rc::downgrade(&to);
         let is_whole = bytes.len() == total && !self.sockets[index].shut_write;
         if is_whole && self.queue_at_once(peer, &bytes, machine.moment) {
@@ -153,8 +180,8 @@ impl Network {
     /// Fails as a send does on a socket that is reset or shut. Returns the kernel's events.
     fn check_sendable(&mut self, call: &Call, to: &Descriptor, index: usize) -> Result<PollFlags> {
         let events = self.poll_socket(index, to)?;
-        if self.take_error(index, to) == Some(Errno::CONNRESET) {
-            return Err(Errno::CONNRESET);
+        if let Some(error @ (Errno::CONNRESET | Errno::CONNREFUSED)) = self.take_error(index, to) {
+            return Err(error);
         }
         let socket = &self.sockets[index];
         if socket.is_reset || socket.shut_write {

@@ -9,6 +9,7 @@ use crate::kernel::tracee::Tracee;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, Reply, Wait};
 use crate::machine::descriptor::process_of;
+use crate::machine::journal::Difference;
 use crate::machine::thread::Change;
 use crate::sandbox::facts::USER;
 
@@ -110,19 +111,23 @@ pub(super) fn tell_parent(machine: &mut Machine, child: Tracee, change: Change) 
     let parent = child.stat_field(4).and_then(|field| field.parse().ok());
     let parent = Tracee(parent.ok_or(Errno::SRCH)?);
     machine.wake_all(|thread, cause| thread.process == parent && matches!(cause, Cause::Children));
-    if !machine.process(parent)?.ignores_stops {
+    let flags = machine.process(parent)?.child_signal_flags;
+    if flags & libc::SA_NOCLDSTOP == 0 {
+        if flags & libc::SA_SIGINFO != 0 && parent != machine.first_process {
+            machine.journal.note_difference(Difference::AnonymousChild);
+        }
         parent.kill(libc::SIGCHLD)?;
         machine.signalled(parent);
     }
     Ok(())
 }
 
-/// Records `SA_NOCLDSTOP` from an `rt_sigaction` for `SIGCHLD`. The supervisor cannot ask the
-/// kernel for it later.
+/// Records the flags of an `rt_sigaction` for `SIGCHLD`. The supervisor cannot ask the kernel for
+/// them later.
 pub(crate) fn sigaction(machine: &mut Machine, call: &Call) -> Answer {
     if call.args[1] != 0 {
         let [_handler, flags] = call.thread.words(call.args[1])?;
-        machine.process(call.process)?.ignores_stops = int(flags) & libc::SA_NOCLDSTOP != 0;
+        machine.process(call.process)?.child_signal_flags = int(flags);
     }
     Ok(Reply::Kernel)
 }

@@ -28,6 +28,30 @@ const LIMITS: [(Resource, u64); 3] = [
     (Resource::Core, 0),
 ];
 
+/// A call that stops only if one of its arguments has a certain value.
+struct StoppedForm {
+    number: i64,
+    argument: usize,
+    value: u32,
+}
+
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "the kernel reads 32 bits of the request"
+)]
+const STOPPED_FORMS: [StoppedForm; 2] = [
+    StoppedForm {
+        number: libc::SYS_rt_sigaction,
+        argument: 0,
+        value: libc::SIGCHLD.cast_unsigned(),
+    },
+    StoppedForm {
+        number: libc::SYS_ioctl,
+        argument: 1,
+        value: libc::SIOCGIFCONF as u32,
+    },
+];
+
 /// The words of `seccomp_data` in the poll that Go's scheduler makes whenever it is out of work:
 /// code at a low address asks for 128 events, with no timeout and no mask. Such a poll never
 /// blocks, interrupts no goroutine, and needs no translation, since Go only reads after a hang-up.
@@ -149,15 +173,16 @@ fn filter(free: &[i64], is_lean: bool) -> Vec<sock_filter> {
     for number in free.iter().filter_map(|number| u32::try_from(*number).ok()) {
         filter.extend([compare(number, 0, 1), end(libc::SECCOMP_RET_ALLOW)]);
     }
-    // Of all the calls that set a signal's action, only those for `SIGCHLD` stop.
-    let sigaction = u32::try_from(libc::SYS_rt_sigaction).unwrap_or(u32::MAX);
-    filter.extend([
-        compare(sigaction, 0, 3),
-        load(offset_of!(seccomp_data, args)),
-        compare(libc::SIGCHLD.cast_unsigned(), 1, 0),
-        end(libc::SECCOMP_RET_ALLOW),
-    ]);
     let stop = end(libc::SECCOMP_RET_TRACE);
+    for rule in STOPPED_FORMS {
+        filter.extend([
+            compare(u32::try_from(rule.number).unwrap_or(u32::MAX), 0, 4),
+            load(offset_of!(seccomp_data, args) + 8 * rule.argument),
+            compare(rule.value, 0, 1),
+            stop,
+            end(libc::SECCOMP_RET_ALLOW),
+        ]);
+    }
     if is_lean {
         for (offset, word) in GO_POLL {
             filter.extend([load(offset), compare(word, 1, 0), stop]);

@@ -30,7 +30,7 @@ pub(super) const FREE: &[i64] = &[
     SYS_getrlimit, SYS_setrlimit, SYS_prlimit64, SYS_umask, SYS_getcwd, SYS_chdir, SYS_fchdir,
     SYS_lseek, SYS_pipe, SYS_pipe2, SYS_socketpair, SYS_eventfd, SYS_eventfd2,
     SYS_epoll_create, SYS_epoll_create1, SYS_epoll_ctl, SYS_memfd_create, SYS_pidfd_open,
-    SYS_ioctl, SYS_fadvise64, SYS_readahead, SYS_shmget, SYS_shmat, SYS_shmdt, SYS_shmctl,
+    SYS_fadvise64, SYS_readahead, SYS_shmget, SYS_shmat, SYS_shmdt, SYS_shmctl,
     SYS_inotify_init, SYS_inotify_init1, SYS_inotify_add_watch, SYS_inotify_rm_watch,
 ];
 
@@ -56,7 +56,7 @@ const TIMELESS: &[i64] = &[
     SYS_sched_getparam, SYS_sched_get_priority_max, SYS_sched_get_priority_min,
     SYS_set_tid_address, SYS_statfs, SYS_fstatfs, SYS_getsockname, SYS_getpeername,
     SYS_setsockopt, SYS_getsockopt, SYS_execve, SYS_execveat, SYS_socket, SYS_dup,
-    SYS_rt_sigaction, CLOCK_CALL,
+    SYS_rt_sigaction, SYS_ioctl, CLOCK_CALL,
 ];
 
 /// The calls that change the names in a folder.
@@ -145,6 +145,8 @@ impl Supervisor {
             SYS_stat | SYS_lstat | SYS_fstat | SYS_newfstatat => self.files.stat(machine, call),
             SYS_statfs | SYS_fstatfs => files::statfs(machine, call),
             SYS_getdents64 => self.files.getdents64(machine, call),
+            // The filter stops only the `ioctl` that lists the interfaces.
+            SYS_ioctl => self.network.list_interfaces(machine, call),
             SYS_socket => self.network.socket(machine, call),
             SYS_read | SYS_readv | SYS_pread64 | SYS_preadv | SYS_preadv2 | SYS_recvfrom
             | SYS_recvmsg | SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev | SYS_pwritev2
@@ -169,6 +171,7 @@ impl Supervisor {
             SYS_read if let Some(set) = signalfd::set_of(machine, call) => {
                 signalfd::read(machine, call, &on, set)
             }
+            SYS_write | SYS_writev if machine.is_read_only(call, call.int(0)) => Err(Errno::INVAL),
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg
                 if let Some(index) = network.udp(&on) =>
             {
@@ -183,12 +186,12 @@ impl Supervisor {
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg => network.receive(machine, call, on),
             SYS_pread64 | SYS_preadv | SYS_preadv2 => streams::read(machine, call, on),
             SYS_bind => network.bind(machine, call, &on),
-            SYS_listen => network.listen(&on),
-            SYS_connect => network.connect(machine, call, &on),
+            SYS_listen => network.listen(machine, &on),
+            SYS_connect => network.connect(machine, call, on),
             SYS_accept | SYS_accept4 => network.accept(machine, call, on),
             SYS_shutdown => network.shutdown(call, &on),
             SYS_getsockname | SYS_getpeername => network.name(call, &on),
-            SYS_setsockopt => network.setsockopt(call, &on),
+            SYS_setsockopt => network.setsockopt(machine, call, &on),
             SYS_getsockopt => network.getsockopt(machine, call, &on),
             writing => {
                 if !on.may_wait() {

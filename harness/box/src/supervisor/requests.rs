@@ -39,7 +39,7 @@ impl Supervisor {
                 machine.thread(call.thread)?.host = host;
                 self.survey.note_logs(call.process);
             }
-            Request::SetLinks(links) => network.set_links(links),
+            Request::SetLinks(links) => network.set_links(links)?,
             Request::Reset(links) => return Reply::count(network.reset(&links)),
             Request::Count(what, links) => return Reply::count(network.links.count(what, &links)),
             Request::WatchLinks { socket } => {

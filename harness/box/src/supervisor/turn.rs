@@ -9,6 +9,7 @@ use super::spinning::{self, Activity};
 use super::watchdog::SLICE_NANOS;
 use crate::clocks::{MICROSECOND, MILLISECOND, span_words};
 use crate::files;
+use crate::kernel::page::SCRATCH;
 use crate::kernel::tracee::{Stop, Tracee};
 use crate::machine::call::{Answer, Call, OnSignal, Reply, Wait};
 use crate::machine::thread::describe;
@@ -232,6 +233,12 @@ impl Supervisor {
     fn interrupt(&mut self, call: &mut Call, wait: &Wait) -> Answer {
         match wait.on_signal {
             OnSignal::Kernel => Ok(Reply::Kernel),
+            OnSignal::AsRead => {
+                let buffer = self.machine.clock.page.fill(SCRATCH, &[]);
+                let args = [call.args[0], buffer, 1];
+                let interrupted = self.machine.execute_as(call, libc::SYS_read, &args);
+                interrupted.map(Reply::Value)
+            }
             OnSignal::Fail => Err(Errno::INTR),
             OnSignal::FailWithRest(address) => {
                 let rest = wait.until.saturating_sub(self.machine.clock.now());

@@ -8,7 +8,7 @@ use libc::{SYS_epoll_pwait2, SYS_epoll_wait, SYS_poll, SYS_select};
 use rustix::event::{PollFd, PollFlags, Timespec, epoll};
 use rustix::io::{Errno, Result};
 
-use super::interests;
+use super::interests::{self, Interest};
 use super::locks::next_try;
 use crate::clocks::{MICROSECOND, MILLISECOND, NEVER, read_span, span_words};
 use crate::kernel::size;
@@ -23,6 +23,9 @@ const DESCRIPTORS_MAX: usize = 4096;
 const EVENTS_MAX: usize = 256;
 /// The size of a `struct epoll_event`.
 const EVENT_BYTES: usize = 12;
+
+/// The events that a program gets without asking for them.
+const ALWAYS_REPORTED: PollFlags = PollFlags::HUP.union(PollFlags::ERR);
 
 type Watched = Vec<(Rc<Descriptor>, PollFlags)>;
 
@@ -54,9 +57,16 @@ pub(crate) fn epoll_wait(
             // error is a reset, which TCP reports alike.
             if flags & (PollFlags::HUP | PollFlags::ERR) == PollFlags::HUP {
                 let info = info.get_or_insert_with(|| file.info());
-                let files = hung_up(machine, call, interests::with_data(info, data.u64()));
-                let shown = files.into_iter().map(|file| translate(file, flags));
+                let hung_up = hung_up(machine, call, interests::with_data(info, data.u64()));
+                let shown = hung_up.into_iter().map(|interest| {
+                    translate(interest.file, flags) & (interest.events | ALWAYS_REPORTED)
+                });
                 flags = shown.reduce(PollFlags::union).unwrap_or(flags);
+            } else if flags.contains(PollFlags::OUT) && has_unwritable(machine, call) {
+                let info = info.get_or_insert_with(|| file.info());
+                if let [interest] = interests::with_data(info, data.u64())[..] {
+                    flags &= possible_events(machine, call, interest.number);
+                }
             }
             if flags.is_empty() {
                 hidden.insert(data.u64());
@@ -88,15 +98,29 @@ pub(crate) fn epoll_wait(
 
 /// Which of the files that are registered with an epoll event's user data may have caused its
 /// hang-up.
-fn hung_up(machine: &mut Machine, call: &Call, mut files: Vec<(i32, FileId)>) -> Vec<FileId> {
-    if files.len() > 1 {
-        files.retain(|(number, _)| {
-            let file = machine.descriptor(call, *number);
+fn hung_up(machine: &mut Machine, call: &Call, mut interests: Vec<Interest>) -> Vec<Interest> {
+    if interests.len() > 1 {
+        interests.retain(|interest| {
+            let file = machine.descriptor(call, interest.number);
             let events = file.and_then(|file| file.events(PollFlags::empty()));
             events.is_ok_and(|events| events.contains(PollFlags::HUP))
         });
     }
-    files.into_iter().map(|(_, file)| file).collect()
+    interests
+}
+
+/// Whether the caller has a descriptor that [`possible_events`] restricts.
+fn has_unwritable(machine: &Machine, call: &Call) -> bool {
+    machine.read_only_descriptors(call).next().is_some()
+}
+
+/// The events that the caller's descriptor can have on Linux.
+fn possible_events(machine: &Machine, call: &Call, number: i32) -> PollFlags {
+    if machine.is_read_only(call, number) {
+        !(PollFlags::OUT | PollFlags::WRNORM)
+    } else {
+        PollFlags::all()
+    }
 }
 
 /// `poll` and `ppoll`.
@@ -118,10 +142,8 @@ pub(crate) fn poll(machine: &mut Machine, call: &mut Call, translate: Translate<
         *found = [0; 2];
         match machine.descriptor(call, number) {
             Ok(file) => {
-                watched.push((
-                    file,
-                    PollFlags::from_bits_retain(u16::from_ne_bytes([*e, *f])),
-                ));
+                let asked = PollFlags::from_bits_retain(u16::from_ne_bytes([*e, *f]));
+                watched.push((file, asked & possible_events(machine, call, number)));
                 places.push(place);
             }
             Err(_) if number < 0 => {}
@@ -129,9 +151,9 @@ pub(crate) fn poll(machine: &mut Machine, call: &mut Call, translate: Translate<
         }
     }
     let found = events(&watched)?;
-    for ((place, found), (file, _)) in places.into_iter().zip(&found).zip(&watched) {
+    for ((place, found), (file, asked)) in places.into_iter().zip(&found).zip(&watched) {
         let shown = if found.contains(PollFlags::HUP) {
-            translate(file.id(), *found)
+            translate(file.id(), *found) & (*asked | ALWAYS_REPORTED)
         } else {
             *found
         };
@@ -181,10 +203,9 @@ pub(crate) fn select(machine: &mut Machine, call: &mut Call) -> Answer {
             if *byte & bit == 0 {
                 continue;
             }
-            let polled = vec![(
-                machine.descriptor(call, crate::kernel::int(number as u64))?,
-                asked,
-            )];
+            let number = crate::kernel::int(number as u64);
+            let file = machine.descriptor(call, number)?;
+            let polled = vec![(file, asked & possible_events(machine, call, number))];
             match events(&polled)?[0] {
                 found if found.intersects(asked | besides) => ready += 1,
                 found => {

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use libc::CLOCK_MONOTONIC;
 use rustix::io::{Errno, Result};
 use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
+use testimony_engine::plan::virtual_lab::Revision;
 
 use crate::clocks::{MICROSECOND, NEVER, SECOND, read_span, span_words};
 use crate::kernel::tracee::Tracee;
@@ -14,12 +15,14 @@ use crate::kernel::{int, register, upper_int};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
+use crate::machine::signals::{Signals, set_of};
 use crate::machine::thread::{Notice, Timer, TimerId};
 
 const IDLE: Timer = Timer {
     clock: CLOCK_MONOTONIC,
     due: NEVER,
     every: 0,
+    has_expired: false,
     notice: None,
 };
 
@@ -52,6 +55,7 @@ pub(crate) fn expire(machine: &mut Machine, process: Tracee, timer_id: TimerId) 
     let owner = machine.process(process)?;
     let cell = owner.timers.get(&timer_id).ok_or(Errno::INVAL)?;
     let mut timer = cell.get();
+    timer.has_expired = true;
     timer.due = match timer.every {
         0 => NEVER,
         every => timer.due.saturating_add(every.max(MICROSECOND)),
@@ -214,17 +218,29 @@ fn set(
         1
     };
     let now = machine.clock.now();
+    let follows_itimer = timer_id == TimerId::Alarm && machine.revision >= Revision::Second;
     let process = machine.process(call.process)?;
     let cell = process.timers.get(&timer_id).ok_or(Errno::INVAL)?;
     let mut timer = cell.get();
-    let previous = [timer.every, time_left(timer, now)].map(|span| span_words(span, unit));
+    let mut left = time_left(timer, now);
+    // Linux starts the next period of `setitimer` only when its signal is delivered.
+    let is_undelivered = || Signals::of(call.thread).pending() & set_of(libc::SIGALRM) != 0;
+    if follows_itimer && timer.has_expired && is_undelivered() {
+        left = 0;
+    }
+    let previous = [timer.every, left].map(|span| span_words(span, unit));
     if new != 0 {
+        timer.has_expired = false;
         let first = read_span(
             call.thread,
             new.wrapping_add(size_of::<libc::timespec>() as u64),
             unit,
         )?;
         timer.every = read_span(call.thread, new, unit)?;
+        if follows_itimer && first == 0 {
+            // `do_setitimer` drops the interval of a timer that it switches off.
+            timer.every = 0;
+        }
         timer.due = if is_absolute && first > 0 {
             process.day.instant(timer.clock, first, now).max(now)
         } else {

@@ -219,6 +219,7 @@ impl VirtualRun {
         let data = |node| format!("nodes/{node}/data").into();
         order.in_memory = self.plan.node_names().into_iter().map(data).collect();
         order.lean = virtual_lab.lean.unwrap_or(false);
+        order.revision = virtual_lab.revision.unwrap_or_default();
         order.has_addresses = self.plan.has_addresses();
         order.project.clone_from(&self.surroundings.project);
         order.shown.clone_from(&self.surroundings.shown);

@@ -17,7 +17,7 @@ use testimony_history::{Level, Promise, Property};
 use super::draft::{Draft, NemesisDraft};
 use super::spec::RunSpec;
 use super::spec::keys::{ScenarioKeys, Server};
-use super::virtual_lab::Virtual;
+use super::virtual_lab::{Revision, Virtual};
 use super::{Plan, PlanError};
 use crate::fault::UnknownFaultKind;
 use crate::scenario::{Description, OwnSystem, SETTING as SYSTEM};
@@ -98,6 +98,7 @@ impl RunSpec {
             let has_exits = self.declared_faults().iter().any(|(_, fault)| fault.exits);
             return self.with_virtual_lab(|settings| {
                 settings.lean = settings.lean.or(is_new.then_some(true));
+                settings.revision = settings.revision.or(is_new.then_some(Revision::LATEST));
                 settings.exits |= is_new && has_exits;
             });
         }

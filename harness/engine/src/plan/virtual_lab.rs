@@ -42,12 +42,56 @@ pub struct Virtual {
     /// covers the lab's own calls.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ending: bool,
+    /// How the lab answers system calls. A new plan gets the latest revision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub revision: Option<Revision>,
     /// The environment of the programs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,
     /// The fingerprint of this plan's run, once it is over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ran: Option<Fingerprint>,
+}
+
+/// A set of answers that the virtual lab gives to system calls. A better answer changes the runs
+/// of programs that make the call, so it goes into a new revision, and stored plans keep theirs.
+/// Later releases may add revisions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "u32", into = "u32")]
+#[non_exhaustive]
+pub enum Revision {
+    /// The revision of a plan that names none. Every `connect` succeeds or fails at once.
+    #[default]
+    First = 1,
+    /// Sockets, timers and signal descriptors give the answers of Linux.
+    Second = 2,
+}
+
+impl Revision {
+    /// The revision of new plans.
+    pub const LATEST: Revision = Revision::Second;
+}
+
+impl From<Revision> for u32 {
+    fn from(revision: Revision) -> u32 {
+        revision as u32
+    }
+}
+
+impl TryFrom<u32> for Revision {
+    type Error = String;
+
+    fn try_from(number: u32) -> Result<Self, String> {
+        match number {
+            1 => Ok(Revision::First),
+            2 => Ok(Revision::Second),
+            _ => Err(format!(
+                "this version of Testimony has the revisions 1 to {} of the virtual lab, but not \
+                 {number}",
+                u32::from(Revision::LATEST)
+            )),
+        }
+    }
 }
 
 /// The table `[virtual.ran]`: a hash of a finished run, and the versions and files that it depended
