@@ -1,5 +1,7 @@
 //! The virtual lab: a plan gives the same run on any machine. Skipped where the box cannot run.
 
+#[cfg(feature = "slow-tests")]
+mod against_linux;
 mod lean;
 #[cfg(feature = "slow-tests")]
 mod stop_at;

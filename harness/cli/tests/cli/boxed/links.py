@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import ctypes
+import errno
 import json
 import select
+import signal
 import socket
+import struct
 import threading
 import time
 
@@ -66,12 +69,32 @@ far.sendall(b"back")
 assert near.recv(9) == b"back"
 near.sendall(b"late")
 near.close()
-stranded = on(1)
-stranded.connect((TWO, 80))
-assert is_silent(far) and is_silent(servers[2]) and is_silent(stranded)
+assert is_silent(far)
 from_one_to_two()
 assert (far.recv(9), far.recv(9)) == (b"late", b"")
-assert is_reset(stranded) and is_silent(servers[2])
+
+# A handshake waits for the heal. It then succeeds or is refused, unless its client has given up.
+from_one_to_two(cut=True)
+patient, misled, impatient, blocked = on(1), on(1), on(1), on(1)
+for it, port in [(impatient, 80), (patient, 80), (misled, 81)]:
+    it.setblocking(False)
+    assert it.connect_ex((TWO, port)) == errno.EINPROGRESS
+assert select.select([patient, servers[2]], [patient, misled], [], 30) == ([], [], [])
+assert patient.connect_ex((TWO, 80)) == errno.EALREADY
+impatient.close()
+threading.Timer(5, from_one_to_two).start()
+signal.signal(signal.SIGALRM, lambda *_: None)
+signal.siginterrupt(signal.SIGALRM, False)
+signal.alarm(1)
+address = struct.pack("H", socket.AF_INET) + struct.pack("!H4s8x", 80, socket.inet_aton(TWO))
+assert ctypes.CDLL(None).connect(blocked.fileno(), address, len(address)) == 0
+assert select.select([], [patient, misled], [], 0)[1] == [patient, misled]
+assert misled.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) == errno.ECONNREFUSED
+for it in [patient, blocked]:
+    it.sendall(bytes(50_000))
+    it.close()
+    assert servers[2].accept()[0].makefile("rb").read() == bytes(50_000)
+assert is_silent(servers[2])
 
 # Far more than any buffer holds arrives in order, and an answer follows the shutdown.
 near, far = connected()

@@ -5,22 +5,35 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use testimony_box::{Account, Ending, Order, Project, paths};
+use testimony_engine::plan::virtual_lab::Revision;
 
 use crate::example::{PYTHON, workplace};
 use crate::program::{Answer, command, file, text_of};
 
 /// Runs a Python program in the box: the account, and what it printed.
 fn boxed(program: &str, change: impl FnOnce(&mut Order)) -> Option<(Account, String)> {
-    let folder = workplace()?;
-    let project = tempfile::tempdir().expect("a folder");
+    let project = workplace()?;
     file(project.path(), "program.py", program);
-    let words = [PYTHON, "program.py"].map(str::to_owned);
-    let mut order = Order::new(words.into(), folder.path().to_owned());
+    let ran = run_boxed(project.path(), &[PYTHON, "program.py"], change);
+    assert_eq!(project.path().read_dir().expect("it is there").count(), 1);
+    Some(ran)
+}
+
+/// Runs a command in the box, in the folder `project`: the account, and what it printed.
+pub(super) fn run_boxed(
+    project: &Path,
+    words: &[&str],
+    change: impl FnOnce(&mut Order),
+) -> (Account, String) {
+    let folder = tempfile::tempdir().expect("a folder");
+    let words = words.iter().map(|word| (*word).to_owned());
+    let mut order = Order::new(words.collect(), folder.path().to_owned());
+    order.revision = Revision::LATEST;
     order
         .environment
         .insert("PATH".to_owned(), "/usr/bin:/bin".to_owned());
     order.project = Some(Project {
-        source: project.path().to_owned(),
+        source: project.to_owned(),
         place: PathBuf::new(),
         start: PathBuf::new(),
     });
@@ -28,8 +41,7 @@ fn boxed(program: &str, change: impl FnOnce(&mut Order)) -> Option<(Account, Str
     let mut supervisor = command(folder.path());
     supervisor.arg("__box");
     let account = testimony_box::run(supervisor, &order, &mut ()).expect("the box runs");
-    assert_eq!(project.path().read_dir().expect("it is there").count(), 1);
-    Some((account, text_of(folder.path(), paths::OUTPUT)))
+    (account, text_of(folder.path(), paths::OUTPUT))
 }
 
 /// Checks that a program passes on Linux itself and in the box, that a second run in the box is
@@ -107,6 +119,19 @@ fn a_run_names_exactly_the_differences_from_linux_that_it_met() {
             "peer.close(); it.sendfile(open('program.py', 'rb'))",
             Some("sendfile"),
         ),
+        (
+            "peer.close(); it.shutdown(SHUT_WR); it.connect(address)",
+            Some("after its connection had ended"),
+        ),
+        ("socket(AF_INET, SOCK_RAW, 1)", Some("another protocol")),
+        (
+            "socket(type=SOCK_DGRAM).sendto(b'x', ('224.0.0.1', 9))",
+            Some("multicast"),
+        ),
+        (
+            "socket(type=SOCK_DGRAM).setsockopt(IPPROTO_IP, IP_RECVTOS, 1)",
+            Some("control messages"),
+        ),
     ] {
         let Some((account, said)) = boxed(&format!("{prelude}{program}"), |_| ()) else {
             return;
@@ -118,6 +143,18 @@ fn a_run_names_exactly_the_differences_from_linux_that_it_met() {
             }
             (all, _) => panic!("{program}: {all:?} {said}"),
         }
+    }
+}
+
+#[test]
+fn the_first_revision_connects_at_once_as_it_always_did() {
+    let program = "from socket import *\nserver = create_server(('127.0.0.1', 0))\n\
+        it = socket(type=SOCK_STREAM | SOCK_NONBLOCK)\nprint(it.connect_ex(server.getsockname()))";
+    for (revision, result) in [(Revision::First, "0\n"), (Revision::Second, "115\n")] {
+        let Some((_, said)) = boxed(program, |order| order.revision = revision) else {
+            return;
+        };
+        assert_eq!(said, result);
     }
 }
 
