@@ -23,7 +23,7 @@ use std::time::Duration;
 use crate::fault::FaultKind;
 use crate::plan::draft::{Draft, NemesisDraft};
 use crate::plan::{
-    Choices, HuntKeys, KnownFinding, Plan, PlanError, RunProfile, RunSpec, TargetInfo,
+    Choices, HuntKeys, KnownFinding, Plan, PlanError, RunProfile, RunSpec, Scenario, TargetInfo,
 };
 use crate::units::pattern::LinePattern;
 use crate::workload::WorkloadKind;
@@ -76,7 +76,9 @@ impl Hunt {
         mut choices: Choices,
     ) -> Result<Hunt, PlanError> {
         Hunt::blind(&mut target);
-        scenario.add_own_test(&mut target);
+        let mut typed = Scenario::of(scenario);
+        typed.add_own_test(&mut target);
+        scenario = typed.into();
         scenario.seed = Some(0);
         let mut keys = scenario.change_keys(|keys| std::mem::take(&mut keys.hunt))?;
         if keys.failover == Some(Duration::ZERO) {

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use crate::fault::{Fault, FaultKind, Selector};
 use crate::labs::Capability;
 use crate::plan::draft::Draft;
-use crate::plan::{Plan, TargetInfo};
+use crate::plan::{Plan, Scenario, TargetInfo};
 use crate::trigger::Strike;
 
 /// Groups of fault kinds that do the same to a node, and differ only in the nodes that they choose.
@@ -47,7 +47,8 @@ impl Repertoire {
         let named = scenario.nemesis.clone().unwrap_or_default();
         let nemesis = profile.overlay(&named);
         let offered = target.faults.union(&target.beyond).copied();
-        let declared = scenario.declared_faults();
+        let typed = Scenario::of(scenario.clone());
+        let declared = typed.declared_faults();
         let supported =
             BTreeSet::from_iter(offered.filter(|kind| declared.can_inject(*kind, &usual.lab)));
         let mut chosen = nemesis.kinds.unwrap_or_else(|| target.faults.clone());
@@ -62,7 +63,7 @@ impl Repertoire {
         Repertoire {
             excluded: weightless.map(|(kind, _)| *kind).collect(),
             declared: &declared.kinds() & &chosen,
-            commands: scenario.chosen_faults(),
+            commands: typed.chosen_faults,
             chosen,
             supported,
             reorders: usual.lab_kind().is_simulated(),

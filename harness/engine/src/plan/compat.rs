@@ -1,4 +1,5 @@
-//! Converts between the released [`Plan`] and [`Draft`] and the typed [`RunSpec`].
+//! Converts between the released [`Plan`] and [`Draft`] and the typed [`RunSpec`] and
+//! [`Scenario`].
 //!
 //! Programs construct those two structs, so they cannot gain fields. What came later is hidden
 //! among their `settings`, and only this folder reads it there.
@@ -18,7 +19,7 @@ use super::draft::{Draft, NemesisDraft};
 use super::spec::RunSpec;
 use super::spec::keys::{ScenarioKeys, Server};
 use super::virtual_lab::Virtual;
-use super::{Plan, PlanError};
+use super::{Plan, PlanError, Scenario, TargetInfo};
 use crate::fault::UnknownFaultKind;
 use crate::scenario::{Description, OwnSystem, SETTING as SYSTEM};
 use released::boxed::VIRTUAL;
@@ -28,7 +29,7 @@ use released::promise::PROMISE;
 /// The setting that holds the [`ScenarioKeys`]. No setting of a target has a space in its name.
 const KEYS: &str = "scenario keys";
 /// The setting of a draft that lists the declared faults which its nemesis names.
-pub(super) const CHOSEN: &str = "chosen faults";
+const CHOSEN: &str = "chosen faults";
 /// The settings that hold TOML. A file shows that text in their place.
 const TABLES: [&str; 3] = [SYSTEM, VIRTUAL, KEYS];
 
@@ -57,6 +58,78 @@ impl TryFrom<&Plan> for RunSpec {
 
     fn try_from(plan: &Plan) -> Result<Self, PlanError> {
         plan.clone().try_into()
+    }
+}
+
+impl Scenario {
+    /// Takes the tables out of a draft's settings. One that cannot be read stays there, and
+    /// [`check_readable`](Self::check_readable) reports it.
+    pub(crate) fn of(mut draft: Draft) -> Self {
+        let settings = &mut draft.settings;
+        let keys = take(settings, KEYS, read);
+        let virtual_lab = take(settings, VIRTUAL, table);
+        let system = draft.system.take().map(|system| {
+            let rest: Option<Description> = take(settings, SYSTEM, table);
+            rest.unwrap_or_default().with_system(system)
+        });
+        let chosen = settings.remove(CHOSEN);
+        let chosen = chosen.iter().flat_map(|names| names.split(','));
+        Scenario {
+            chosen_faults: chosen.map(str::to_owned).collect(),
+            keys: keys.unwrap_or_default(),
+            system,
+            virtual_lab,
+            draft,
+        }
+    }
+
+    /// Refuses a scenario whose settings hold a table that cannot be read.
+    pub(crate) fn check_readable(&self) -> Result<(), PlanError> {
+        let has_system = self.system.is_some();
+        let is_left =
+            |name: &&str| self.draft.settings.contains_key(*name) && is_hidden(name, has_system);
+        match TABLES.into_iter().find(is_left) {
+            Some(name) => Err(reserved(name)),
+            None => Ok(()),
+        }
+    }
+
+    /// The run that has this scenario's tables, and else what `plan` says.
+    pub(super) fn spec_with(&self, mut plan: Plan) -> Result<RunSpec, PlanError> {
+        plan.system = self.hide_tables(&mut plan.settings);
+        Ok(RunSpec {
+            property: property(&plan)?,
+            isolation: plan.isolation().map(str::to_owned),
+            system: self.system.clone(),
+            virtual_lab: self.virtual_lab.clone().unwrap_or_default(),
+            keys: self.keys.clone(),
+            plan,
+        })
+    }
+
+    /// Writes the tables into `settings`, and returns the part of `[system]` that has a field.
+    fn hide_tables(&self, settings: &mut Settings) -> Option<OwnSystem> {
+        put_keys(&self.keys, settings);
+        if let Some(virtual_lab) = &self.virtual_lab {
+            put_table(VIRTUAL, virtual_lab, settings);
+        }
+        let system = self.system.clone();
+        system.map(|system| put_description(system, settings))
+    }
+}
+
+impl From<Scenario> for Draft {
+    fn from(scenario: Scenario) -> Draft {
+        let mut settings = Settings::new();
+        let system = scenario.hide_tables(&mut settings);
+        put_chosen(&scenario.chosen_faults, &mut settings);
+        // A table that could not be read is still among these, and must not get lost.
+        settings.extend(scenario.draft.settings);
+        Draft {
+            system,
+            settings,
+            ..scenario.draft
+        }
     }
 }
 
@@ -140,6 +213,18 @@ impl RunSpec {
     }
 }
 
+impl Plan {
+    /// Fills the gaps of `draft`: from the profiles of the target, its mode and the bug (that of
+    /// the bug only if the user chose no nemesis), and else with the usual values. Draws the
+    /// schedule from the seed, unless injections are listed.
+    ///
+    /// # Errors
+    /// If a word is unknown to the target, a size is impossible, or an injection is.
+    pub fn resolve(draft: Draft, target: &TargetInfo) -> Result<Plan, PlanError> {
+        Scenario::of(draft).resolve(target).map(RunSpec::into_plan)
+    }
+}
+
 impl Draft {
     /// The table `[virtual]` as it was written.
     pub(super) fn virtual_lab(&self) -> Virtual {
@@ -160,31 +245,17 @@ impl Draft {
         Ok(result)
     }
 
-    /// The draft's [`ScenarioKeys`], if they can be read.
-    pub(super) fn keys(&self) -> Option<ScenarioKeys> {
-        read(&self.settings, KEYS).ok()
-    }
-
     /// Sets the nemesis as `--nemesis` does. The words may name faults that `scenario` declares.
     ///
     /// # Errors
     /// If a word names no fault.
     pub fn choose_faults(&mut self, words: &str, scenario: &Draft) -> Result<(), UnknownFaultKind> {
         let mut chosen = Vec::new();
-        let kinds = scenario.declared_faults().to_kinds(words, &mut chosen);
+        let declared = Scenario::of(scenario.clone()).declared_faults();
+        let kinds = declared.to_kinds(words, &mut chosen);
         self.nemesis = Some(NemesisDraft::from_words(&kinds)?);
         put_chosen(&chosen, &mut self.settings);
         Ok(())
-    }
-
-    /// The declared faults that the nemesis names one by one.
-    pub(crate) fn chosen_faults(&self) -> Vec<String> {
-        let names = self
-            .settings
-            .get(CHOSEN)
-            .into_iter()
-            .flat_map(|names| names.split(','));
-        names.map(str::to_owned).collect()
     }
 
     /// Whether the draft names an isolation or a level, which only transactions have.
@@ -308,6 +379,16 @@ fn put_keys(keys: &ScenarioKeys, settings: &mut Settings) {
     } else {
         settings.insert(KEYS.to_owned(), to_toml(keys));
     }
+}
+
+/// Removes a hidden setting and returns what it holds, if it is there and can be read.
+fn take<T>(
+    settings: &mut Settings,
+    name: &str,
+    read: fn(&Settings, &str) -> Result<T, PlanError>,
+) -> Option<T> {
+    let value = read(settings, name).ok()?;
+    settings.remove(name).map(|_| value)
 }
 
 /// The table `[name]`, which is the text of the setting of that name.

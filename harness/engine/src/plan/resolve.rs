@@ -1,11 +1,11 @@
-//! Resolves a draft to a complete plan.
+//! Resolves a scenario to a complete plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::draft::{Draft, NemesisDraft, WorkloadDraft};
 use super::spec::{RunSpec, own_test};
-use super::{Plan, PlanError, PlannedInjection, RunProfile, TargetInfo, VERSION, compat};
+use super::{Plan, PlanError, PlannedInjection, RunProfile, Scenario, TargetInfo, VERSION, compat};
 use crate::cluster::place::ClientPlace;
 use crate::fault::{Fault, FaultKind};
 use crate::labs::Capability;
@@ -18,35 +18,30 @@ use crate::workload::{WorkloadKind, WorkloadParams};
 /// comes more often than any built-in kind.
 const DECLARED_WEIGHT: u32 = 6;
 
-impl Plan {
-    /// Fills the gaps of `draft`: from the profiles of the target, its mode and the bug (that of
-    /// the bug only if the user chose no nemesis), and else with the usual values. Draws the
-    /// schedule from the seed, unless injections are listed.
-    ///
-    /// # Errors
-    /// If a word is unknown to the target, a size is impossible, or an injection is.
-    pub fn resolve(mut draft: Draft, target: &TargetInfo) -> Result<Plan, PlanError> {
+impl Scenario {
+    /// The typed form of [`Plan::resolve`].
+    pub(crate) fn resolve(mut self, target: &TargetInfo) -> Result<RunSpec, PlanError> {
+        self.check_readable()?;
         let mut target = target.clone();
-        let commands = draft.chosen_faults();
-        draft.settings.remove(compat::CHOSEN);
-        draft.add_own_test(&mut target);
+        self.add_own_test(&mut target);
         let target = &target;
-        let (name, mode) = target_and_mode(&draft, target)?;
-        let profile = profile(&draft, mode.as_deref(), target)?;
+        let draft = &self.draft;
+        let (name, mode) = target_and_mode(draft, target)?;
+        let profile = profile(draft, mode.as_deref(), target)?;
         let seed = draft.seed.ok_or(PlanError::NoSeed)?;
         let plan = Plan {
             version: VERSION,
             seed,
             target: name,
             mode,
-            lab: lab(&draft, target)?,
+            lab: lab(draft, target)?,
             nodes: draft
                 .nodes
                 .or(profile.nodes)
-                .or(listed_nodes(&draft))
+                .or(listed_nodes(&self))
                 .unwrap_or(5),
             clients: draft.clients.or(profile.clients).unwrap_or(10),
-            clients_at: clients_at(&draft, &profile, target)?,
+            clients_at: clients_at(&self, &profile, target)?,
             rate: draft.rate.or(profile.rate).unwrap_or(200),
             warm_up: draft.warm_up.unwrap_or(Duration::from_secs(2)),
             time: draft.time.unwrap_or(Duration::from_secs(30)),
@@ -58,27 +53,34 @@ impl Plan {
             call_timeout: draft.call_timeout.unwrap_or(Duration::from_secs(1)),
             verify_timeout: draft.verify_timeout.unwrap_or(Duration::from_secs(5)),
             start_wait: draft.start_wait.unwrap_or(Duration::from_secs(1)),
-            settings: settings(&draft, &profile, target)?,
-            workload: workload(&draft, &profile, target)?,
-            bug: draft.bug,
-            program: draft.program,
+            settings: settings(&self, &profile, target)?,
+            workload: workload(draft, &profile, target)?,
+            bug: draft.bug.clone(),
+            program: draft.program.clone(),
             site_delays: draft.site_delays,
-            system: draft.system,
-            external: draft.external,
+            system: None,
+            external: draft.external.clone(),
             injections: Vec::new(),
-            script: draft.script,
+            script: draft.script.clone(),
         };
         // Every stored plan names its version, so a draft without one is new.
-        let mut spec = RunSpec::try_from(plan)?.fit_virtual_lab(draft.version.is_none());
+        let mut spec = self
+            .spec_with(plan)?
+            .fit_virtual_lab(draft.version.is_none());
         spec.validate()?;
         spec.check_own()?;
         spec.check_own_test(target.leaderless)?;
         let names_lengths =
             |nemesis: &NemesisDraft| nemesis.duration.is_some() || !nemesis.durations.is_empty();
         let has_lengths = draft.injections.is_some() || draft.nemesis.iter().any(names_lengths);
-        spec.plan.injections = match draft.injections {
+        spec.plan.injections = match draft.injections.clone() {
             Some(listed) => numbered(listed),
-            None => spec.draw(draft.nemesis.as_ref(), &commands, &profile.nemesis, target)?,
+            None => spec.draw(
+                draft.nemesis.as_ref(),
+                &self.chosen_faults,
+                &profile.nemesis,
+                target,
+            )?,
         };
         spec.check_tempo(target.leaderless)?;
         spec.check_updates_until()?;
@@ -91,7 +93,7 @@ impl Plan {
             spec.supports(target, kind)?;
             large_enough(kind, spec.nodes)?;
         }
-        Ok(spec.plan)
+        Ok(spec)
     }
 }
 
@@ -280,10 +282,12 @@ fn lab(draft: &Draft, target: &TargetInfo) -> Result<String, PlanError> {
 }
 
 /// How many nodes `[external]` or `[compose]` lists.
-fn listed_nodes(draft: &Draft) -> Option<u32> {
-    let services = || Some(draft.keys()?.compose?.nodes.len());
-    let running = draft.external.as_ref().map(|external| external.nodes.len());
-    u32::try_from(running.or_else(services)?).ok()
+fn listed_nodes(scenario: &Scenario) -> Option<u32> {
+    let listed = match &scenario.draft.external {
+        Some(external) => external.nodes.len(),
+        None => scenario.keys.compose.as_ref()?.nodes.len(),
+    };
+    u32::try_from(listed).ok()
 }
 
 /// The run profile of the target and its mode, and of the bug if the user does not choose the
@@ -319,14 +323,15 @@ fn profile(
 /// Only among nodes with addresses do clients have a place. A system of the user's own may rely on
 /// a shared loopback, so it gets addresses only if it asks for a place, or the lab has no choice.
 fn clients_at(
-    draft: &Draft,
+    scenario: &Scenario,
     profile: &RunProfile,
     target: &TargetInfo,
 ) -> Result<Option<ClientPlace>, PlanError> {
+    let draft = &scenario.draft;
     let lab = lab(draft, target)?;
     let usual = profile.clients_at.unwrap_or_default();
     let row = LabKind::of(&lab).row();
-    let may_have_addresses = draft.system.is_none() || draft.clients_at.is_some();
+    let may_have_addresses = scenario.system.is_none() || draft.clients_at.is_some();
     if row.has_addresses || (row.offers_addresses && may_have_addresses) {
         return Ok(Some(draft.clients_at.unwrap_or(usual)));
     }
@@ -337,15 +342,15 @@ fn clients_at(
 }
 
 fn settings(
-    draft: &Draft,
+    scenario: &Scenario,
     profile: &RunProfile,
     target: &TargetInfo,
 ) -> Result<BTreeMap<String, String>, PlanError> {
     let mut settings = target.settings.clone();
     let takes_options = settings.remove(TargetInfo::ANY_OPTION).is_some();
-    for (name, value) in profile.settings.iter().chain(&draft.settings) {
+    for (name, value) in profile.settings.iter().chain(&scenario.draft.settings) {
         let is_option = takes_options && name.starts_with("option.");
-        if !is_option && !compat::is_hidden(name, draft.system.is_some()) {
+        if !is_option && !compat::is_hidden(name, scenario.system.is_some()) {
             check_known(target, "setting", name, target.settings.keys().cloned())?;
         }
         settings.insert(name.clone(), value.clone());

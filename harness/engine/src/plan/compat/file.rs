@@ -9,13 +9,13 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer, Error, ValueDeserializer};
 
 use super::{KEYS, PROMISE, SYSTEM, Settings, VIRTUAL};
-use super::{put_chosen, put_description, put_keys, put_table, to_toml};
+use super::{put_chosen, put_table, to_toml};
 use crate::fault::DeclaredFaults;
 use crate::plan::draft::Draft;
 use crate::plan::spec::RunSpec;
 use crate::plan::spec::keys::ScenarioKeys;
 use crate::plan::virtual_lab::Virtual;
-use crate::plan::{Plan, PlanError, VERSION};
+use crate::plan::{Plan, PlanError, Scenario, VERSION};
 use crate::scenario::own_test::OwnTest;
 use crate::scenario::{Description, External, OwnSystem};
 use crate::workload::WorkloadKind;
@@ -113,7 +113,7 @@ fn read<T: DeserializeOwned>(
     let external = external.map(External::deserialize).transpose()?;
     let declared = DeclaredFaults::new(&own_test, external.as_ref());
     let chosen = rename_faults(file.get_mut(), &declared);
-    let virtual_lab: BTreeMap<String, Virtual> = take(&mut file, &[VIRTUAL])?;
+    let mut virtual_lab: BTreeMap<String, Virtual> = take(&mut file, &[VIRTUAL])?;
     let mut keys: ScenarioKeys = take(&mut file, ScenarioKeys::NAMES)?;
     keys.own_test = own_test;
     for (trigger, names) in keys.triggers.iter_mut().zip(chosen.triggers) {
@@ -121,13 +121,13 @@ fn read<T: DeserializeOwned>(
     }
     let mut value = T::deserialize(Deserializer::from(file))?;
     let (system, settings) = fields(&mut value);
-    *system = description
-        .remove(SYSTEM)
-        .map(|whole| put_description(whole, settings));
-    if let Some(table) = virtual_lab.get(VIRTUAL) {
-        put_table(VIRTUAL, table, settings);
-    }
-    put_keys(&keys, settings);
+    let tables = Scenario {
+        keys,
+        system: description.remove(SYSTEM),
+        virtual_lab: virtual_lab.remove(VIRTUAL),
+        ..Scenario::default()
+    };
+    *system = tables.hide_tables(settings);
     put_chosen(&chosen.nemesis, settings);
     Ok(value)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::RunSpec;
 use crate::fault::{DeclaredFaults, Fault, FaultKind};
 use crate::labs::NodeSource;
-use crate::plan::draft::{Draft, NemesisDraft};
+use crate::plan::draft::NemesisDraft;
 use crate::plan::{PlanError, TargetInfo};
 use crate::scenario::Aim;
 use crate::scenario::own_test::{DeclaredFault, OwnWorkload};
@@ -13,41 +13,6 @@ use crate::trigger::{EventPattern, Strike};
 use crate::workload::{DeclaredOperation, Workload, WorkloadKind};
 
 const NAME_MAX: usize = 60;
-
-impl Draft {
-    pub(crate) fn declared_faults(&self) -> DeclaredFaults {
-        DeclaredFaults::new(
-            &self.keys().unwrap_or_default().own_test,
-            self.external.as_ref(),
-        )
-    }
-
-    /// Adds the declared faults and workload to those that the target offers, and chooses that
-    /// workload.
-    pub(crate) fn add_own_test(&mut self, target: &mut TargetInfo) {
-        let test = self.keys().unwrap_or_default().own_test;
-        let kinds = DeclaredFaults::new(&test, self.external.as_ref()).kinds();
-        target.faults.extend(&kinds);
-        for profile in target
-            .mode_profiles
-            .values_mut()
-            .chain([&mut target.profile])
-        {
-            if let Some(chosen) = &mut profile.nemesis.kinds {
-                chosen.extend(&kinds);
-            }
-        }
-        if let Some(workload) = &test.workload {
-            let drawn = self.workload.get_or_insert_default();
-            let kind = *drawn
-                .name
-                .get_or_insert(workload.kind().unwrap_or_default());
-            drawn.mix.get_or_insert(kind.default_mix());
-            target.models = vec![kind.model()];
-            target.workloads = vec![kind];
-        }
-    }
-}
 
 impl RunSpec {
     /// The faults that the scenario declares.
