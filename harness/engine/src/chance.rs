@@ -2,6 +2,7 @@
 
 mod moments;
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use rand::{Rng, SeedableRng};
@@ -71,6 +72,18 @@ impl<S: Rng> Chance<S> {
     /// The same as [`log_uniform`](Self::log_uniform), for smaller numbers.
     pub fn log_uniform_u32(&mut self, min: u32, max: u32) -> u32 {
         u32::try_from(self.log_uniform(min.into(), max.into())).unwrap_or(max)
+    }
+
+    pub(crate) fn between_in(&mut self, range: RangeInclusive<u64>) -> u64 {
+        self.between(*range.start(), *range.end())
+    }
+
+    pub(crate) fn log_uniform_in(&mut self, range: RangeInclusive<u64>) -> u64 {
+        self.log_uniform(*range.start(), *range.end())
+    }
+
+    pub(crate) fn log_uniform_u32_in(&mut self, range: RangeInclusive<u32>) -> u32 {
+        self.log_uniform_u32(*range.start(), *range.end())
     }
 
     /// Picks one of the items uniformly at random.

@@ -7,8 +7,7 @@ use super::bounds::Bounds;
 use super::schedule::end_of;
 use crate::cluster::status::{ClusterStatus, StatusSample};
 use crate::fault::{Fault, FaultKind, PlannedInjection};
-use crate::plan::Plan;
-use crate::plan::draft::Draft;
+use crate::plan::{Plan, Scenario};
 use crate::recording::record::InjectionRecord;
 
 /// How long the last of the measuring runs waits for another leader.
@@ -23,11 +22,11 @@ const FAILOVER_MIN: Duration = Duration::from_millis(100);
 /// The runs that measure the failover: the scenario under a light load, with one of the `faults`
 /// that depose the leader. It takes the first of those that the bounds let last the longest.
 pub(super) fn runs(
-    scenario: &Draft,
+    scenario: &Scenario,
     usual: &Plan,
     bounds: &Bounds,
     faults: &[(FaultKind, Fault)],
-) -> Vec<Draft> {
+) -> Vec<Scenario> {
     let allowed_length = |kind: FaultKind| bounds.nearest(kind, WAIT_MAX).min(WAIT_MAX);
     let best = faults
         .iter()
@@ -55,12 +54,11 @@ pub(super) fn runs(
             fault: fault.clone(),
         };
         let injections = Vec::from_iter((0..times).map(injection));
-        runs.push(Draft {
-            time: Some(end_of(&injections) + GAP),
-            rate: scenario.rate.or(Some(usual.rate.div_ceil(4))),
-            injections: Some(injections),
-            ..scenario.clone()
-        });
+        let mut run = scenario.clone();
+        run.draft.time = Some(end_of(&injections) + GAP);
+        run.draft.rate.get_or_insert(usual.rate.div_ceil(4));
+        run.draft.injections = Some(injections);
+        runs.push(run);
     }
     runs
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::{Hunt, failover};
+use crate::plan::Scenario;
 use crate::plan::draft::{Draft, NemesisDraft};
 use crate::workload::WorkloadKind;
 
@@ -13,7 +14,8 @@ impl Hunt {
     /// There are none if the scenario gives that time, or allows no fault that deposes a leader.
     pub fn first_runs(&self, seed: u64) -> Vec<Draft> {
         if self.keys.failover.is_none() && !self.target.leaderless {
-            self.deposing_runs(seed)
+            let runs = self.deposing_runs(seed);
+            runs.into_iter().map(Draft::from).collect()
         } else {
             Vec::new()
         }
@@ -22,7 +24,8 @@ impl Hunt {
     /// A brief run of real servers at the full rate and without faults, since some bugs need no
     /// fault. A simulation makes so many runs that their warm-ups do the same.
     pub fn first_run_without_faults(&self, seed: u64) -> Option<Draft> {
-        let is_open = self.scenario.injections.is_none() && self.scenario.script.is_none();
+        let is_open =
+            self.scenario.draft.injections.is_none() && self.scenario.draft.script.is_none();
         if is_open && !self.is_simulated() {
             self.control_run(seed)
         } else {
@@ -31,29 +34,20 @@ impl Hunt {
     }
 
     /// A brief run of the scenario as it was written, but without any fault or trigger. Listed
-    /// calls keep the time that they were written for. `None` if the scenario's settings hold a
-    /// table that cannot be read.
+    /// calls keep the time that they were written for. Every hunt has such a run.
     pub fn control_run(&self, seed: u64) -> Option<Draft> {
-        let time = match self.scenario.script {
+        let time = match self.scenario.draft.script {
             Some(_) => self.usual.time,
             None => self.usual.time.min(CALM_TIME),
         };
-        let mut draft = Draft {
-            seed: Some(seed),
-            // The faults that this run lacks may have chosen the lab.
-            lab: Some(self.usual.lab.clone()),
-            nodes: Some(self.few_nodes),
-            time: Some(time),
-            nemesis: Some(NemesisDraft::only([])),
-            injections: None,
-            ..self.scenario.clone()
-        };
-        let changed = draft.change_keys(|keys| {
-            keys.triggers.clear();
-            keys.updates_until = None;
-        });
-        changed.ok()?;
-        Some(draft)
+        let mut run = self.without_triggers(seed);
+        // The faults that this run lacks may have chosen the lab.
+        run.draft.lab = Some(self.usual.lab.clone());
+        run.draft.time = Some(time);
+        run.draft.nemesis = Some(NemesisDraft::only([]));
+        run.draft.injections = None;
+        run.keys.updates_until = None;
+        Some(run.into())
     }
 
     /// A brief run of transactions, if real servers get them only from some seeds. It suits a hunt
@@ -63,23 +57,28 @@ impl Hunt {
         if !is_due {
             return None;
         }
-        let mut draft = self.deposing_runs(seed).into_iter().next()?;
-        draft.workload.get_or_insert_default().name = Some(WorkloadKind::Txn);
-        draft.rate = self.scenario.rate;
-        Some(draft)
+        let mut run = self.deposing_runs(seed).into_iter().next()?;
+        run.draft.workload.get_or_insert_default().name = Some(WorkloadKind::Txn);
+        run.draft.rate = self.scenario.draft.rate;
+        Some(run.into())
     }
 
-    fn deposing_runs(&self, seed: u64) -> Vec<Draft> {
+    fn deposing_runs(&self, seed: u64) -> Vec<Scenario> {
         let faults = self.repertoire.deposing(self.few_nodes);
-        let mut scenario = Draft {
-            seed: Some(seed),
-            nodes: Some(self.few_nodes),
-            ..self.scenario.clone()
-        };
-        // This cannot fail, because `Hunt::new` has already parsed the same keys.
-        let _ = scenario.change_keys(|keys| keys.triggers.clear());
+        let scenario = self.without_triggers(seed);
         let mut runs = failover::runs(&scenario, &self.usual, &self.bounds, &faults);
-        runs.retain_mut(|run| self.keep_simulated_gaps(run).is_ok());
+        for run in &mut runs {
+            self.keep_simulated_gaps(run);
+        }
         runs
+    }
+
+    /// The scenario on a small cluster, and without its triggers.
+    fn without_triggers(&self, seed: u64) -> Scenario {
+        let mut scenario = self.scenario.clone();
+        scenario.draft.seed = Some(seed);
+        scenario.draft.nodes = Some(self.few_nodes);
+        scenario.keys.triggers.clear();
+        scenario
     }
 }

@@ -1,17 +1,31 @@
 //! Draws what the clients of one seed do: how many there are, how fast, and which operations.
 
+use std::ops::RangeInclusive;
+
 use testimony_history::{Function, Model};
 
-use super::recipe::{CallMix, Opening, RunRecipe};
+use super::recipe::{CallMix, RunRecipe};
 use crate::chance::Chance;
 use crate::plan::draft::{Draft, WorkloadDraft};
-use crate::plan::{Plan, RunSpec, TargetInfo};
+use crate::plan::{RunSpec, Scenario, TargetInfo};
 use crate::workload::{Mix, WorkloadKind, WorkloadParams};
 
 /// Fewer operations in a second would leave a run with too few to mean anything.
 const RATE_MIN: u32 = 10;
 /// The rate must allow for at least this many operations in a run, since most may fail.
 const OPERATIONS_MIN: u32 = 300;
+/// A drawn rate is below the usual one by at least a fifth, and at most by this factor.
+const RATE_DIVISOR_MAX: u32 = 20;
+/// A dense run has up to this many times the usual rate, so that calls fall into brief windows.
+const DENSE_FACTOR: u32 = 3;
+/// Calls hang on the far side of a cut, and the near side needs clients too.
+const CLIENTS: RangeInclusive<u32> = 8..=24;
+const KEYS: RangeInclusive<u32> = 1..=8;
+/// The percentages of reads among the calls: beside appends, and in any other mix.
+const READ_PERCENTS_OF_APPENDS: &[u64] = &[30, 60];
+const READ_PERCENTS: &[u64] = &[30, 60, 80];
+/// The `txn` workload shows more anomalies than the other transactional ones, which weigh 1.
+const TXN_WEIGHT: usize = 3;
 
 /// The parts of a scenario's load that a hunt may vary.
 #[derive(Clone, Debug)]
@@ -30,27 +44,28 @@ pub(super) struct Load {
 }
 
 impl Load {
-    pub(super) fn new(scenario: &Draft, target: &TargetInfo, usual: &RunSpec) -> Self {
+    pub(super) fn new(scenario: &Scenario, target: &TargetInfo, usual: &RunSpec) -> Self {
+        let draft = &scenario.draft;
         let profile = target.profile_of(usual.mode.as_deref());
-        let named = scenario.workload.clone().unwrap_or_default();
+        let named = draft.workload.clone().unwrap_or_default();
         // A scenario's workload settings and promises may hold for that workload only.
-        let is_open = scenario.workload.is_none()
-            && scenario.script.is_none()
+        let is_open = draft.workload.is_none()
+            && draft.script.is_none()
             && profile.workload == WorkloadDraft::default()
             && usual.promise().is_none()
             && usual.isolation().is_none()
             && usual.level().is_none();
         let is_taken = |name: &WorkloadKind| {
-            let mut draft = scenario.clone();
-            draft.workload.get_or_insert_default().name = Some(*name);
-            is_open && *name != usual.workload.name && Plan::resolve(draft, target).is_ok()
+            let mut other = scenario.clone();
+            other.draft.workload.get_or_insert_default().name = Some(*name);
+            is_open && *name != usual.workload.name && other.resolve(target).is_ok()
         };
         let others = WorkloadKind::all().filter(|name| name.row().promise.is_none());
         Load {
             usual: usual.workload.clone(),
             usual_rate: usual.rate,
-            is_drawn: scenario.script.is_none() && usual.workload_program().is_none(),
-            has_fixed_clients: profile.clients.is_some() || scenario.script.is_some(),
+            is_drawn: draft.script.is_none() && usual.workload_program().is_none(),
+            has_fixed_clients: profile.clients.is_some() || draft.script.is_some(),
             has_fixed_keys: named.keys.or(profile.workload.keys).is_some(),
             others: others.filter(is_taken).collect(),
             // The watch workload can be drawn although it checks a promise: unlike the others, its
@@ -102,14 +117,16 @@ impl Load {
             .and_then(|time| u32::try_from(time.as_secs()).ok());
         let needed = OPERATIONS_MIN / seconds.unwrap_or(u32::MAX).max(1);
         let most = self.usual_rate - self.usual_rate / 5;
-        let least = (self.usual_rate / 20).max(RATE_MIN).max(needed).min(most);
+        let least = (self.usual_rate / RATE_DIVISOR_MAX)
+            .max(RATE_MIN)
+            .max(needed)
+            .min(most);
         draft.rate.get_or_insert(if is_dense {
-            chance.log_uniform_u32(self.usual_rate, 3 * self.usual_rate)
+            chance.log_uniform_u32(self.usual_rate, DENSE_FACTOR * self.usual_rate)
         } else {
             chance.log_uniform_u32(least, most)
         });
-        // Calls hang on the far side of a cut, and the near side needs clients too.
-        let clients = chance.log_uniform_u32(8, 24);
+        let clients = chance.log_uniform_u32_in(CLIENTS);
         draft.clients = draft
             .clients
             .or((!self.has_fixed_clients).then_some(clients));
@@ -123,7 +140,7 @@ impl Load {
         let kind = other.unwrap_or(self.usual.name);
         let mut mix = other.map_or(self.usual.mix, WorkloadKind::default_mix);
         if other.is_none() && !kind.is_transactional() {
-            let keys = chance.log_uniform_u32(1, 8);
+            let keys = chance.log_uniform_u32_in(KEYS);
             workload.keys = workload.keys.or((!self.has_fixed_keys).then_some(keys));
             // A write hides the loss of the write before it, and an append does not.
             if mix.append > 0 && is_focused {
@@ -136,12 +153,12 @@ impl Load {
             }
         }
         if kind.watch() == Function::Read {
-            let read_percent = if recipe.opening == Opening::Backlog {
-                10
+            let read_percent = if let Some(percent) = recipe.opening.row().read_percent {
+                percent
             } else if is_focused {
-                chance.one_of(&[30, 60])
+                chance.one_of(READ_PERCENTS_OF_APPENDS)
             } else {
-                chance.one_of(&[30, 60, 80])
+                chance.one_of(READ_PERCENTS)
             };
             // Give reads the weight with which they make up that percentage of all calls.
             let rest = mix.total() - u64::from(mix.read);
@@ -155,8 +172,7 @@ impl Load {
     /// as likely.
     fn kinds(&self, calls: CallMix) -> Vec<WorkloadKind> {
         let weight = |kind: &WorkloadKind| match calls {
-            // The `txn` workload shows more anomalies than the other transactional ones.
-            CallMix::Transactions if *kind == WorkloadKind::Txn => 3,
+            CallMix::Transactions if *kind == WorkloadKind::Txn => TXN_WEIGHT,
             CallMix::Transactions => usize::from(kind.is_transactional()),
             CallMix::Other => usize::from(!kind.is_transactional()),
             _ => 0,

@@ -1,20 +1,22 @@
 //! Draws the varied runs of a hunt, without any knowledge of the bugs that it may find.
 //!
-//! A seed is dealt a `recipe` of a few independent choices, and `run` fills what the scenario
-//! leaves open accordingly. What the scenario says stays as it is: the `repertoire` has only the
-//! kinds of faults that it allows, and `bounds` keeps their times.
+//! A seed is dealt a `recipe` of a few choices, and `run` fills what the scenario leaves open
+//! accordingly. The main choice is one of the `openings`, whose row says which others it allows.
+//! What the scenario says stays as it is: the `repertoire` has only the kinds of faults that it
+//! allows, and `bounds` keeps their times.
 
 mod bounds;
 mod chains;
+mod deck;
 mod failover;
 mod first_runs;
 mod load;
+mod openings;
 mod recipe;
 mod repertoire;
 mod run;
 mod schedule;
 mod settings;
-mod stages;
 mod style;
 
 use std::collections::BTreeSet;
@@ -28,6 +30,7 @@ use crate::plan::{
 use crate::units::pattern::LinePattern;
 use crate::workload::WorkloadKind;
 use bounds::Bounds;
+use deck::Dealer;
 use load::Load;
 use repertoire::Repertoire;
 use run::Run;
@@ -44,7 +47,7 @@ const USUAL_FAILOVER: Duration = Duration::from_millis(250);
 /// A scenario, and all that can be drawn for it.
 #[derive(Clone, Debug)]
 pub struct Hunt {
-    scenario: Draft,
+    scenario: Scenario,
     target: TargetInfo,
     /// The plan that the scenario gives without a hunt, which has the defaults of its keys.
     usual: RunSpec,
@@ -71,26 +74,26 @@ impl Hunt {
     /// # Errors
     /// If the scenario describes no possible run, or `[hunt]` names what it does not have.
     pub fn new(
-        mut scenario: Draft,
+        scenario: Draft,
         mut target: TargetInfo,
         mut choices: Choices,
     ) -> Result<Hunt, PlanError> {
         Hunt::blind(&mut target);
-        let mut typed = Scenario::of(scenario);
-        typed.add_own_test(&mut target);
-        scenario = typed.into();
-        scenario.seed = Some(0);
-        let mut keys = scenario.change_keys(|keys| std::mem::take(&mut keys.hunt))?;
+        let mut scenario = Scenario::of(scenario);
+        scenario.add_own_test(&mut target);
+        scenario.draft.seed = Some(0);
+        let mut keys = std::mem::take(&mut scenario.keys.hunt);
         if keys.failover == Some(Duration::ZERO) {
             let why = "`hunt.failover` is the time to replace a leader: give one above zero";
             return Err(PlanError::Own(why.to_owned()));
         }
-        let usual = RunSpec::try_from(Plan::resolve(scenario.clone(), &target)?)?;
+        let usual = scenario.clone().resolve(&target)?;
+        let draft = &scenario.draft;
         let profile = target.profile_of(usual.mode.as_deref());
         choices.retain(|name, _| {
-            !scenario.settings.contains_key(name) && !profile.settings.contains_key(name)
+            !draft.settings.contains_key(name) && !profile.settings.contains_key(name)
         });
-        if scenario.nodes.is_some() {
+        if draft.nodes.is_some() {
             keys.nodes.clear();
         }
         choices.append(&mut keys.settings);
@@ -101,19 +104,19 @@ impl Hunt {
             .copied()
             .min_by_key(|nodes| nodes.abs_diff(3));
         // Listed faults that take a minority of the usual nodes could take a majority of fewer.
-        let listed_for = scenario.injections.as_ref().map(|_| usual.nodes);
-        let given = scenario.nodes.or(declared).or(listed_for);
-        let small = Draft {
-            nodes: given.or(profile.nodes).or(Some(3)),
-            ..scenario.clone()
-        };
+        let listed_for = draft.injections.as_ref().map(|_| usual.nodes);
+        let given = draft.nodes.or(declared).or(listed_for);
+        let mut small = scenario.clone();
+        small.draft.nodes = given.or(profile.nodes).or(Some(3));
         let repertoire = Repertoire::new(&scenario, &target, &usual);
         let known_patterns = keys.known.iter().filter_map(KnownFinding::bare_pattern);
         let hunt = Hunt {
             known_patterns: known_patterns.cloned().collect(),
-            few_nodes: Plan::resolve(small, &target).map_or(usual.nodes, |plan| plan.nodes),
+            few_nodes: small
+                .resolve(&target)
+                .map_or(usual.nodes, |plan| plan.nodes),
             load: Load::new(&scenario, &target, &usual),
-            bounds: Bounds::new(&scenario, &repertoire),
+            bounds: Bounds::new(draft, &repertoire),
             repertoire,
             scenario,
             target,
@@ -126,19 +129,17 @@ impl Hunt {
         }
         hunt.check_sizes()?;
         let mut with_all_choices = hunt.scenario.clone();
-        hunt.choose_settings(&mut with_all_choices, 100, 0)?;
-        Plan::resolve(with_all_choices, &hunt.target)?;
+        hunt.choose_settings(&mut with_all_choices, 100, 0);
+        with_all_choices.resolve(&hunt.target)?;
         Ok(hunt)
     }
 
     fn check_sizes(&self) -> Result<(), PlanError> {
         self.keys.nodes.iter().try_for_each(|nodes| {
-            let draft = Draft {
-                nodes: Some(*nodes),
-                nemesis: Some(NemesisDraft::only([])),
-                ..self.scenario.clone()
-            };
-            Plan::resolve(draft, &self.target).map(drop)
+            let mut scenario = self.scenario.clone();
+            scenario.draft.nodes = Some(*nodes);
+            scenario.draft.nemesis = Some(NemesisDraft::only([]));
+            scenario.resolve(&self.target).map(drop)
         })
     }
 
@@ -194,7 +195,7 @@ impl Hunt {
 
     /// The kinds of faults that the hunt's runs may have.
     pub fn fault_kinds(&self) -> Vec<FaultKind> {
-        if let Some(listed) = &self.scenario.injections {
+        if let Some(listed) = &self.scenario.draft.injections {
             let kinds = BTreeSet::from_iter(listed.iter().map(|injection| injection.kind));
             return Vec::from_iter(kinds);
         }
@@ -215,9 +216,9 @@ impl Hunt {
     /// The run of a seed.
     ///
     /// # Errors
-    /// If the scenario's settings hold a table that cannot be read.
+    /// If the scenario limits the times of faults, and no schedule fits into the seed's run.
     pub fn draft(&self, seed: u64) -> Result<Draft, PlanError> {
-        Run::new(self, seed).draft()
+        Run::new(self, seed).scenario().map(Draft::from)
     }
 
     /// The cluster sizes to draw from. One that is listed twice is twice as likely.
@@ -236,18 +237,22 @@ impl Hunt {
     /// Whether the hunt may add triggers. Listed injections are all the faults that a scenario
     /// wants.
     fn may_add_triggers(&self) -> bool {
-        self.scenario.injections.is_none()
+        self.scenario.draft.injections.is_none()
     }
 
     /// Lets late faults postpone the schedule of a simulation whose scenario requires gaps. A fault
     /// that waits for a leader or a vote ends late, and the next would otherwise come too close to
     /// it.
-    fn keep_simulated_gaps(&self, draft: &mut Draft) -> Result<(), PlanError> {
-        let mut planned = draft.injections.iter().flatten();
+    fn keep_simulated_gaps(&self, scenario: &mut Scenario) {
+        let mut planned = scenario.draft.injections.iter().flatten();
         if self.is_simulated() && self.bounds.keep_faults_apart() && planned.next().is_some() {
-            draft.change_keys(|keys| keys.sim.stretch = true)?;
+            scenario.keys.sim.stretch = true;
         }
-        Ok(())
+    }
+
+    fn dealer(&self, seed: u64) -> Dealer {
+        let is_simulated = self.is_simulated();
+        Dealer { seed, is_simulated }
     }
 
     fn is_simulated(&self) -> bool {

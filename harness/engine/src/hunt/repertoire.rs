@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 
 use crate::fault::{Fault, FaultKind, Selector};
 use crate::labs::Capability;
-use crate::plan::draft::Draft;
 use crate::plan::{Plan, Scenario, TargetInfo};
 use crate::trigger::Strike;
 
@@ -42,13 +41,12 @@ pub(super) struct Repertoire {
 }
 
 impl Repertoire {
-    pub(super) fn new(scenario: &Draft, target: &TargetInfo, usual: &Plan) -> Self {
+    pub(super) fn new(scenario: &Scenario, target: &TargetInfo, usual: &Plan) -> Self {
         let profile = target.profile_of(usual.mode.as_deref()).nemesis;
-        let named = scenario.nemesis.clone().unwrap_or_default();
+        let named = scenario.draft.nemesis.clone().unwrap_or_default();
         let nemesis = profile.overlay(&named);
         let offered = target.faults.union(&target.beyond).copied();
-        let typed = Scenario::of(scenario.clone());
-        let declared = typed.declared_faults();
+        let declared = scenario.declared_faults();
         let supported =
             BTreeSet::from_iter(offered.filter(|kind| declared.can_inject(*kind, &usual.lab)));
         let mut chosen = nemesis.kinds.unwrap_or_else(|| target.faults.clone());
@@ -56,14 +54,14 @@ impl Repertoire {
             chosen.insert(FaultKind::PowerLoss);
         }
         chosen.retain(|kind| supported.contains(kind) && nemesis.weights.get(kind) != Some(&0));
-        if scenario.injections.is_some() {
+        if scenario.draft.injections.is_some() {
             chosen.clear();
         }
         let weightless = named.weights.iter().filter(|(_, weight)| **weight == 0);
         Repertoire {
             excluded: weightless.map(|(kind, _)| *kind).collect(),
             declared: &declared.kinds() & &chosen,
-            commands: typed.chosen_faults,
+            commands: scenario.chosen_faults.clone(),
             chosen,
             supported,
             reorders: usual.lab_kind().is_simulated(),

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use testimony_history::Model;
 
 use super::Hunt;
-use super::recipe::{CallMix, Opening};
+use super::recipe::CallMix;
 use super::run::Run;
 use crate::chance::Chance;
 use crate::cluster::disk::DiskRules;
 use crate::fault::FaultKind;
 use crate::labs::{Capability, NodeSource};
 use crate::plan::draft::Draft;
-use crate::plan::{PlanError, RunSpec};
+use crate::plan::{RunSpec, Scenario};
 
 /// How many of a hundred seeds draw a setting that has declared choices.
 const SETTING_DRAWN: u32 = 67;
@@ -74,12 +74,8 @@ impl Hunt {
     }
 
     /// Draws each declared setting and variable with a chance of so many `percent`.
-    pub(super) fn choose_settings(
-        &self,
-        draft: &mut Draft,
-        percent: u32,
-        seed: u64,
-    ) -> Result<(), PlanError> {
+    pub(super) fn choose_settings(&self, scenario: &mut Scenario, percent: u32, seed: u64) {
+        let draft = &mut scenario.draft;
         let chance = &mut Chance::new(seed, "hunt settings");
         for (name, choices) in &self.keys.settings {
             let is_unpromised =
@@ -90,10 +86,9 @@ impl Hunt {
         }
         for (name, choices) in &self.keys.variables {
             if chance.percent(percent) {
-                draft.change_keys(|keys| keys.set(name, &choices.draw(chance)))?;
+                scenario.keys.set(name, &choices.draw(chance));
             }
         }
-        Ok(())
     }
 
     fn has_power(&self) -> bool {
@@ -102,22 +97,21 @@ impl Hunt {
 }
 
 impl Run<'_> {
-    /// Draws the settings of the system and of its lab. The draft must have its faults already.
-    pub(super) fn draw_settings(&self, draft: &mut Draft) -> Result<(), PlanError> {
+    /// Draws the settings of the system and of its lab. The scenario must have its faults already.
+    pub(super) fn draw_settings(&self, scenario: &mut Scenario) {
         let hunt = self.hunt;
         let chance = &mut self.chance("hunt lab");
-        hunt.choose_settings(draft, SETTING_DRAWN, self.seed)?;
-        let value_size = self.value_size(draft, chance);
+        hunt.choose_settings(scenario, SETTING_DRAWN, self.seed);
+        let value_size = self.value_size(&scenario.draft, chance);
         let spares_children = chance.percent(25) && hunt.usual.can_spare_children();
-        draft.change_keys(|keys| {
-            keys.value_size = keys.value_size.or(value_size);
-            keys.kill_children = keys.kill_children.or(spares_children.then_some(false));
-            keys.sim.shuffle_after_pause |= chance.percent(75) && hunt.is_simulated();
-            let may_be_strict = hunt.promises.survives_posix_disk && hunt.has_power();
-            if chance.percent(50) && may_be_strict && keys.disk.is_empty() {
-                keys.disk = DiskRules::posix();
-            }
-        })
+        let keys = &mut scenario.keys;
+        keys.value_size = keys.value_size.or(value_size);
+        keys.kill_children = keys.kill_children.or(spares_children.then_some(false));
+        keys.sim.shuffle_after_pause |= chance.percent(75) && hunt.is_simulated();
+        let may_be_strict = hunt.promises.survives_posix_disk && hunt.has_power();
+        if chance.percent(50) && may_be_strict && keys.disk.is_empty() {
+            keys.disk = DiskRules::posix();
+        }
     }
 
     /// Draws the size of large values, if the run has any. An external cluster would keep them
@@ -127,7 +121,7 @@ impl Run<'_> {
         let is_possible =
             usual.takes_large_values() && usual.lab_kind().row().nodes != NodeSource::Running;
         let has_writes =
-            self.recipe.calls == CallMix::Mixed && self.recipe.opening != Opening::Backlog;
+            self.recipe.calls == CallMix::Mixed && self.recipe.opening.row().allows_large_values;
         let operations = u64::from(draft.rate?) * self.time.as_secs().max(1);
         let affordable = u32::try_from(ALL_VALUES_MAX / operations).ok()?;
         let size = chance

@@ -3,7 +3,9 @@
 
 use std::fmt;
 
-use super::recipe::{CallMix, Opening, RunRecipe, StrikeAt};
+use super::deck::Dealer;
+use super::openings::Opening;
+use super::recipe::{CallMix, RunRecipe, StrikeAt};
 
 /// A rough description of the run that a seed makes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,14 +29,17 @@ impl Style {
     /// The style of a seed in a simulation that leaves everything open.
     /// [`Hunt::style`](super::Hunt::style) knows the lab and the scenario.
     pub fn of(seed: u64) -> Style {
-        Style::nearest(RunRecipe::of(seed, true).reconciled())
+        let is_simulated = true;
+        let mut recipe = RunRecipe::dealt(Dealer { seed, is_simulated });
+        recipe.fit_to_opening(|_| true);
+        Style::nearest(recipe)
     }
 
     pub(super) fn nearest(recipe: RunRecipe) -> Style {
         match recipe.opening {
             Opening::Usual | Opening::Nothing => Style::Usual,
             Opening::Stages => Style::Staged,
-            Opening::Tour(_) => Style::Wide,
+            Opening::Tour => Style::Wide,
             _ if recipe.calls == CallMix::Watches => Style::Watching,
             Opening::Schedule => Style::Wide,
             _ if recipe.moment == StrikeAt::Service => Style::Deposing,

@@ -4,25 +4,56 @@
 //! lasts: a leader that still reaches one voter, a bare majority with logs of different ages, or a
 //! node that lags while nothing is written. Times are in thousandths of a failover.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::run::Run;
 use crate::chance::Chance;
 use crate::cluster::node::NodeName;
 use crate::fault::{Fault, PlannedInjection, Selector};
+use crate::hunt::deck::Cards;
+use crate::hunt::recipe::CallMix;
+use crate::hunt::run::Run;
+use crate::hunt::schedule::end_of;
+use crate::plan::{Scenario, Until};
 use crate::trigger::Strike;
 
-/// The time between two faults that are meant to come together, in thousandths of a failover.
+/// The time between two faults that are meant to come together.
 const STEP_GAP: u64 = 200;
-/// The time that must be left for another long partition to begin, in thousandths of a failover.
+/// The time between two stages.
+const STAGE_GAP: RangeInclusive<u64> = 500..=2_000;
+/// The time that must be left for another stage to begin.
 const STAGE_MAX: u64 = 12_000;
+/// The second fault comes late enough for another node to lead, if the partition has deposed the
+/// leader.
+const SECOND_AFTER: RangeInclusive<u64> = 1_500..=4_000;
+/// How long the partition lasts beyond the time of the second fault, and beyond a restart.
+const CUT_AFTER_SECOND: u64 = 2_000;
+const CUT_AFTER_RESTART: u64 = 3_000;
+/// How long the leader's side stays down when the partition ends, so that the others elect alone.
+const LEADER_DOWNTIME: u64 = 4_000;
+const RESTART_DOWNTIME: RangeInclusive<u64> = 80..=600;
+/// How long a removed node stays away beyond the time of the second fault.
+const REQUEST_AFTER_SECOND: u64 = 3_000;
+/// The percentage of runs in which clients only read towards the end, as `openraft-1828` needs.
+const ENDS_QUIETLY_PERCENT: u32 = 67;
+/// How long the clients only read before the second fault of such an end.
+const QUIET_TIME: u64 = 3_000;
+/// The factor on the weight of a cut that leaves followers behind, in such an end.
+const QUIET_BEHIND_FACTOR: u64 = 10;
+
+/// Whether a run makes an admin request during every partition. A simulation needs no such run,
+/// because enough of its many partitions draw a request by chance.
+const ALWAYS_REQUESTS: &[(bool, Cards)] = &[(true, Cards::new(7, 0)), (false, Cards::new(13, 20))];
+/// Whether the followers that fall behind before clients stop updating are killed, and not cut off.
+/// They then return without a higher term, so no election helps them to catch up.
+const KILLS_LAGGARDS: &[(bool, Cards)] = &[(true, Cards::new(14, 0)), (false, Cards::new(6, 20))];
 
 /// The shape of a network partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Cut {
     /// The leader reaches no node.
     LeaderAlone,
-    /// The leader reaches one follower, which reaches all nodes.
+    /// The leader reaches one follower, which reaches all nodes, as `openraft-2080` needs.
     LeaderWithOneLink,
     /// The leader is heard, but hears nothing.
     LeaderDeaf,
@@ -57,62 +88,117 @@ enum SecondFault {
     Nothing,
 }
 
-/// The planned faults of a run that consists of long partitions, each with a second fault.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Stages {
-    pub(super) injections: Vec<PlannedInjection>,
-    /// When the clients stop updating, if they do.
-    pub(super) updates_until: Option<Duration>,
+/// Each second fault with its weight.
+const SECOND_FAULTS: [(SecondFault, u64); 5] = [
+    (SecondFault::BareMajority, 6),
+    (SecondFault::LoseLeaderAndHeal, 4),
+    (SecondFault::Restart, 2),
+    (SecondFault::Request, 3),
+    (SecondFault::Nothing, 1),
+];
+
+pub(super) fn fits(run: &Run<'_>) -> bool {
+    let may_list = run.hunt.scenario.draft.injections.is_none();
+    may_list && !Staging { run }.stages(false).injections.is_empty()
 }
 
-impl Run<'_> {
+/// Replaces the scenario's nemesis by long partitions, each with a second fault during it. In some
+/// runs the clients stop updating during the last one.
+pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
+    let hunt = run.hunt;
+    let usual = &hunt.usual;
+    let staging = Staging { run };
+    let has_reads =
+        usual.can_only_read() && matches!(run.recipe.calls, CallMix::Appends | CallMix::Mixed);
+    // An end without updates needs a restart during a long partition, which limits on lengths and
+    // gaps would separate or shorten.
+    let ends_quietly = has_reads
+        && !staging.always_requests()
+        && usual.keys().updates_until.is_none()
+        && hunt.bounds.are_open()
+        && run.chance("hunt end").percent(ENDS_QUIETLY_PERCENT);
+    let mut stages = staging.stages(ends_quietly);
+    usual.name_nodes_of(&mut stages.injections);
+    let keys = &mut scenario.keys;
+    keys.updates_until = keys.updates_until.or(stages.updates_until);
+    // Prolong the faults while no update completes. A stall shows only if its faults stay, and a
+    // healthy run loses no time.
+    if keys.require_progress.is_some() && !hunt.is_simulated() {
+        let until = &mut keys.tempo.get_or_insert_default().until;
+        for injection in &stages.injections {
+            if !hunt.bounds.limit_length_of(injection.kind) {
+                until.entry(injection.kind).or_insert(Until::Progress);
+            }
+        }
+    }
+    let needed = end_of(&stages.injections) + hunt.failover();
+    let draft = &mut scenario.draft;
+    draft.time = hunt.scenario.draft.time.or(Some(needed));
+    draft.nemesis = None;
+    draft.injections = Some(stages.injections);
+}
+
+/// The planned faults of a run that consists of long partitions, each with a second fault.
+#[derive(Clone, Debug, Default)]
+struct Stages {
+    injections: Vec<PlannedInjection>,
+    /// When the clients stop updating, if they do.
+    updates_until: Option<Duration>,
+}
+
+/// Draws the stages of one run.
+struct Staging<'a> {
+    run: &'a Run<'a>,
+}
+
+impl Staging<'_> {
     /// Draws as many stages, each a long partition with a second fault, as fit into the run. With
     /// `ends_quietly`, clients stop updating during the last. There are none if no partition is
     /// allowed.
-    pub(super) fn stages(&self, ends_quietly: bool) -> Stages {
-        let chance = &mut self.chance("hunt stages");
+    fn stages(&self, ends_quietly: bool) -> Stages {
+        let chance = &mut self.run.chance("hunt stages");
         let mut stages = Stages::default();
         let mut at = 0;
-        let fits = |start: u64| self.span(start + STAGE_MAX) <= self.time;
-        while self.nodes >= 3 && fits(at) {
+        let fits = |start: u64| self.run.span(start + STAGE_MAX) <= self.run.time;
+        while self.run.nodes >= 3 && fits(at) {
             let is_quiet = ends_quietly && !fits(at + STAGE_MAX);
             let Some(cut) = self.draw_cut(is_quiet, chance) else {
                 break;
             };
             at = self.stage(&mut stages, at, cut, is_quiet, chance);
-            at += chance.between(500, 2_000);
+            at += chance.between_in(STAGE_GAP);
             if is_quiet {
                 break;
             }
         }
         stages.injections.sort_by_key(|injection| injection.at);
-        let bounds = &self.hunt.bounds;
-        stages.injections = bounds.fit_injections(stages.injections, self.time);
+        let bounds = &self.run.hunt.bounds;
+        stages.injections = bounds.fit_injections(stages.injections, self.run.time);
         stages
     }
 
     fn may_request(&self) -> bool {
-        REQUESTS.iter().any(|strike| self.allows(*strike))
+        REQUESTS.iter().any(|strike| self.run.allows(*strike))
     }
 
-    pub(super) fn always_requests(&self) -> bool {
-        self.recipe.staging.always_requests && self.may_request()
+    fn always_requests(&self) -> bool {
+        self.run.dealer().deal(ALWAYS_REQUESTS, "hunt requests") && self.may_request()
     }
 
-    /// Whether the followers that fall behind before clients stop updating are killed, and not cut
-    /// off. The leader restarts meanwhile, so the system has to survive the loss of a majority.
+    /// The leader restarts while the laggards are dead, so the system has to survive the loss of a
+    /// majority.
     fn kills_laggards(&self) -> bool {
-        self.recipe.staging.kills_laggards
-            && self.allows(Strike::Kill)
-            && self.hunt.repertoire.max_down().is_none()
+        self.run.dealer().deal(KILLS_LAGGARDS, "hunt lag")
+            && self.run.allows(Strike::Kill)
+            && self.run.hunt.repertoire.max_down().is_none()
     }
 
     /// Draws the cut of a stage. A stage without updates tests whether nodes catch up by
     /// themselves, so its cut mostly leaves followers behind.
     fn draw_cut(&self, is_quiet: bool, chance: &mut Chance) -> Option<Cut> {
-        let allowed = CUTS.iter().filter(|(cut, _)| self.allows(cut.strike()));
+        let allowed = CUTS.iter().filter(|(cut, _)| self.run.allows(cut.strike()));
         let weighted = allowed.map(|&(cut, weight)| match cut {
-            Cut::FollowersBehind if is_quiet => (cut, 10 * weight),
+            Cut::FollowersBehind if is_quiet => (cut, QUIET_BEHIND_FACTOR * weight),
             _ => (cut, weight),
         });
         chance.weighted(&Vec::from_iter(weighted))
@@ -121,13 +207,13 @@ impl Run<'_> {
     /// Draws the second fault during a partition. `spare` is the number of nodes that the majority
     /// side can lose.
     fn second(&self, spare: usize, is_quiet: bool, chance: &mut Chance) -> SecondFault {
-        let drawn = chance.weighted(&[
-            (SecondFault::BareMajority, 6 * u64::from(spare > 0)),
-            (SecondFault::LoseLeaderAndHeal, 4),
-            (SecondFault::Restart, 2),
-            (SecondFault::Request, 3 * u64::from(self.may_request())),
-            (SecondFault::Nothing, 1),
-        ]);
+        let mut possible = Vec::from(SECOND_FAULTS);
+        possible.retain(|(second, _)| match second {
+            SecondFault::BareMajority => spare > 0,
+            SecondFault::Request => self.may_request(),
+            _ => true,
+        });
+        let drawn = chance.weighted(&possible);
         match drawn {
             _ if self.always_requests() => SecondFault::Request,
             Some(second) if !is_quiet => second,
@@ -155,30 +241,36 @@ impl Run<'_> {
         let kills_laggards = is_quiet && cut == Cut::FollowersBehind && self.kills_laggards();
         let killed = if kills_laggards { minority } else { 0 };
         let (living, dead) = order.split_at(order.len() - killed);
-        // The second fault comes late enough for another node to lead, if the partition has deposed
-        // the leader.
-        let mut second_at = start + STEP_GAP + chance.log_uniform(1_500, 4_000);
+        let mut second_at = start + STEP_GAP + chance.log_uniform_in(SECOND_AFTER);
         if is_quiet {
-            stages.updates_until = Some(self.span(second_at));
-            second_at += 3_000;
+            stages.updates_until = Some(self.run.span(second_at));
+            second_at += QUIET_TIME;
         }
         let cut_end = second_at
             + match second {
                 SecondFault::LoseLeaderAndHeal => STEP_GAP,
-                SecondFault::Restart => 3_000,
-                SecondFault::BareMajority | SecondFault::Request | SecondFault::Nothing => 2_000,
+                SecondFault::Restart => CUT_AFTER_RESTART,
+                SecondFault::BareMajority | SecondFault::Request | SecondFault::Nothing => {
+                    CUT_AFTER_SECOND
+                }
             };
         let second_step = match second {
             SecondFault::BareMajority => {
                 self.down(&order[order.len() - spare..], start, cut_end, chance)
             }
-            SecondFault::LoseLeaderAndHeal => {
-                self.down(&order[..minority], second_at, second_at + 4_000, chance)
-            }
+            SecondFault::LoseLeaderAndHeal => self.down(
+                &order[..minority],
+                second_at,
+                second_at + LEADER_DOWNTIME,
+                chance,
+            ),
             SecondFault::Restart => self.restart(living, second_at, chance),
-            SecondFault::Request => {
-                self.request(&order, start + 2 * STEP_GAP, second_at + 3_000, chance)
-            }
+            SecondFault::Request => self.request(
+                &order,
+                start + 2 * STEP_GAP,
+                second_at + REQUEST_AFTER_SECOND,
+                chance,
+            ),
             SecondFault::Nothing => None,
         };
         let cut_start = start + STEP_GAP;
@@ -193,8 +285,8 @@ impl Run<'_> {
             last = last.max(step.to);
             stages.injections.push(PlannedInjection {
                 id: 0,
-                at: self.span(step.from),
-                duration: self.span(step.to) - self.span(step.from),
+                at: self.run.span(step.from),
+                duration: self.run.span(step.to) - self.run.span(step.from),
                 kind: step.strike.kind(),
                 fault: step.fault,
             });
@@ -204,12 +296,12 @@ impl Run<'_> {
 
     /// The leader, or a node in its place, and then the others in a drawn order.
     fn order(&self, chance: &mut Chance) -> Vec<Selector> {
-        let mut order = Vec::from_iter((0..self.nodes).map(|place| match place {
-            _ if self.hunt.target.leaderless => Selector::Node(NodeName::numbered(place + 1)),
+        let mut order = Vec::from_iter((0..self.run.nodes).map(|place| match place {
+            _ if self.run.hunt.target.leaderless => Selector::Node(NodeName::numbered(place + 1)),
             0 => Selector::Leader,
             _ => Selector::Follower(place),
         }));
-        chance.shuffle(&mut order[usize::from(!self.hunt.target.leaderless)..]);
+        chance.shuffle(&mut order[usize::from(!self.run.hunt.target.leaderless)..]);
         order
     }
 
@@ -221,7 +313,7 @@ impl Run<'_> {
         to: u64,
         chance: &mut Chance,
     ) -> Option<StageFault> {
-        let most = self.hunt.repertoire.max_down().unwrap_or(u32::MAX) as usize;
+        let most = self.run.hunt.repertoire.max_down().unwrap_or(u32::MAX) as usize;
         let nodes = Vec::from_iter(nodes.iter().take(most).cloned());
         let strike = self.one_of(&[Strike::Pause, Strike::Kill], chance)?;
         let fault = match strike {
@@ -232,7 +324,7 @@ impl Run<'_> {
     }
 
     fn restart(&self, living: &[Selector], at: u64, chance: &mut Chance) -> Option<StageFault> {
-        let strike = if living.len() == self.nodes as usize {
+        let strike = if living.len() == self.run.nodes as usize {
             self.one_of(&[Strike::Kill, Strike::KillAll], chance)?
         } else {
             Strike::Kill
@@ -240,9 +332,9 @@ impl Run<'_> {
         let by_name = |number| Selector::Node(NodeName::numbered(number));
         let nodes = match strike {
             Strike::Kill => living[..1].to_vec(),
-            _ => (1..=self.nodes).map(by_name).collect(),
+            _ => (1..=self.run.nodes).map(by_name).collect(),
         };
-        let back = at + chance.log_uniform(80, 600);
+        let back = at + chance.log_uniform_in(RESTART_DOWNTIME);
         Some(StageFault::new(strike, Fault::Kill { nodes }, at, back))
     }
 
@@ -264,7 +356,7 @@ impl Run<'_> {
     }
 
     fn one_of(&self, strikes: &[Strike], chance: &mut Chance) -> Option<Strike> {
-        let allowed = strikes.iter().filter(|strike| self.allows(**strike));
+        let allowed = strikes.iter().filter(|strike| self.run.allows(**strike));
         chance.weighted(&Vec::from_iter(allowed.map(|strike| (*strike, 1))))
     }
 }

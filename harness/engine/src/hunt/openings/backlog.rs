@@ -1,0 +1,85 @@
+//! A run that keeps a node away until it has missed thousands of updates, and then strikes while
+//! the node catches up.
+//!
+//! A server sends a snapshot only to a node that is far behind. `etcd-10219` and `etcd-9775` are
+//! bugs of the node that receives one.
+
+use std::time::Duration;
+
+use crate::hunt::chains::{Chain, DiskCallPercents};
+use crate::hunt::recipe::StrikeAt;
+use crate::hunt::run::Run;
+use crate::plan::Scenario;
+use crate::trigger::{Backlog, EventPattern, Strike, Trigger};
+use crate::units::span::SpanRange;
+
+/// etcd keeps 5,000 entries beyond a snapshot (`DefaultSnapshotCatchUpEntries` in its source). Only
+/// a node that has missed more gets the snapshot.
+const USUAL_UPDATES: u64 = 6_000;
+/// The clients' operations per second while the node is away.
+const RATE: u32 = 2_000;
+/// The percentage of reads among the calls. Only updates make a node fall behind.
+pub(super) const READ_PERCENT: u64 = 10;
+/// The longest time for which the node is away, however slow the system is.
+const TIME_AWAY: SpanRange = SpanRange::millis(30_000, 30_000);
+/// The node goes away after this part of the run's time without a fault.
+const CALM_PARTS: u32 = 8;
+/// The percentage of the runs with cuts that get a backlog instead, if the scenario asks for one.
+const ASKED_FOR_PERCENT: u32 = 60;
+/// A node that catches up makes only a few disk calls, and each is worth a fault.
+const AT_DISK_CALLS: DiskCallPercents = DiskCallPercents {
+    syncs: 30,
+    renames: 15,
+};
+
+/// A backlog has its own time and rate, so a scenario that sets those has to ask for one.
+pub(super) fn fits(run: &Run<'_>) -> bool {
+    let hunt = run.hunt;
+    let draft = &hunt.scenario.draft;
+    let is_open = draft.time.is_none() && draft.rate.is_none();
+    let is_wanted = hunt.keys.backlog.map_or(is_open, |updates| updates > 0);
+    is_wanted && hunt.may_add_triggers() && hunt.load.is_drawn && strike(run).is_some()
+}
+
+/// If the scenario sets `hunt.backlog`, its author cares about lagging nodes, so more runs have
+/// one.
+pub(super) fn is_asked_for(run: &Run<'_>) -> bool {
+    run.hunt.keys.backlog.is_some() && run.chance("hunt backlog").percent(ASKED_FOR_PERCENT)
+}
+
+pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
+    let mut chain = Chain::new(run);
+    chain.at_disk_calls = Some(AT_DISK_CALLS);
+    let calm = EventPattern::Calm(run.time / CALM_PARTS);
+    let keeps_away = Trigger {
+        times: Some(1),
+        duration: TIME_AWAY,
+        until: Some(Backlog {
+            updates: updates(run),
+            rate: Some(RATE),
+        }),
+        ..chain.trigger(calm, Vec::from_iter(strike(run)))
+    };
+    let triggers = chain.following(keeps_away);
+    scenario.draft.nemesis = run.nemesis_beside(&triggers);
+    scenario.keys.triggers.extend(triggers);
+}
+
+/// The fault that keeps the node away. A dead node costs no time, but the syncs of its restart
+/// would use up the triggers on disk calls that are meant for its catching up.
+fn strike(run: &Run<'_>) -> Option<Strike> {
+    let preferred = match run.recipe.moment {
+        StrikeAt::DiskCall => [Strike::Isolate, Strike::Pause, Strike::Kill],
+        _ => [Strike::Kill, Strike::Isolate, Strike::Pause],
+    };
+    let millis = updates(run).saturating_mul(1_000) / u64::from(RATE);
+    let needed = Duration::from_millis(millis).min(TIME_AWAY.max);
+    preferred.into_iter().find(|strike| {
+        let may_last = run.hunt.bounds.nearest(strike.kind(), needed) >= needed;
+        run.nodes >= 3 && run.allows(*strike) && may_last
+    })
+}
+
+fn updates(run: &Run<'_>) -> u64 {
+    run.hunt.keys.backlog.unwrap_or(USUAL_UPDATES)
+}

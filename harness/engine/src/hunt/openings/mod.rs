@@ -1,0 +1,15 @@
+//! The openings: the ways in which a hunted run first disturbs a healthy cluster.
+//!
+//! Each has one file, which draws its faults, and one row in `table`.
+
+mod backlog;
+mod cut;
+mod nothing;
+mod planned;
+mod request;
+mod stages;
+mod table;
+mod tour;
+mod usual;
+
+pub(super) use table::{Opening, Sizes, Timing};

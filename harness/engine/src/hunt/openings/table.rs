@@ -1,0 +1,185 @@
+//! The table of openings: one row for each kind of hunted run.
+//!
+//! Seeds depend on the order of the rows, and on their cards.
+
+use super::{backlog, cut, nothing, planned, request, stages, tour, usual};
+use crate::hunt::deck::Cards;
+use crate::hunt::recipe::{CallMix, StrikeAt};
+use crate::hunt::run::Run;
+use crate::plan::Scenario;
+
+/// Everything that a hunt knows about an opening.
+pub(in crate::hunt) struct OpeningRow {
+    /// What a list of runs calls the opening.
+    pub(in crate::hunt) name: &'static str,
+    /// How many seeds of a deck get the opening.
+    pub(in crate::hunt) cards: Cards,
+    /// The opening that gets these cards in the longer half of a round.
+    pub(in crate::hunt) in_longer_runs: Option<Opening>,
+    /// Whether the scenario, the cluster's size and the run's time allow the opening.
+    pub(in crate::hunt) fits: fn(&Run<'_>) -> bool,
+    /// The opening that a run takes if this one does not fit. It has to fit every run.
+    pub(in crate::hunt) fallback: Opening,
+    /// The runs of another opening that this one also takes, if it fits them.
+    pub(in crate::hunt) takes_over: Option<Takeover>,
+    pub(in crate::hunt) sizes: Sizes,
+    pub(in crate::hunt) timing: Timing,
+    /// The events at which further faults may strike.
+    pub(in crate::hunt) strikes: &'static [StrikeAt],
+    /// The only load that the opening allows, if it does not allow all.
+    pub(in crate::hunt) calls: Option<CallMix>,
+    /// The percentage of reads among the calls, if it is not drawn.
+    pub(in crate::hunt) read_percent: Option<u64>,
+    pub(in crate::hunt) allows_large_values: bool,
+    /// Whether the run's size, load and settings are drawn too.
+    pub(in crate::hunt) is_varied: bool,
+    /// Adds the opening's faults to the run's scenario.
+    pub(in crate::hunt) draw: fn(&Run<'_>, &mut Scenario),
+}
+
+/// Some runs of the opening `from`, which another opening takes.
+pub(in crate::hunt) struct Takeover {
+    pub(in crate::hunt) from: Opening,
+    pub(in crate::hunt) is_wanted: fn(&Run<'_>) -> bool,
+}
+
+/// The sizes of cluster from which an opening draws.
+#[derive(Clone, Copy)]
+pub(in crate::hunt) enum Sizes {
+    /// Any size, and mostly a small one.
+    Any,
+    /// Each size of three nodes or more equally often, since a larger cluster allows more shapes of
+    /// partitions.
+    WithMajority,
+    /// The largest size, since some kinds of faults need many nodes.
+    Largest,
+}
+
+/// What decides when the faults of an opening begin.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::hunt) enum Timing {
+    /// The opening brings its own schedule, and has no triggers.
+    Own,
+    /// A drawn schedule does, and triggers add faults to it.
+    Schedule,
+    /// Triggers do, unless the run needs a schedule beside them.
+    Triggers,
+}
+
+/// The defaults of a row. Each row of the table states only what differs.
+const PLAIN: OpeningRow = OpeningRow {
+    name: "",
+    cards: Cards::new(0, 0),
+    in_longer_runs: None,
+    fits: |_| true,
+    fallback: Opening::Cut,
+    takes_over: None,
+    sizes: Sizes::Any,
+    timing: Timing::Triggers,
+    strikes: StrikeAt::ALL,
+    calls: None,
+    read_percent: None,
+    allows_large_values: true,
+    is_varied: true,
+    draw: |_, _| {},
+};
+
+macro_rules! openings {
+    ($($(#[$doc:meta])* $opening:ident = $name:literal { $($field:ident: $value:expr,)* })*) => {
+        /// The faults with which a run first disturbs a healthy cluster.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub(in crate::hunt) enum Opening {
+            $($(#[$doc])* $opening,)*
+        }
+
+        impl Opening {
+            pub(in crate::hunt) const ALL: &[Opening] = &[$(Opening::$opening),*];
+
+            pub(in crate::hunt) const fn row(self) -> &'static OpeningRow {
+                match self {
+                    $(Opening::$opening => {
+                        &const { OpeningRow { name: $name, $($field: $value,)* ..PLAIN } }
+                    })*
+                }
+            }
+        }
+    };
+}
+
+openings! {
+    /// The run begins with a triggered fault, mostly a partition that cuts the leader off.
+    Cut = "cuts" {
+        cards: Cards::new(5, 7),
+        draw: cut::draw,
+    }
+    /// An operator's request: a transfer, a change of the members, or a snapshot.
+    Request = "requests" {
+        cards: Cards::new(2, 5),
+        fits: request::fits,
+        draw: request::draw,
+    }
+    /// The run has a schedule of a few kinds of faults, beside its triggered ones.
+    Schedule = "planned faults" {
+        cards: Cards::new(2, 4),
+        timing: Timing::Schedule,
+        draw: planned::draw,
+    }
+    /// Long partitions around the leader, each with a second fault during it. Triggered faults
+    /// would end the states that these build.
+    Stages = "long cuts" {
+        cards: Cards::new(5, 2),
+        fits: stages::fits,
+        fallback: Opening::Schedule,
+        sizes: Sizes::WithMajority,
+        timing: Timing::Own,
+        strikes: &[StrikeAt::Never],
+        draw: stages::draw,
+    }
+    /// One fault of each allowed kind in turn. A longer run would add nothing to that, and the many
+    /// schedules of a simulation cover every kind anyway.
+    Tour = "faults in turn" {
+        cards: Cards::new(tour::PARTS, 0),
+        in_longer_runs: Some(Opening::Stages),
+        fits: tour::fits,
+        fallback: Opening::Schedule,
+        sizes: Sizes::Largest,
+        timing: Timing::Own,
+        strikes: &[StrikeAt::Never],
+        draw: tour::draw,
+    }
+    /// A node is away until it has missed thousands of updates.
+    Backlog = "a backlog" {
+        cards: Cards::new(1, 1),
+        fits: backlog::fits,
+        takes_over: Some(Takeover { from: Opening::Cut, is_wanted: backlog::is_asked_for }),
+        sizes: Sizes::WithMajority,
+        strikes: &[StrikeAt::Rare, StrikeAt::DiskCall],
+        calls: Some(CallMix::Mixed),
+        read_percent: Some(backlog::READ_PERCENT),
+        allows_large_values: false,
+        draw: backlog::draw,
+    }
+    /// The faults of `testimony run`.
+    Usual = "usual faults" {
+        cards: Cards::new(1, 1),
+        timing: Timing::Own,
+        strikes: &[StrikeAt::Never],
+        calls: Some(CallMix::Usual),
+        is_varied: false,
+        draw: usual::draw,
+    }
+    /// No fault at all. A simulation needs no such run, because its many warm-ups have none.
+    Nothing = "no faults" {
+        cards: Cards::new(1, 0),
+        fits: nothing::fits,
+        timing: Timing::Own,
+        strikes: &[StrikeAt::Never],
+        calls: Some(CallMix::Usual),
+        draw: nothing::draw,
+    }
+}
+
+impl Opening {
+    /// The opening of a run that may not have the triggers of its own opening.
+    pub(in crate::hunt) const WITHOUT_TRIGGERS: Opening = Opening::Schedule;
+}
