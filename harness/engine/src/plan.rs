@@ -22,6 +22,7 @@ use crate::workload::WorkloadParams;
 
 mod compat;
 mod error;
+mod keys;
 mod resolve;
 mod scenario;
 mod script;
@@ -33,6 +34,7 @@ mod validate;
 pub use crate::fault::PlannedInjection;
 pub use compat::released::{boxed, isolation, promise};
 pub use error::PlanError;
+pub(crate) use keys::{DrawRoom, draw_keys, drawn_values};
 pub(crate) use scenario::Scenario;
 pub use script::{PlannedCall, Script};
 pub use spec::RunSpec;

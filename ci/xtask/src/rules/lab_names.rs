@@ -18,7 +18,7 @@ const EXEMPT: [&str; 5] = [
     "harness/cli/src/running/labs.rs",
     // Tables of a plan's file and pages of the manual are named after labs.
     "harness/engine/src/plan/compat",
-    "harness/engine/src/plan/spec/keys.rs",
+    "harness/engine/src/plan/keys",
     "harness/cli/src/commands/manual",
     // Compose files have a key `external`.
     "harness/lab/src/labs/compose/project",

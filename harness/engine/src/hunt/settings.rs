@@ -8,19 +8,12 @@ use super::Hunt;
 use super::recipe::CallMix;
 use super::run::Run;
 use crate::chance::Chance;
-use crate::cluster::disk::DiskRules;
 use crate::fault::FaultKind;
-use crate::labs::{Capability, NodeSource};
 use crate::plan::draft::Draft;
-use crate::plan::{RunSpec, Scenario};
+use crate::plan::{DrawRoom, RunSpec, Scenario, draw_keys, drawn_values};
 
 /// How many of a hundred seeds draw a setting that has declared choices.
 const SETTING_DRAWN: u32 = 67;
-/// The least and the most bytes of a large value.
-const VALUE_SIZE_MIN: u32 = 200;
-const VALUE_SIZE_MAX: u32 = 60_000;
-/// About the most bytes that all values of a run may have together.
-const ALL_VALUES_MAX: u64 = 20_000_000;
 
 /// Where a target promises more or less than its faults say. A hunt draws nothing beyond that.
 #[derive(Clone, Debug, Default)]
@@ -57,19 +50,7 @@ impl Hunt {
             all.entry(name.clone()).or_default();
         }
         all.insert("nodes".to_owned(), plan.nodes.to_string());
-        if self.has_power() {
-            all.insert("disk".to_owned(), plan.keys().disk.clone().into());
-        }
-        if self.usual.takes_large_values() {
-            let size = plan.keys().value_size.map(|size| size.to_string());
-            all.insert("value_size".to_owned(), size.unwrap_or_default());
-        }
-        if self.usual.can_spare_children() {
-            all.insert(
-                "kill_children".to_owned(),
-                plan.keys().kill_children.unwrap_or(true).to_string(),
-            );
-        }
+        all.extend(drawn_values(&self.usual, plan));
         all
     }
 
@@ -90,44 +71,22 @@ impl Hunt {
             }
         }
     }
-
-    fn has_power(&self) -> bool {
-        !self.is_simulated() && self.usual.lab_kind().can(Capability::Power)
-    }
 }
 
 impl Run<'_> {
     /// Draws the settings of the system and of its lab. The scenario must have its faults already.
     pub(super) fn draw_settings(&self, scenario: &mut Scenario) {
         let hunt = self.hunt;
-        let chance = &mut self.chance("hunt lab");
         hunt.choose_settings(scenario, SETTING_DRAWN, self.seed);
-        let value_size = self.value_size(&scenario.draft, chance);
-        let spares_children = chance.percent(25) && hunt.usual.can_spare_children();
-        let keys = &mut scenario.keys;
-        keys.value_size = keys.value_size.or(value_size);
-        keys.kill_children = keys.kill_children.or(spares_children.then_some(false));
-        keys.sim.shuffle_after_pause |= chance.percent(75) && hunt.is_simulated();
-        let may_be_strict = hunt.promises.survives_posix_disk && hunt.has_power();
-        if chance.percent(50) && may_be_strict && keys.disk.is_empty() {
-            keys.disk = DiskRules::posix();
-        }
-    }
-
-    /// Draws the size of large values, if the run has any. An external cluster would keep them
-    /// after the run, so it gets none.
-    fn value_size(&self, draft: &Draft, chance: &mut Chance) -> Option<u32> {
-        let usual = &self.hunt.usual;
-        let is_possible =
-            usual.takes_large_values() && usual.lab_kind().row().nodes != NodeSource::Running;
-        let has_writes =
-            self.recipe.calls == CallMix::Mixed && self.recipe.opening.row().allows_large_values;
-        let operations = u64::from(draft.rate?) * self.time.as_secs().max(1);
-        let affordable = u32::try_from(ALL_VALUES_MAX / operations).ok()?;
-        let size = chance
-            .log_uniform_u32(VALUE_SIZE_MIN, VALUE_SIZE_MAX)
-            .min(affordable);
-        (is_possible && has_writes && size >= VALUE_SIZE_MIN && chance.percent(50)).then_some(size)
+        let recipe = self.recipe;
+        let room = DrawRoom {
+            usual: &hunt.usual,
+            seconds: self.time.as_secs(),
+            suits_large_values: recipe.calls == CallMix::Mixed
+                && recipe.opening.row().allows_large_values,
+            survives_posix_disk: hunt.promises.survives_posix_disk,
+        };
+        draw_keys(scenario, &room, &mut self.chance("hunt lab"));
     }
 }
 

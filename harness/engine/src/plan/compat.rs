@@ -17,7 +17,7 @@ use testimony_history::{Level, Promise, Property};
 
 use super::draft::{Draft, NemesisDraft};
 use super::spec::RunSpec;
-use super::spec::keys::{ScenarioKeys, Server};
+use super::spec::keys::ScenarioKeys;
 use super::virtual_lab::Virtual;
 use super::{Plan, PlanError, Scenario, TargetInfo};
 use crate::fault::UnknownFaultKind;
@@ -226,6 +226,13 @@ impl Plan {
 }
 
 impl Draft {
+    /// This draft, with whatever `over` says in place of what this one says. A nemesis in `over`
+    /// also takes the place of injections that were listed one by one.
+    #[must_use]
+    pub fn overlay(self, over: Draft) -> Draft {
+        Scenario::of(self).overlay(Scenario::of(over)).into()
+    }
+
     /// The table `[virtual]` as it was written.
     pub(super) fn virtual_lab(&self) -> Virtual {
         table(&self.settings, VIRTUAL).unwrap_or_default()
@@ -258,37 +265,23 @@ impl Draft {
         Ok(())
     }
 
-    /// Whether the draft names an isolation or a level, which only transactions have.
-    pub(super) fn asks_for_isolation(&self) -> bool {
-        self.settings.keys().any(|name| is_setting(name))
-    }
-
-    /// Drops the hidden settings that belong to something that `over` replaces. Otherwise
+    /// Drops the level if it belongs to an isolation or a target that `over` replaces. Otherwise
     /// `run plan.toml --isolation read-committed` would still be judged as serializable.
-    pub(super) fn forget_outdated(&mut self, over: &Draft) {
-        let differ = |of: &dyn Fn(&Draft) -> Option<String>| {
-            of(self).zip(of(over)).is_some_and(|(old, new)| old != new)
-        };
-        let has_other_isolation = differ(&|draft| draft.settings.get(ISOLATION).cloned());
-        let has_other_target =
-            differ(&|draft| Some(draft.target.as_ref()?.split(':').next()?.into()));
-        let has_other_mode = differ(&|draft| match (&draft.target, &draft.mode) {
+    pub(super) fn forget_outdated_level(&mut self, over: &Draft) {
+        let has_other_isolation =
+            self.differs_from(over, |draft| draft.settings.get(ISOLATION).cloned());
+        let has_other_mode = self.differs_from(over, |draft| match (&draft.target, &draft.mode) {
             (Some(name), Some(mode)) => Some(format!("{name}:{mode}")),
             (name, _) => name.clone(),
         });
         if has_other_isolation || (has_other_mode && self.settings.contains_key(ISOLATION)) {
             self.settings.remove(LEVEL);
         }
-        if has_other_target {
-            // Keys that cannot be read stay as they are, and `Plan::resolve` reports them.
-            let _ = self.change_keys(|keys| keys.server = Server::default());
-        }
-        if over.nemesis.is_some() {
-            self.settings.remove(CHOSEN);
-        }
-        if over.system.is_some() {
-            self.settings.remove(SYSTEM);
-        }
+    }
+
+    /// Whether the draft names an isolation or a level, which only transactions have.
+    pub(super) fn asks_for_isolation(&self) -> bool {
+        self.settings.keys().any(|name| is_setting(name))
     }
 }
 

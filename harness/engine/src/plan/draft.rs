@@ -171,11 +171,15 @@ pub struct NemesisDraft {
 }
 
 impl Draft {
-    /// This draft, with whatever `over` says in place of what this one says. A nemesis in `over`
-    /// also takes the place of injections that were listed one by one.
-    #[must_use]
-    pub fn overlay(mut self, over: Draft) -> Draft {
-        self.forget_outdated(&over);
+    /// Whether both drafts have a `value`, and not the same one.
+    pub(super) fn differs_from(&self, other: &Draft, value: fn(&Draft) -> Option<String>) -> bool {
+        value(self)
+            .zip(value(other))
+            .is_some_and(|(own, others)| own != others)
+    }
+
+    /// The part of [`overlay`](Self::overlay) that concerns the fields of this struct.
+    pub(super) fn overlay_fields(self, over: Draft) -> Draft {
         let mut settings = self.settings;
         settings.extend(over.settings);
         let listed = if over.nemesis.is_some() {

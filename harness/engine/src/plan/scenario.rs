@@ -2,7 +2,7 @@
 
 use super::TargetInfo;
 use super::draft::Draft;
-use super::spec::keys::ScenarioKeys;
+use super::spec::keys::{ScenarioKeys, Server};
 use super::virtual_lab::Virtual;
 use crate::fault::DeclaredFaults;
 use crate::scenario::Description;
@@ -23,6 +23,26 @@ pub(crate) struct Scenario {
 }
 
 impl Scenario {
+    /// This scenario, with each key that `over` sets in place of its own.
+    pub(super) fn overlay(mut self, over: Scenario) -> Scenario {
+        self.draft.forget_outdated_level(&over.draft);
+        let target = |draft: &Draft| Some(draft.target.as_ref()?.split(':').next()?.to_owned());
+        if self.draft.differs_from(&over.draft, target) {
+            self.keys.server = Server::default();
+        }
+        if over.draft.nemesis.is_some() || !over.chosen_faults.is_empty() {
+            self.chosen_faults = over.chosen_faults;
+        }
+        self.keys.overlay(&over.keys);
+        Scenario {
+            draft: self.draft.overlay_fields(over.draft),
+            keys: self.keys,
+            system: over.system.or(self.system),
+            virtual_lab: over.virtual_lab.or(self.virtual_lab),
+            chosen_faults: self.chosen_faults,
+        }
+    }
+
     pub(crate) fn declared_faults(&self) -> DeclaredFaults {
         DeclaredFaults::new(&self.keys.own_test, self.draft.external.as_ref())
     }

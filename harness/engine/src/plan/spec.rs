@@ -8,7 +8,6 @@ pub(super) mod known;
 pub(super) mod own_test;
 pub(super) mod tempo;
 mod triggers;
-mod unused;
 mod variables;
 
 use std::ops::Deref;

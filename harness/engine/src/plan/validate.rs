@@ -1,31 +1,19 @@
 //! Whether a plan describes a run that can be made.
 
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
-use std::time::Duration;
 
 use super::spec::RunSpec;
-use super::{NODES_MAX, PlanError, PlannedInjection};
+use super::{PlanError, PlannedInjection};
 use testimony_history::Function;
 
-use crate::fault::{Fault, FaultKind, Selector};
+use crate::fault::{Fault, Selector};
 use crate::units::span;
 use crate::workload::WorkloadParams;
-
-/// The most client processes at a time.
-const CLIENTS_MAX: u32 = 1_000;
-/// The most operations per second.
-const RATE_MAX: u32 = 1_000_000;
-/// The most keys in use at a time.
-const KEYS_MAX: u32 = 10_000;
-/// The longest of any span in a plan.
-const SPAN_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 impl RunSpec {
     /// Checks all that can be checked without the target.
     pub(crate) fn validate(&self) -> Result<(), PlanError> {
-        self.check_sizes()?;
-        self.check_spans()?;
+        self.check_limits()?;
         self.check_sites()?;
         check_workload(&self.workload)?;
         self.check_numbers()?;
@@ -33,87 +21,9 @@ impl RunSpec {
         self.check_triggers()?;
         self.check_commands()?;
         self.check_damage()?;
-        self.check_disk()?;
         self.injections
             .iter()
             .try_for_each(|injection| self.check_injection(injection))
-    }
-
-    fn check_sizes(&self) -> Result<(), PlanError> {
-        let nodes = "a cluster has 1 to 99 nodes";
-        let clients = "a run has 1 to 1000 clients";
-        let rate = "a run makes 1 to 1000000 operations a second";
-        check_range("nodes", self.nodes, 1..=NODES_MAX, nodes)?;
-        check_range("clients", self.clients, 1..=CLIENTS_MAX, clients)?;
-        if let Some(bytes) = self.keys.value_size {
-            // A compare-and-set carries two values, and the bundled servers take 128 KiB.
-            check_range(
-                "value_size",
-                bytes,
-                32..=60_000,
-                "a padded value has 32 to 60000 bytes",
-            )?;
-        }
-        if let Some(share) = self.keys.require_availability
-            && !(0.0..=1.0).contains(&share)
-        {
-            return Err(PlanError::Size {
-                field: "require_availability",
-                value: share.to_string(),
-                problem: "give a share from 0 to 1",
-            });
-        }
-        if let Some(length) = self.keys.max_txn_length {
-            let steps = "a transaction has 1 to 1000 steps";
-            check_range("max_txn_length", length, 1..=1_000, steps)?;
-        }
-        check_range("rate", self.rate, 1..=RATE_MAX, rate)
-    }
-
-    /// Refuses the key `disk` in a lab without power losses, where a run would pass without testing
-    /// it.
-    fn check_disk(&self) -> Result<(), PlanError> {
-        if self.keys.disk.is_empty() || FaultKind::PowerLoss.is_possible_in(&self.lab) {
-            return Ok(());
-        }
-        Err(PlanError::Size {
-            field: "disk",
-            value: self.keys.disk.clone().into(),
-            problem: "only a lab with power losses has such a disk; set `lab` to \"netns\" or \"virtual\"",
-        })
-    }
-
-    fn check_spans(&self) -> Result<(), PlanError> {
-        let positive = [
-            ("time", self.time),
-            ("recovery", self.recovery),
-            ("final_reads", self.final_reads),
-            ("call_timeout", self.call_timeout),
-            ("verify_timeout", self.verify_timeout),
-        ];
-        let progress = self.keys.require_progress;
-        let positive = positive
-            .into_iter()
-            .chain(progress.map(|limit| ("require_progress", limit)));
-        for (field, value) in positive.clone() {
-            if value.is_zero() {
-                return Err(too_short(field));
-            }
-        }
-        let all = positive
-            .chain(
-                self.keys
-                    .findings
-                    .patience
-                    .map(|limit| ("findings.patience", limit)),
-            )
-            .chain([("warm_up", self.warm_up), ("start_wait", self.start_wait)])
-            .chain(self.quiet_time().map(|quiet| ("promise", quiet)))
-            .chain(self.site_delays.map(|delays| ("site_delays", delays.max())));
-        match all.into_iter().find(|(_, value)| *value > SPAN_MAX) {
-            Some((field, value)) => Err(too_long(field, value)),
-            None => Ok(()),
-        }
     }
 
     fn check_sites(&self) -> Result<(), PlanError> {
@@ -202,43 +112,13 @@ impl RunSpec {
 }
 
 fn check_workload(workload: &WorkloadParams) -> Result<(), PlanError> {
-    let keys = "there must be 1 to 10000 keys";
-    let lives = "a key must live for at least one operation";
-    let percent = "a percentage is 0 to 100";
-    let burst = "a burst has 1 to 1000 operations";
-    let back = "a key can be read back at most 100 times";
-    let last = "each key must be read from 1 to 99 nodes";
-    check_range("workload.keys", workload.keys, 1..=KEYS_MAX, keys)?;
-    let keys = "this workload needs at least 2 keys";
-    check_range(
-        "workload.keys",
-        workload.keys,
-        workload.name.row().keys_min..=KEYS_MAX,
-        keys,
-    )?;
-    check_range(
-        "workload.operations_per_key",
-        workload.operations_per_key,
-        1..=u32::MAX,
-        lives,
-    )?;
-    check_range(
-        "workload.unknowns_per_key",
-        workload.unknowns_per_key,
-        1..=u32::MAX,
-        lives,
-    )?;
-    check_range("workload.roam", workload.roam, 0..=100, percent)?;
-    check_range("workload.offsets", workload.offsets, 0..=100, percent)?;
-    check_range("workload.contention", workload.contention, 0..=100, percent)?;
-    check_range("workload.burst", workload.burst, 1..=CLIENTS_MAX, burst)?;
-    check_range("workload.read_back", workload.read_back, 0..=100, back)?;
-    check_range(
-        "workload.final_reads",
-        workload.final_reads,
-        1..=NODES_MAX,
-        last,
-    )?;
+    if workload.keys < workload.name.row().keys_min {
+        return Err(PlanError::Size {
+            field: "workload.keys",
+            value: workload.keys.to_string(),
+            problem: "this workload needs at least 2 keys",
+        });
+    }
     check_mix(workload)
 }
 
@@ -350,40 +230,6 @@ fn check_fault(fault: &Fault) -> Result<(), &'static str> {
             ..
         } => Err("blocks all traffic: use a partition instead"),
         _ => Ok(()),
-    }
-}
-
-fn check_range(
-    field: &'static str,
-    value: u32,
-    range: RangeInclusive<u32>,
-    problem: &'static str,
-) -> Result<(), PlanError> {
-    if range.contains(&value) {
-        return Ok(());
-    }
-    let value = value.to_string();
-    Err(PlanError::Size {
-        field,
-        value,
-        problem,
-    })
-}
-
-fn too_short(field: &'static str) -> PlanError {
-    PlanError::Size {
-        field,
-        value: "0s".into(),
-        problem: "give a duration above zero, for example 1s",
-    }
-}
-
-fn too_long(field: &'static str, value: Duration) -> PlanError {
-    let problem = "a duration in a plan is at most one week";
-    PlanError::Size {
-        field,
-        value: span::format(value),
-        problem,
     }
 }
 

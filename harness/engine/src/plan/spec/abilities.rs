@@ -23,7 +23,15 @@ impl RunSpec {
         self.lab_kind().can(Capability::Disks) && !self.lab_kind().is_simulated()
     }
 
-    pub(super) fn calls_servers(&self) -> bool {
+    /// Whether the lab starts the nodes as programs, and so sees their output and their exits.
+    pub(in crate::plan) fn starts_programs(&self) -> bool {
+        !matches!(
+            self.lab_kind().row().nodes,
+            NodeSource::Simulated | NodeSource::Running
+        )
+    }
+
+    pub(in crate::plan) fn calls_servers(&self) -> bool {
         !matches!(
             self.lab_kind().row().nodes,
             NodeSource::Simulated | NodeSource::Stdio
@@ -32,7 +40,7 @@ impl RunSpec {
 
     /// Whether the workload writes values that can be padded. The user's own workload or check
     /// rules that out, because it would see values that the history does not have.
-    pub(super) fn writes_plain_values(&self) -> bool {
+    pub(in crate::plan) fn writes_plain_values(&self) -> bool {
         let mix = &self.workload.mix;
         let own = &self.keys.own_test;
         matches!(

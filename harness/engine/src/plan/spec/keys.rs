@@ -1,7 +1,7 @@
 //! The keys of `scenario.toml` and `plan.toml` that [`Plan`](crate::Plan) has no field for.
 //!
 //! Programs construct `Plan` and `Draft`, so these cannot gain fields. A new key is a field of
-//! [`ScenarioKeys`] and a word in its `NAMES`; files then read and write it as ordinary TOML. Skip
+//! [`ScenarioKeys`] and a row in `plan/keys`; files then read and write it as ordinary TOML. Skip
 //! its default when it is written, so that the plans that do not use it keep their bytes.
 
 use std::collections::BTreeMap;
@@ -32,11 +32,11 @@ pub struct ScenarioKeys {
     pub name: Option<String>,
     /// The names of the secrets: variables whose values are never written to a plan's file.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) secrets: Vec<VariableName>,
+    pub(in crate::plan) secrets: Vec<VariableName>,
     /// The table `[variables]`. It may hold the values of secrets, so it is read through
     /// [`RunSpec`](crate::RunSpec).
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) variables: BTreeMap<VariableName, VariableValue>,
+    pub(in crate::plan) variables: BTreeMap<VariableName, VariableValue>,
     /// The time after the last heal within which every node must serve.
     #[serde(with = "span::text_option", skip_serializing_if = "Option::is_none")]
     pub require_recovery: Option<Duration>,
@@ -86,31 +86,6 @@ pub struct ScenarioKeys {
     pub own_test: OwnTest,
 }
 
-impl ScenarioKeys {
-    /// The names of the fields, as files have them.
-    pub const NAMES: &[&str] = &[
-        "name",
-        "secrets",
-        "variables",
-        "require_recovery",
-        "require_progress",
-        "require_availability",
-        "max_txn_length",
-        "value_size",
-        "kill_children",
-        "disk",
-        "updates_until",
-        "shrunk",
-        "findings",
-        "tempo",
-        "server",
-        "compose",
-        "sim",
-        "hunt",
-        "triggers",
-    ];
-}
-
 /// The table `[server]`: which executable a third-party target runs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -143,12 +118,12 @@ impl ServerProgram {
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(transparent)]
-pub(super) struct VariableName(pub(super) String);
+pub(in crate::plan) struct VariableName(pub(in crate::plan) String);
 
 /// A value as programs get it: `w = 1` and `w = "1"` are the same.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(transparent)]
-pub(super) struct VariableValue(pub(super) String);
+pub(in crate::plan) struct VariableValue(pub(in crate::plan) String);
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()

@@ -1,0 +1,114 @@
+//! The values that a key may have.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use super::rows;
+use crate::fault::FaultKind;
+use crate::plan::PlanError;
+use crate::plan::spec::RunSpec;
+use crate::units::span;
+
+/// The most client processes at a time.
+pub(super) const CLIENTS_MAX: u32 = 1_000;
+/// The longest of any span in a plan.
+const SPAN_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
+
+/// Gives the value of a key in a plan, if it has one.
+type ValueIn<T> = fn(&RunSpec) -> Option<T>;
+
+/// The limit on a key's value, beyond that of its type.
+pub(super) enum Limit {
+    None,
+    Count {
+        value: ValueIn<u32>,
+        range: RangeInclusive<u32>,
+        advice: &'static str,
+    },
+    /// A number from 0 to 1.
+    Share(ValueIn<f64>),
+    /// A duration of up to a week.
+    Span(ValueIn<Duration>),
+    /// A duration above zero, of up to a week.
+    PositiveSpan(ValueIn<Duration>),
+    Other(fn(&RunSpec) -> Option<Excess>),
+}
+
+/// A value beyond its key's limit.
+pub(super) struct Excess {
+    value: String,
+    advice: &'static str,
+}
+
+impl RunSpec {
+    /// Refuses the first key whose value is beyond its limit.
+    pub(in crate::plan) fn check_limits(&self) -> Result<(), PlanError> {
+        for row in rows() {
+            if let Some(excess) = row.limit.excess_in(self) {
+                return Err(PlanError::Size {
+                    field: row.name,
+                    value: excess.value,
+                    problem: excess.advice,
+                });
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Limit {
+    pub(super) const fn percent(value: ValueIn<u32>) -> Limit {
+        Limit::Count {
+            value,
+            range: 0..=100,
+            advice: "a percentage is 0 to 100",
+        }
+    }
+
+    fn excess_in(&self, spec: &RunSpec) -> Option<Excess> {
+        match self {
+            Limit::None => None,
+            Limit::Count {
+                value,
+                range,
+                advice,
+            } => {
+                let count = value(spec)?;
+                (!range.contains(&count)).then(|| Excess {
+                    value: count.to_string(),
+                    advice,
+                })
+            }
+            Limit::Share(value) => {
+                let share = value(spec)?;
+                (!(0.0..=1.0).contains(&share)).then(|| Excess {
+                    value: share.to_string(),
+                    advice: "give a share from 0 to 1",
+                })
+            }
+            Limit::PositiveSpan(value) if value(spec)?.is_zero() => Some(Excess {
+                value: "0s".to_owned(),
+                advice: "give a duration above zero, for example 1s",
+            }),
+            Limit::Span(value) | Limit::PositiveSpan(value) => {
+                let duration = value(spec)?;
+                (duration > SPAN_MAX).then(|| Excess {
+                    value: span::format(duration),
+                    advice: "a duration in a plan is at most one week",
+                })
+            }
+            Limit::Other(excess_in) => excess_in(spec),
+        }
+    }
+}
+
+/// Refuses the key `disk` in a lab without power losses, where a run would pass without testing it.
+pub(super) fn disk(spec: &RunSpec) -> Option<Excess> {
+    if spec.keys.disk.is_empty() || FaultKind::PowerLoss.is_possible_in(&spec.lab) {
+        return None;
+    }
+    Some(Excess {
+        value: spec.keys.disk.clone().into(),
+        advice: "only a lab with power losses has such a disk; set `lab` to \"netns\" or \"virtual\"",
+    })
+}

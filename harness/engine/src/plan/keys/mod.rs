@@ -1,0 +1,84 @@
+//! The table of keys: one row for each key of a scenario.
+//!
+//! A row has the key's line in the manual, an example, its limits, where it has no effect, and how
+//! a hunt draws it. A new key takes a field, mostly in [`ScenarioKeys`], a row, and the code that
+//! obeys it.
+
+mod drawn;
+mod limits;
+#[cfg(test)]
+mod page;
+mod row;
+mod system;
+mod tables;
+#[cfg(test)]
+mod tests;
+mod top_level;
+mod unused;
+
+pub(crate) use drawn::{DrawRoom, draw_keys, drawn_values};
+
+use super::spec::keys::ScenarioKeys;
+use row::KeyRow;
+use top_level::{TABLES, TOP_LEVEL};
+
+/// The rows of each table on the manual's page, in the order of that page.
+const SECTIONS: [&[KeyRow]; 13] = [
+    TOP_LEVEL,
+    tables::FINDINGS,
+    tables::NEMESIS,
+    tables::TEMPO,
+    tables::TRIGGERS,
+    tables::HUNT,
+    tables::SIM,
+    tables::WORKLOAD,
+    system::SYSTEM,
+    system::HTTP,
+    tables::COMPOSE,
+    tables::EXTERNAL,
+    tables::VIRTUAL,
+];
+
+fn rows() -> impl Iterator<Item = &'static KeyRow> {
+    SECTIONS.into_iter().flatten().chain(TABLES)
+}
+
+impl ScenarioKeys {
+    /// The names of the fields, as files have them.
+    pub const NAMES: &[&str] = {
+        const FOUND: Names = Names::NONE.with_those_of(TOP_LEVEL).with_those_of(TABLES);
+        FOUND.names.split_at(FOUND.count).0
+    };
+
+    /// Puts each key that `over` sets in place of this one's. A key with its default counts as not
+    /// set.
+    pub(super) fn overlay(&mut self, over: &ScenarioKeys) {
+        for overlay in rows().filter_map(|row| row.overlay) {
+            overlay(self, over);
+        }
+    }
+}
+
+/// The names of the top-level keys that [`ScenarioKeys`] holds, gathered at compile time.
+struct Names {
+    names: [&'static str; TOP_LEVEL.len() + TABLES.len()],
+    count: usize,
+}
+
+impl Names {
+    const NONE: Names = Names {
+        names: [""; _],
+        count: 0,
+    };
+
+    const fn with_those_of(mut self, mut rows: &[KeyRow]) -> Self {
+        while let [row, rest @ ..] = rows {
+            if row.overlay.is_some() && row.is_top_level() {
+                self.names[self.count] = row.name;
+                self.count += 1;
+            }
+            rows = rest;
+        }
+        self
+    }
+}

@@ -1,0 +1,110 @@
+//! What the harness knows about one key, and the macros in which the rows are written.
+
+use super::drawn::DrawnKey;
+use super::limits::Limit;
+use crate::plan::spec::RunSpec;
+use crate::plan::spec::keys::ScenarioKeys;
+use crate::plan::virtual_lab::Virtual;
+
+/// Takes a key's value from the second scenario into the first, if the second sets it.
+type Overlay = Option<fn(&mut ScenarioKeys, &ScenarioKeys)>;
+
+pub(super) struct KeyRow {
+    /// The key with its tables, such as `system.start.env`. Names that the user chooses, such as
+    /// that of a role, are left out. `a|b` stands for a key that both tables have.
+    pub(super) name: &'static str,
+    /// A value of the key, in TOML.
+    #[cfg(test)]
+    pub(super) example: &'static str,
+    /// The key's cells in the manual. A row without them shares the line of the row before it.
+    #[cfg(test)]
+    pub(super) default: &'static str,
+    #[cfg(test)]
+    pub(super) meaning: &'static str,
+    pub(super) limit: Limit,
+    /// Every key that [`ScenarioKeys`] holds has this.
+    pub(super) overlay: Overlay,
+    /// Whether a plan sets the key, and its lab ignores it. The second argument is `[virtual]` as
+    /// it was written, of which a plan keeps only what its lab uses.
+    pub(super) ignored_by_lab: fn(&RunSpec, &Virtual) -> bool,
+    /// If a plan sets the key and its workload ignores it, the end of the sentence "It has no
+    /// effect".
+    pub(super) ignored_by_workload: fn(&RunSpec) -> Option<String>,
+    /// How a hunt draws the key, unless that belongs to drawing a run's size, load or faults.
+    pub(super) drawn: Option<DrawnKey>,
+}
+
+impl KeyRow {
+    /// The defaults of a row. Each row states only what differs.
+    pub(super) const PLAIN: KeyRow = KeyRow {
+        name: "",
+        #[cfg(test)]
+        example: "",
+        #[cfg(test)]
+        default: "",
+        #[cfg(test)]
+        meaning: "",
+        limit: Limit::None,
+        overlay: None,
+        ignored_by_lab: |_, _| false,
+        ignored_by_workload: |_| None,
+        drawn: None,
+    };
+
+    pub(super) const fn is_top_level(&self) -> bool {
+        let mut bytes = self.name.as_bytes();
+        while let [byte, rest @ ..] = bytes {
+            if *byte == b'.' {
+                return false;
+            }
+            bytes = rest;
+        }
+        true
+    }
+}
+
+/// The overlay of a table whose keys have their own.
+pub(super) const BY_ITS_KEYS: Overlay = Some(|_, _| {});
+
+/// Rows of the form `"name" = "example", default "..." { field: value, }`. The comment above a row
+/// is the key's meaning in the manual.
+macro_rules! keys {
+    ($(
+        $(#[doc = $line:literal])*
+        $name:literal = $example:literal $(, default $default:literal)? {
+            $($field:ident: $value:expr,)*
+        }
+    )*) => {
+        &[$(KeyRow {
+            name: $name,
+            #[cfg(test)]
+            example: $example,
+            #[cfg(test)]
+            default: concat!($($default)?),
+            #[cfg(test)]
+            meaning: concat!($($line),*),
+            $($field: $value,)*
+            ..KeyRow::PLAIN
+        }),*]
+    };
+}
+
+/// The overlay of a field whose value is replaced as a whole.
+macro_rules! replace {
+    ($($field:ident).+) => {
+        Some(|below, over| {
+            if over.$($field).+ != $crate::plan::ScenarioKeys::default().$($field).+ {
+                below.$($field).+.clone_from(&over.$($field).+);
+            }
+        })
+    };
+}
+
+/// The overlay of a table or list that keeps its other entries.
+macro_rules! extend {
+    ($($field:ident).+) => {
+        Some(|below, over| below.$($field).+.extend(over.$($field).+.clone()))
+    };
+}
+
+pub(super) use {extend, keys, replace};

@@ -1,0 +1,43 @@
+//! The keys that a plan has and its run does not use.
+//!
+//! They are not refused, because one scenario may serve several labs and workloads.
+
+use super::row::KeyRow;
+use super::rows;
+use crate::plan::draft::Draft;
+use crate::plan::spec::RunSpec;
+
+impl RunSpec {
+    /// A sentence about each key of this plan's `draft` that has no effect in its lab.
+    pub fn keys_of_other_labs(&self, draft: &Draft) -> Vec<String> {
+        let written = draft.virtual_lab();
+        let place = format!("in the {} lab", self.lab_kind());
+        let ignored = rows().filter(|row| (row.ignored_by_lab)(self, &written));
+        ignored.map(|row| sentence(row, &place)).collect()
+    }
+
+    /// A sentence about each key that has no effect with this plan's workload.
+    pub fn keys_of_other_workloads(&self) -> Vec<String> {
+        let about = |row: &KeyRow| Some(sentence(row, &(row.ignored_by_workload)(self)?));
+        rows().filter_map(about).collect()
+    }
+}
+
+pub(super) fn workload(spec: &RunSpec) -> String {
+    format!("with the workload {}", spec.workload.name.name())
+}
+
+pub(super) fn value_size(spec: &RunSpec) -> Option<String> {
+    let place = "without `write` or `cas` of a map or register, or with [system.check]";
+    (spec.keys.value_size.is_some() && !spec.writes_plain_values()).then(|| place.to_owned())
+}
+
+fn sentence(row: &KeyRow, place: &str) -> String {
+    let name = row.name;
+    let prefix = format!("{name}.");
+    if rows().any(|other| other.name.starts_with(&prefix)) {
+        format!("[{name}] has no effect {place}")
+    } else {
+        format!("{name} has no effect {place}")
+    }
+}
