@@ -112,7 +112,6 @@ pub struct Draft {
 /// The parameters of a workload, each of which may be left to its default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[serde(expecting = "a table: write `workload.name = \"kv\"`, or `name` under `[workload]`")]
 #[expect(
     missing_docs,
     reason = "each field is that of the same name in WorkloadParams"

@@ -12,6 +12,7 @@ use super::{KEYS, PROMISE, SYSTEM, Settings, VIRTUAL};
 use super::{put_chosen, put_table, to_toml};
 use crate::fault::DeclaredFaults;
 use crate::plan::draft::Draft;
+use crate::plan::keys::advised;
 use crate::plan::spec::RunSpec;
 use crate::plan::spec::keys::ScenarioKeys;
 use crate::plan::virtual_lab::Virtual;
@@ -57,7 +58,7 @@ impl Plan {
         let plan = read(text, |plan: &mut Plan| {
             (&mut plan.system, &mut plan.settings)
         });
-        let plan = plan.map_err(|error| quoting(error, text))?;
+        let plan = plan.map_err(|error| quoting(advised(error, text), text))?;
         check_version(plan.version)?;
         let spec = RunSpec::try_from(plan)?;
         spec.validate()?;
@@ -76,7 +77,7 @@ impl Draft {
         let draft = read(text, |draft: &mut Draft| {
             (&mut draft.system, &mut draft.settings)
         });
-        let draft = draft.map_err(|error| quoting(error, text))?;
+        let draft = draft.map_err(|error| quoting(advised(error, text), text))?;
         check_version(draft.version.unwrap_or(VERSION))?;
         Ok(draft)
     }

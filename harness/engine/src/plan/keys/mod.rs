@@ -4,6 +4,7 @@
 //! a hunt draws it. A new key takes a field, mostly in [`ScenarioKeys`], a row, and the code that
 //! obeys it.
 
+mod advice;
 mod drawn;
 mod limits;
 #[cfg(test)]
@@ -16,6 +17,7 @@ mod tests;
 mod top_level;
 mod unused;
 
+pub(super) use advice::advised;
 pub(crate) use drawn::{DrawRoom, draw_keys, drawn_values};
 
 use super::spec::keys::ScenarioKeys;

@@ -11,9 +11,9 @@ const PAGE: &str = concat!(
     "/../../docs/reference/scenario-keys.md"
 );
 
-/// The tables that hold a key, and its own name.
-fn split(row: &KeyRow) -> (&'static str, &'static str) {
-    row.name.rsplit_once('.').unwrap_or(("", row.name))
+/// The tables that hold a key.
+fn tables_of(row: &KeyRow) -> &'static str {
+    row.name.rsplit_once('.').map_or("", |(tables, _)| tables)
 }
 
 fn quoted<'a>(names: impl Iterator<Item = &'a str>) -> String {
@@ -22,8 +22,8 @@ fn quoted<'a>(names: impl Iterator<Item = &'a str>) -> String {
 
 /// A section whose keys lie in several tables gets a column for those.
 fn table(rows: &[KeyRow]) -> String {
-    let (section, _) = split(&rows[0]);
-    let has_tables = rows.iter().any(|row| split(row).0 != section);
+    let section = tables_of(&rows[0]);
+    let has_tables = rows.iter().any(|row| tables_of(row) != section);
     let mut lines = vec![if has_tables {
         "| table | key | default | meaning |\n|---|---|---|---|".to_owned()
     } else {
@@ -32,7 +32,7 @@ fn table(rows: &[KeyRow]) -> String {
     let mut previous = section;
     for line in rows.chunk_by(|_, next| next.meaning.is_empty()) {
         let first = &line[0];
-        let (tables, _) = split(first);
+        let tables = tables_of(first);
         let lead = if !has_tables {
             String::new()
         } else if tables == previous {
@@ -41,7 +41,7 @@ fn table(rows: &[KeyRow]) -> String {
             format!("| {} ", quoted(tables[section.len() + 1..].split('|')))
         };
         previous = tables;
-        let keys = quoted(line.iter().map(|row| split(row).1));
+        let keys = quoted(line.iter().map(KeyRow::key));
         let meaning = first.meaning.trim_start();
         lines.push(format!("{lead}| {keys} | {} | {meaning} |", first.default));
     }

@@ -13,8 +13,7 @@ pub(super) struct KeyRow {
     /// The key with its tables, such as `system.start.env`. Names that the user chooses, such as
     /// that of a role, are left out. `a|b` stands for a key that both tables have.
     pub(super) name: &'static str,
-    /// A value of the key, in TOML.
-    #[cfg(test)]
+    /// A value of the key in TOML, which errors show.
     pub(super) example: &'static str,
     /// The key's cells in the manual. A row without them shares the line of the row before it.
     #[cfg(test)]
@@ -38,7 +37,6 @@ impl KeyRow {
     /// The defaults of a row. Each row states only what differs.
     pub(super) const PLAIN: KeyRow = KeyRow {
         name: "",
-        #[cfg(test)]
         example: "",
         #[cfg(test)]
         default: "",
@@ -50,6 +48,24 @@ impl KeyRow {
         ignored_by_workload: |_| None,
         drawn: None,
     };
+
+    /// The key's name without its tables.
+    pub(super) fn key(&self) -> &'static str {
+        self.name.rsplit('.').next().unwrap_or(self.name)
+    }
+
+    /// A line that sets the key in its own table.
+    pub(super) fn line(&self) -> String {
+        format!("{} = {}", self.key(), self.example)
+    }
+
+    /// Whether these tables and this key are the row's.
+    pub(super) fn is_at(&self, path: &[&str]) -> bool {
+        let parts = self.name.split('.');
+        parts.clone().count() == path.len()
+            && std::iter::zip(parts, path)
+                .all(|(own, other)| own.split('|').any(|name| name == *other))
+    }
 
     pub(super) const fn is_top_level(&self) -> bool {
         let mut bytes = self.name.as_bytes();
@@ -77,7 +93,6 @@ macro_rules! keys {
     )*) => {
         &[$(KeyRow {
             name: $name,
-            #[cfg(test)]
             example: $example,
             #[cfg(test)]
             default: concat!($($default)?),

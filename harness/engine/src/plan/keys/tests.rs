@@ -6,6 +6,7 @@ use serde::de::value::Error;
 use serde::de::{Error as _, Visitor};
 use serde::{Deserialize, Deserializer, forward_to_deserialize_any};
 
+use super::row::KeyRow;
 use super::rows;
 use crate::plan::draft::Draft;
 use crate::plan::{Scenario, ScenarioKeys};
@@ -87,4 +88,80 @@ fn an_overlay_keeps_a_hidden_table_that_cannot_be_read() {
         .insert("scenario keys".to_owned(), "=".to_owned());
     let both = Scenario::of(broken.overlay(draft("value_size = 100")));
     assert!(both.check_readable().is_err());
+}
+
+/// A line that gives a row's key this value, in the first of its tables.
+fn line_of(row: &KeyRow, value: &str) -> String {
+    let parts = row.name.split('.');
+    let mut path = Vec::from_iter(parts.filter_map(|part| part.split('|').next()));
+    match path[..] {
+        ["triggers", key] => return format!("triggers = [{{ {key} = {value} }}]"),
+        ["system", "http", _] => path.insert(2, "read"),
+        ["system", "faults" | "roles", _] => path.insert(2, "mine"),
+        _ => {}
+    }
+    format!("{} = {value}", path.join("."))
+}
+
+fn refusal(text: &str) -> String {
+    let error = Draft::from_toml(text).err();
+    let error = error.map(|error| error.to_string()).unwrap_or_default();
+    error.lines().last().unwrap_or_default().to_owned()
+}
+
+#[test]
+fn every_example_is_a_value_of_its_key() {
+    for row in rows() {
+        let line = line_of(row, row.example);
+        let refusal = refusal(&line);
+        // A table with only this key may lack a required one.
+        let is_incomplete = refusal.starts_with("missing field");
+        assert!(refusal.is_empty() || is_incomplete, "{line}: {refusal}");
+    }
+}
+
+#[test]
+fn a_value_of_the_wrong_type_is_told_what_to_write() {
+    let mut silent = Vec::new();
+    for row in rows() {
+        let wrong = if row.example.contains('.') {
+            "[[]]"
+        } else {
+            "1.5"
+        };
+        let refusal = refusal(&line_of(row, wrong));
+        if !refusal.contains("write") && !refusal.contains("like") {
+            silent.push(format!("{}: {refusal}", row.name));
+        }
+    }
+    assert!(silent.is_empty(), "{silent:#?}");
+}
+
+#[test]
+fn a_mistaken_key_is_told_where_it_belongs() {
+    for (text, expected) in [
+        (
+            "workload = 'kv'",
+            r#"a table: write it like `workload = { name = "kv" }`"#,
+        ),
+        (
+            "nodes = 'three'",
+            "a whole number: write it like `nodes = 3`",
+        ),
+        ("system.ready = '/up'", r#"like `ready.path = "/health"`"#),
+        (
+            "nemesis.weights.halves = 'x'",
+            "like `weights = { kill-one = 3 }`",
+        ),
+        (
+            "[system.ready]\nstatus = 200",
+            r#"add one like `path = "/health"`"#,
+        ),
+        ("failover = '1s'", "write `hunt.failover`"),
+        ("[workload]\ntime = '1s'", "write it above the first table"),
+        ("value_sise = 100", "`value_size`"),
+    ] {
+        let refusal = refusal(text);
+        assert!(refusal.contains(expected), "{text}: {refusal}");
+    }
 }
