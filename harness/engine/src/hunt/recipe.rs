@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::deck::{Cards, DECK, Dealer};
-use super::openings::Opening;
+use super::openings::{OPENINGS, Opening};
 
 /// The number of seeds after which the lengths of runs repeat. On real servers the first `DECK` of
 /// them have short runs.
@@ -82,7 +82,7 @@ pub(super) struct RunRecipe {
 impl RunRecipe {
     /// The choices as they are dealt, before they are fitted to each other and to a scenario.
     pub(super) fn dealt(dealer: Dealer) -> Self {
-        let openings = Opening::ALL.iter();
+        let openings = OPENINGS.iter();
         let openings = Vec::from_iter(openings.map(|opening| (*opening, opening.row().cards)));
         let card = dealer.card(&openings, "hunt openings");
         let place = dealer.seed % ROUND;

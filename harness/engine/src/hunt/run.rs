@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::deck::Dealer;
-use super::openings::{Opening, Sizes, Timing};
+use super::openings::{OPENINGS, Opening, Sizes, Timing, WITHOUT_TRIGGERS};
 use super::recipe::{CallMix, Length, RunRecipe, StrikeAt};
 use super::{Hunt, failover};
 use crate::chance::Chance;
@@ -47,7 +47,7 @@ impl<'a> Run<'a> {
         fitted.fit_to_opening(|moment| run.can_strike_at(moment));
         run.recipe = fitted;
         if run.has_only_planned_faults() {
-            run.recipe.opening = Opening::WITHOUT_TRIGGERS;
+            run.recipe.opening = WITHOUT_TRIGGERS;
             run.recipe.moment = StrikeAt::Never;
         }
         run
@@ -61,7 +61,7 @@ impl<'a> Run<'a> {
         } else {
             dealt.row().fallback
         };
-        for &other in Opening::ALL {
+        for &other in OPENINGS {
             if let Some(takeover) = &other.row().takes_over
                 && takeover.from == opening
                 && (takeover.is_wanted)(self)

@@ -12,4 +12,4 @@ mod table;
 mod tour;
 mod usual;
 
-pub(super) use table::{Opening, Sizes, Timing};
+pub(super) use table::{OPENINGS, Opening, Sizes, Timing, WITHOUT_TRIGGERS};

@@ -92,9 +92,10 @@ macro_rules! openings {
             $($(#[$doc])* $opening,)*
         }
 
-        impl Opening {
-            pub(in crate::hunt) const ALL: &[Opening] = &[$(Opening::$opening),*];
+        /// Every opening, in the order of the table.
+        pub(in crate::hunt) const OPENINGS: &[Opening] = &[$(Opening::$opening),*];
 
+        impl Opening {
             pub(in crate::hunt) const fn row(self) -> &'static OpeningRow {
                 match self {
                     $(Opening::$opening => {
@@ -179,7 +180,5 @@ openings! {
     }
 }
 
-impl Opening {
-    /// The opening of a run that may not have the triggers of its own opening.
-    pub(in crate::hunt) const WITHOUT_TRIGGERS: Opening = Opening::Schedule;
-}
+/// The opening of a run that may not have the triggers of its own opening.
+pub(in crate::hunt) const WITHOUT_TRIGGERS: Opening = Opening::Schedule;

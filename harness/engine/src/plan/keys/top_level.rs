@@ -7,6 +7,10 @@ use super::unused;
 use crate::plan::NODES_MAX;
 use crate::plan::spec::hunt_keys::SimKeys;
 
+#[expect(
+    clippy::needless_update,
+    reason = "the row of `value_size` states every field"
+)]
 pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     /// what reports call the system; one line of up to 80 characters
     "name" = r#""my store""#, default "the target" {
