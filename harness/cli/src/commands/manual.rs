@@ -156,6 +156,7 @@ const APPENDIX: &[(&str, &[Page])] = &[
             "pages/harness/add-a-fault",
             "pages/harness/add-a-lab",
             "pages/harness/add-a-workload",
+            "pages/harness/extend-a-hunt",
             "pages/ci/building"
         ],
     ),
