@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::fault::{Fault, FaultKind, Selector};
 use crate::labs::Capability;
-use crate::plan::draft::Draft;
-use crate::plan::{Plan, TargetInfo};
+use crate::plan::{Plan, Scenario, TargetInfo};
 use crate::trigger::Strike;
 
 /// Groups of fault kinds that do the same to a node, and differ only in the nodes that they choose.
@@ -42,9 +41,9 @@ pub(super) struct Repertoire {
 }
 
 impl Repertoire {
-    pub(super) fn new(scenario: &Draft, target: &TargetInfo, usual: &Plan) -> Self {
+    pub(super) fn new(scenario: &Scenario, target: &TargetInfo, usual: &Plan) -> Self {
         let profile = target.profile_of(usual.mode.as_deref()).nemesis;
-        let named = scenario.nemesis.clone().unwrap_or_default();
+        let named = scenario.draft.nemesis.clone().unwrap_or_default();
         let nemesis = profile.overlay(&named);
         let offered = target.faults.union(&target.beyond).copied();
         let declared = scenario.declared_faults();
@@ -55,14 +54,14 @@ impl Repertoire {
             chosen.insert(FaultKind::PowerLoss);
         }
         chosen.retain(|kind| supported.contains(kind) && nemesis.weights.get(kind) != Some(&0));
-        if scenario.injections.is_some() {
+        if scenario.draft.injections.is_some() {
             chosen.clear();
         }
         let weightless = named.weights.iter().filter(|(_, weight)| **weight == 0);
         Repertoire {
             excluded: weightless.map(|(kind, _)| *kind).collect(),
             declared: &declared.kinds() & &chosen,
-            commands: scenario.chosen_faults(),
+            commands: scenario.chosen_faults.clone(),
             chosen,
             supported,
             reorders: usual.lab_kind().is_simulated(),

@@ -9,13 +9,14 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer, Error, ValueDeserializer};
 
 use super::{KEYS, PROMISE, SYSTEM, Settings, VIRTUAL};
-use super::{put_chosen, put_description, put_keys, put_table, to_toml};
+use super::{put_chosen, put_table, to_toml};
 use crate::fault::DeclaredFaults;
 use crate::plan::draft::Draft;
+use crate::plan::keys::advised;
 use crate::plan::spec::RunSpec;
 use crate::plan::spec::keys::ScenarioKeys;
 use crate::plan::virtual_lab::Virtual;
-use crate::plan::{Plan, PlanError, VERSION};
+use crate::plan::{Plan, PlanError, Scenario, VERSION};
 use crate::scenario::own_test::OwnTest;
 use crate::scenario::{Description, External, OwnSystem};
 use crate::workload::WorkloadKind;
@@ -57,7 +58,7 @@ impl Plan {
         let plan = read(text, |plan: &mut Plan| {
             (&mut plan.system, &mut plan.settings)
         });
-        let plan = plan.map_err(|error| quoting(error, text))?;
+        let plan = plan.map_err(|error| quoting(advised(error, text), text))?;
         check_version(plan.version)?;
         let spec = RunSpec::try_from(plan)?;
         spec.validate()?;
@@ -76,7 +77,7 @@ impl Draft {
         let draft = read(text, |draft: &mut Draft| {
             (&mut draft.system, &mut draft.settings)
         });
-        let draft = draft.map_err(|error| quoting(error, text))?;
+        let draft = draft.map_err(|error| quoting(advised(error, text), text))?;
         check_version(draft.version.unwrap_or(VERSION))?;
         Ok(draft)
     }
@@ -113,7 +114,7 @@ fn read<T: DeserializeOwned>(
     let external = external.map(External::deserialize).transpose()?;
     let declared = DeclaredFaults::new(&own_test, external.as_ref());
     let chosen = rename_faults(file.get_mut(), &declared);
-    let virtual_lab: BTreeMap<String, Virtual> = take(&mut file, &[VIRTUAL])?;
+    let mut virtual_lab: BTreeMap<String, Virtual> = take(&mut file, &[VIRTUAL])?;
     let mut keys: ScenarioKeys = take(&mut file, ScenarioKeys::NAMES)?;
     keys.own_test = own_test;
     for (trigger, names) in keys.triggers.iter_mut().zip(chosen.triggers) {
@@ -121,13 +122,13 @@ fn read<T: DeserializeOwned>(
     }
     let mut value = T::deserialize(Deserializer::from(file))?;
     let (system, settings) = fields(&mut value);
-    *system = description
-        .remove(SYSTEM)
-        .map(|whole| put_description(whole, settings));
-    if let Some(table) = virtual_lab.get(VIRTUAL) {
-        put_table(VIRTUAL, table, settings);
-    }
-    put_keys(&keys, settings);
+    let tables = Scenario {
+        keys,
+        system: description.remove(SYSTEM),
+        virtual_lab: virtual_lab.remove(VIRTUAL),
+        ..Scenario::default()
+    };
+    *system = tables.hide_tables(settings);
     put_chosen(&chosen.nemesis, settings);
     Ok(value)
 }

@@ -1,0 +1,167 @@
+//! Every field has its row, and every row does what it says.
+
+use std::collections::BTreeSet;
+
+use serde::de::value::Error;
+use serde::de::{Error as _, Visitor};
+use serde::{Deserialize, Deserializer, forward_to_deserialize_any};
+
+use super::row::KeyRow;
+use super::rows;
+use crate::plan::draft::Draft;
+use crate::plan::{Scenario, ScenarioKeys};
+
+/// Learns the fields of a struct from its `Deserialize`.
+struct FieldNames<'a>(&'a mut &'static [&'static str]);
+
+impl<'de> Deserializer<'de> for FieldNames<'_> {
+    type Error = Error;
+
+    fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Error> {
+        Err(Error::custom("no value"))
+    }
+
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        *self.0 = fields;
+        self.deserialize_any(visitor)
+    }
+
+    forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit
+        unit_struct newtype_struct seq tuple tuple_struct map enum identifier ignored_any
+    }
+}
+
+fn draft(text: &str) -> Draft {
+    Draft::from_toml(text).expect(text)
+}
+
+#[test]
+fn every_field_of_the_newer_keys_has_a_row_with_an_overlay() {
+    let mut fields: &[&str] = &[];
+    ScenarioKeys::deserialize(FieldNames(&mut fields)).unwrap_err();
+    let names = ScenarioKeys::NAMES.iter().chain(&["system"]);
+    assert_eq!(BTreeSet::from_iter(fields), BTreeSet::from_iter(names));
+}
+
+#[test]
+fn an_overlay_keeps_the_keys_of_both_scenarios() {
+    let below = draft("value_size = 100\nfindings.crash = false\nvariables = { A = 1, B = 1 }");
+    let over = draft("require_recovery = '5s'\nfindings.stall = false\nvariables.B = 2");
+    let both = "value_size = 100\nrequire_recovery = '5s'\nvariables = { A = 1, B = 2 }\n\
+                findings = { crash = false, stall = false }";
+    assert_eq!(below.overlay(over), draft(both));
+}
+
+#[test]
+fn no_key_is_lost_above_or_below_another() {
+    let other = Draft::from(Scenario {
+        keys: ScenarioKeys {
+            name: Some("other".to_owned()),
+            ..ScenarioKeys::default()
+        },
+        ..Scenario::default()
+    });
+    let by_their_keys = ["findings.", "hunt.", "sim."];
+    for row in rows().filter(|row| row.name != "name") {
+        let is_in_table = |table: &&str| row.name.starts_with(table);
+        if !row.is_top_level() && row.overlay.is_none() && !by_their_keys.iter().any(is_in_table) {
+            continue;
+        }
+        let line = format!("{} = {}", row.name, row.example);
+        let both = draft(&format!("name = 'other'\n{line}"));
+        assert_eq!(draft(&line).overlay(other.clone()), both, "{line}");
+        assert_eq!(other.clone().overlay(draft(&line)), both, "{line}");
+    }
+}
+
+#[test]
+fn an_overlay_keeps_a_hidden_table_that_cannot_be_read() {
+    let mut broken = Draft::default();
+    broken
+        .settings
+        .insert("scenario keys".to_owned(), "=".to_owned());
+    let both = Scenario::of(broken.overlay(draft("value_size = 100")));
+    assert!(both.check_readable().is_err());
+}
+
+/// A line that gives a row's key this value, in the first of its tables.
+fn line_of(row: &KeyRow, value: &str) -> String {
+    let parts = row.name.split('.');
+    let mut path = Vec::from_iter(parts.filter_map(|part| part.split('|').next()));
+    match path[..] {
+        ["triggers", key] => return format!("triggers = [{{ {key} = {value} }}]"),
+        ["system", "http", _] => path.insert(2, "read"),
+        ["system", "faults" | "roles", _] => path.insert(2, "mine"),
+        _ => {}
+    }
+    format!("{} = {value}", path.join("."))
+}
+
+fn refusal(text: &str) -> String {
+    let error = Draft::from_toml(text).err();
+    let error = error.map(|error| error.to_string()).unwrap_or_default();
+    error.lines().last().unwrap_or_default().to_owned()
+}
+
+#[test]
+fn every_example_is_a_value_of_its_key() {
+    for row in rows() {
+        let line = line_of(row, row.example);
+        let refusal = refusal(&line);
+        // A table with only this key may lack a required one.
+        let is_incomplete = refusal.starts_with("missing field");
+        assert!(refusal.is_empty() || is_incomplete, "{line}: {refusal}");
+    }
+}
+
+#[test]
+fn a_value_of_the_wrong_type_is_told_what_to_write() {
+    let mut silent = Vec::new();
+    for row in rows() {
+        let wrong = if row.example.contains('.') {
+            "[[]]"
+        } else {
+            "1.5"
+        };
+        let refusal = refusal(&line_of(row, wrong));
+        if !refusal.contains("write") && !refusal.contains("like") {
+            silent.push(format!("{}: {refusal}", row.name));
+        }
+    }
+    assert!(silent.is_empty(), "{silent:#?}");
+}
+
+#[test]
+fn a_mistaken_key_is_told_where_it_belongs() {
+    for (text, expected) in [
+        (
+            "workload = 'kv'",
+            r#"a table: write it like `workload = { name = "kv" }`"#,
+        ),
+        (
+            "nodes = 'three'",
+            "a whole number: write it like `nodes = 3`",
+        ),
+        ("system.ready = '/up'", r#"like `ready.path = "/health"`"#),
+        (
+            "nemesis.weights.halves = 'x'",
+            "like `weights = { kill-one = 3 }`",
+        ),
+        (
+            "[system.ready]\nstatus = 200",
+            r#"add one like `path = "/health"`"#,
+        ),
+        ("failover = '1s'", "write `hunt.failover`"),
+        ("[workload]\ntime = '1s'", "write it above the first table"),
+        ("value_sise = 100", "`value_size`"),
+    ] {
+        let refusal = refusal(text);
+        assert!(refusal.contains(expected), "{text}: {refusal}");
+    }
+}
