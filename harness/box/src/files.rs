@@ -88,12 +88,23 @@ impl Files {
             })
     }
 
-    /// `open`, `openat` and `creat`.
-    pub(crate) fn open(&mut self, machine: &mut Machine, call: &mut Call) -> Answer {
+    /// `open`, `openat` and `creat`. `of_network` gives the text of a file in `/proc/net`.
+    pub(crate) fn open(
+        &mut self,
+        machine: &mut Machine,
+        call: &mut Call,
+        of_network: &mut dyn FnMut(&mut Machine, &Call, &Path) -> Option<String>,
+    ) -> Answer {
         let path = path_of(call)?;
         let origin = self.origin(&path);
         let opened = match origin {
             Origin::Project if is_hidden(&path) => return Err(Errno::NOENT),
+            Origin::Kernel
+                if let Ok(name) = path.strip_prefix("/proc/net")
+                    && let Some(text) = of_network(machine, call, name) =>
+            {
+                open_text(machine, call, &text)?
+            }
             Origin::Kernel => match procfs::content(machine, call, &path) {
                 Content::Real => machine.execute(call)?,
                 Content::Absent => return Err(Errno::NOENT),
@@ -107,6 +118,7 @@ impl Files {
             && file.kind() == FileType::RegularFile
         {
             self.note(machine, &path);
+            machine.process(call.process)?.mappings = None;
         }
         if opens_to_write(call) {
             self.inodes.create(&file.stat, machine.clock.now());

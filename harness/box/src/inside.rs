@@ -40,6 +40,15 @@ pub fn skew_clock(process: u32, jump_ms: i64, drift_ppm: i64) -> io::Result<usiz
     })
 }
 
+/// Lets the box hold threads at the order's [breakpoints](crate::Order::breakpoints) and take its
+/// sample from now on, or no longer.
+///
+/// # Errors
+/// Outside the box.
+pub fn allow_holds(are_allowed: bool) -> io::Result<()> {
+    ask(&Request::AllowHolds(are_allowed)).map(drop)
+}
+
 /// Moves the calling thread to a simulated host. Its existing sockets stay on their host.
 ///
 /// # Errors

@@ -2,7 +2,7 @@
 //!
 //! A supervisor stops the programs at their system calls (seccomp and ptrace) and lets one thread
 //! run at a time. It answers all that has to do with time, chance and the machine, decides every
-//! wait, and leaves the rest to the kernel. Code between two calls of a thread is not interleaved.
+//! wait, and leaves the rest to the kernel. Between two calls it holds a thread only at a breakpoint.
 //!
 //! [`run`] carries an [`Order`] out and returns an [`Account`]. It starts a program that must call
 //! [`supervise`]. Programs in the box can use [`inside`]. [`run_to`] stops a run for a debugger.
@@ -34,6 +34,8 @@ mod network;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod processes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod races;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod sandbox;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod scheduler;
@@ -44,5 +46,5 @@ mod waiting;
 
 pub use outside::stopped::Stopped;
 pub use outside::{Caller, run, run_to, supervise};
-pub use terms::landmarks::{Act, Breakpoint, Landmark, Point, Standstill, StoppedProcess};
-pub use terms::{Account, Ending, Order, Project, paths};
+pub use terms::landmarks::{Act, Breakpoint, Hold, Landmark, Point, Standstill, StoppedProcess};
+pub use terms::{Account, Ending, Order, Project, Sampling, paths};

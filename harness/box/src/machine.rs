@@ -4,7 +4,9 @@ pub(crate) mod call;
 pub(crate) mod descriptor;
 pub(crate) mod journal;
 mod life;
+pub(crate) mod mappings;
 pub(crate) mod signals;
+pub(crate) mod stepping;
 pub(crate) mod thread;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -93,6 +93,10 @@ impl Network {
 
     pub(crate) fn socket(&mut self, machine: &mut Machine, call: &mut Call) -> Answer {
         if call.int(0) == libc::AF_NETLINK {
+            // The kernel knows no TCP socket of the box. Without its answer, `ss` reads `/proc`.
+            if call.int(2) == libc::NETLINK_SOCK_DIAG && self.revision >= Revision::Second {
+                return Err(Errno::PROTONOSUPPORT);
+            }
             return self.list_interfaces(machine, call);
         }
         let is_v6 = call.int(0) == libc::AF_INET6;

@@ -1,6 +1,8 @@
 //! The loop of the box: the thread that is due first takes a turn, until the command has ended.
 
+mod between_calls;
 mod calls;
+mod counting;
 mod handover;
 mod lag;
 mod requests;
@@ -18,9 +20,11 @@ use crate::kernel::{names, setup};
 use crate::machine::Machine;
 use crate::machine::thread::describe;
 use crate::network::Network;
+use crate::races::Races;
 use crate::sandbox;
 use crate::terms::{Ending, Note, Order};
 use crate::waiting::{self, timers};
+use between_calls::Loops;
 use survey::Survey;
 use watchdog::Watchdog;
 
@@ -32,6 +36,8 @@ struct Supervisor {
     machine: Machine,
     files: Files,
     network: Network,
+    loops: Loops,
+    races: Races,
     survey: Survey,
     watchdog: Arc<Watchdog>,
 }
@@ -48,6 +54,8 @@ pub(crate) fn serve() -> io::Result<()> {
         machine: Machine::new(&order, clock, first)?,
         files: Files::new(&order),
         network: Network::new(&order)?,
+        loops: Loops::new(&order),
+        races: Races::new(&order),
         survey: Survey::new(&order),
         watchdog: Watchdog::start(order.patience)?,
     };
@@ -66,14 +74,17 @@ pub(crate) fn serve() -> io::Result<()> {
             std::thread::park();
         }
     }
-    if ending != Ending::Interrupted && !order.survey {
+    if !matches!(ending, Ending::Interrupted | Ending::FoundLoop(_)) && !order.survey {
         sandbox::mounts::save_memory_folders(&order)?;
     }
     let Machine { journal, clock, .. } = supervisor.machine;
     let Survey {
         landmarks, point, ..
     } = supervisor.survey;
-    Note::Ended(journal.close(ending, clock.elapsed(), landmarks, point.time)).send();
+    let mut account = journal.close(ending, clock.elapsed(), landmarks, point.time);
+    account.holds = supervisor.races.holding.take();
+    account.sample = supervisor.races.take_sample();
+    Note::Ended(account).send();
     Ok(())
 }
 
@@ -98,6 +109,9 @@ impl Supervisor {
             }
             if self.survey.reached_by.is_some() {
                 return Ok(Ending::Interrupted);
+            }
+            if let Some(instruction) = self.loops.found.take() {
+                return Ok(Ending::FoundLoop(instruction));
             }
             if let Some(code) = self.machine.exit_code {
                 return Ok(Ending::Exited(code));

@@ -8,9 +8,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use testimony_engine::plan::virtual_lab::Revision;
+use testimony_engine::CodeSample;
+use testimony_engine::plan::virtual_lab::{CodeAddress, Revision};
 
-use landmarks::{Breakpoint, Landmark, Standstill};
+use landmarks::{Breakpoint, Hold, Landmark, Standstill};
 
 /// Where things are inside the box, wherever they are outside.
 pub mod paths {
@@ -80,8 +81,30 @@ pub struct Order {
     /// How the box answers system calls.
     #[serde(default)]
     pub revision: Revision,
+    /// The instructions before which threads on the hosts may be held.
+    #[serde(default)]
+    pub breakpoints: Vec<CodeAddress>,
+    /// How much of the code on the hosts is single-stepped for [`Account::sample`].
+    #[serde(default)]
+    pub sampling: Option<Sampling>,
+    /// One instruction of each loop in which threads are known to wait, from earlier runs that
+    /// ended with [`Ending::FoundLoop`].
+    #[serde(default)]
+    pub loops: Vec<CodeAddress>,
+    /// Whether the run may end with [`Ending::FoundLoop`].
+    #[serde(default)]
+    pub finds_loops: bool,
     #[serde(default)]
     pub(crate) breakpoint: Option<Breakpoint>,
+}
+
+/// The size of a sample of the code on the hosts.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Sampling {
+    /// About how many instructions are stepped at most.
+    pub steps: u64,
+    /// The virtual time over which the steps are spread.
+    pub over: Duration,
 }
 
 impl Order {
@@ -103,6 +126,10 @@ impl Order {
             survey: false,
             lean: false,
             revision: Revision::First,
+            breakpoints: Vec::new(),
+            sampling: None,
+            loops: Vec::new(),
+            finds_loops: false,
             breakpoint: None,
         }
     }
@@ -149,6 +176,12 @@ pub struct Account {
     /// The time of the run's last [point](crate::Point).
     #[serde(default)]
     pub length: Duration,
+    /// The threads that were held at the order's breakpoints.
+    #[serde(default)]
+    pub holds: Vec<Hold>,
+    /// The result of [`Order::sampling`].
+    #[serde(default)]
+    pub sample: Option<CodeSample>,
 }
 
 /// How a run in the box ended. It may gain variants.
@@ -169,6 +202,9 @@ pub enum Ending {
         /// The id, name and command line of the thread that made the run lag.
         thread: String,
     },
+    /// A thread has waited in a loop whose rounds differ, so the run is not repeatable. It will be
+    /// with this instruction among the order's [loops](Order::loops).
+    FoundLoop(CodeAddress),
 }
 
 /// A line from the supervisor to its caller.

@@ -54,6 +54,7 @@ pub use plan::draft::{Draft, NemesisDraft, WorkloadDraft};
 pub use plan::{BugInfo, Plan, PlanError, PlannedCall, RunProfile, RunSpec, Script, TargetInfo};
 pub use recording::exits::DeclaredExit;
 pub use recording::output::OutputSizes;
+pub use recording::races::{CodeSample, ThreadHold};
 pub use recording::record::InjectionRecord;
 pub use recording::story::{Happening, Moment};
 pub use recording::stretch::Stretch;

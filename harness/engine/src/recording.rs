@@ -6,6 +6,7 @@ pub mod journal;
 pub(crate) mod log_kinds;
 pub(crate) mod output;
 pub mod power;
+pub(crate) mod races;
 pub mod record;
 pub(crate) mod served;
 pub mod story;

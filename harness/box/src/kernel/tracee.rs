@@ -42,6 +42,17 @@ pub(crate) enum Stop {
     Gone(i32),
 }
 
+/// The cause of a `SIGTRAP`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Trap {
+    /// The thread has executed a single step.
+    Step,
+    /// The thread is about to execute the instruction at this address, which a debug register names.
+    Breakpoint(u64),
+    /// The program has raised the signal itself.
+    OfTheProgram,
+}
+
 /// Waits for the next stop of this thread, or of any. For the latter the kernel walks all threads.
 pub(crate) fn next_stop(of: Option<Tracee>) -> Result<(Tracee, Stop)> {
     let mut status = 0;
@@ -109,6 +120,26 @@ impl Tracee {
         let done =
             unsafe { libc::syscall(libc::SYS_ptrace, request, thread, bytes, &raw const all) };
         checked(done).map(drop)
+    }
+
+    /// Sets one of the thread's debug registers; see volume 3, chapter 18 of Intel's manual.
+    pub(crate) fn set_debug_register(self, number: usize, value: u64) -> Result<()> {
+        let offset = std::mem::offset_of!(libc::user, u_debugreg) + number * size_of::<u64>();
+        self.request(libc::PTRACE_POKEUSER, offset as u64, value)
+    }
+
+    /// Why the thread has stopped with `SIGTRAP`.
+    pub(crate) fn trap(self) -> Result<Trap> {
+        // `siginfo_t`: the signal and an error, the code and padding, an address.
+        let mut info = [0_u64; size_of::<libc::siginfo_t>() / size_of::<u64>()];
+        // SAFETY: the kernel writes one `siginfo_t`, and `info` has that size.
+        checked(unsafe { libc::ptrace(libc::PTRACE_GETSIGINFO, self.0, 0, info.as_mut_ptr()) })?;
+        Ok(match int(info[1]) {
+            // The step over a system call ends with the second code.
+            libc::TRAP_TRACE | libc::TRAP_BRKPT => Trap::Step,
+            libc::TRAP_HWBKPT => Trap::Breakpoint(info[2]),
+            _ => Trap::OfTheProgram,
+        })
     }
 
     /// Overwrites eight bytes, also of code.

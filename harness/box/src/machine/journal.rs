@@ -31,6 +31,7 @@ pub(crate) enum Difference {
     OtherProtocol,
     Reuse,
     ShutForReading,
+    SocketList,
     TcpInfo,
     TerminalStop,
     TimeWait,
@@ -73,6 +74,7 @@ impl Difference {
                 "bytes for a peer that had called shutdown(SHUT_RD) were dropped; Linux delivers \
                  them"
             }
+            Difference::SocketList => "/proc/net/tcp listed the listeners, but no connections",
             Difference::TcpInfo => {
                 "TCP_INFO gave the true state of a socket, but fixed times and sizes, and no counts"
             }
@@ -171,6 +173,8 @@ impl Journal {
             elapsed,
             landmarks,
             length,
+            holds: Vec::new(),
+            sample: None,
             calls: self.calls,
             unknown_calls: self.unknown_calls,
             differences: differences.map(str::to_owned).collect(),

@@ -89,6 +89,8 @@ impl Machine {
     pub(crate) fn register_exec(&mut self, thread: Tracee, process: Tracee) -> Result<()> {
         let mut survivor = self.threads.remove(&thread).ok_or(Errno::SRCH)?;
         survivor.exit_futex = 0;
+        // The kernel clears the debug registers at an exec.
+        survivor.breakpoints.clear();
         self.threads.retain(|_, other| other.process != process);
         self.threads.insert(process, survivor);
         self.schedule(process, self.moment);

@@ -10,6 +10,7 @@ use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open}
 
 use super::call::{Call, Wait};
 use super::descriptor::Descriptor;
+use super::mappings::Mappings;
 use crate::clocks::NEVER;
 use crate::clocks::day::Day;
 use crate::kernel::tracee::Tracee;
@@ -43,6 +44,8 @@ pub(crate) struct Thread {
     pub(crate) was_preempted: bool,
     /// The thread's processor time before the present turn.
     pub(crate) busy: u64,
+    /// The addresses in the thread's debug registers.
+    pub(super) breakpoints: Vec<u64>,
 }
 
 impl Thread {
@@ -60,6 +63,7 @@ impl Thread {
             yields: 0,
             was_preempted: false,
             busy: 0,
+            breakpoints: Vec::new(),
         }
     }
 }
@@ -85,7 +89,15 @@ pub(crate) struct Process {
     /// The flags of the process's action for `SIGCHLD`, such as `SA_NOCLDSTOP`.
     pub(crate) child_signal_flags: i32,
     pub(crate) interceptor: Option<Rc<Interceptor>>,
+    /// A cache of the process's mapped files. It is dropped whenever the process opens a file,
+    /// which may be a library.
+    pub(crate) mappings: Option<Mappings>,
+    /// The state in which a thread of the process was last seen to spin.
+    pub(crate) spin: Option<SpinState>,
 }
+
+/// The registers of a thread in a spin loop. The first is the address of its next instruction.
+pub(crate) type SpinState = [u64; 18];
 
 /// An emulated signalfd.
 #[derive(Clone)]
@@ -124,6 +136,8 @@ impl Process {
             change: None,
             child_signal_flags: 0,
             interceptor: None,
+            mappings: None,
+            spin: None,
         })
     }
 
@@ -154,6 +168,8 @@ impl Process {
         self.timers
             .retain(|timer_id, _| !matches!(timer_id, TimerId::Posix(_)));
         self.child_signal_flags = 0;
+        self.mappings = None;
+        self.spin = None;
     }
 
     /// The process's timer and signal descriptors, which are eventfds to the kernel.

@@ -1,5 +1,7 @@
 //! Which sockets may share a port, and which listener gets a connection; see socket(7) and ipv6(7).
 
+mod table;
+
 use std::net::{Ipv4Addr, SocketAddr};
 
 use libc::{SO_REUSEADDR, SO_REUSEPORT, SOL_SOCKET};

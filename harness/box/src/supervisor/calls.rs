@@ -141,7 +141,12 @@ impl Supervisor {
             | SYS_pidfd_send_signal
             | SYS_rt_sigqueueinfo
             | SYS_rt_tgsigqueueinfo => kills::kill(machine, call),
-            SYS_open | SYS_openat | SYS_creat => self.files.open(machine, call),
+            SYS_open | SYS_openat | SYS_creat => {
+                let network = &mut self.network;
+                self.files.open(machine, call, &mut |machine, call, name| {
+                    network.table_of_listeners(machine, call, name)
+                })
+            }
             SYS_stat | SYS_lstat | SYS_fstat | SYS_newfstatat => self.files.stat(machine, call),
             SYS_statfs | SYS_fstatfs => files::statfs(machine, call),
             SYS_getdents64 => self.files.getdents64(machine, call),

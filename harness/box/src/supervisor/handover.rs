@@ -14,6 +14,10 @@ impl Supervisor {
     /// Detaches from the programs on the hosts, and lists them. Their ids are those inside the box,
     /// which only the caller can translate.
     pub(super) fn hand_over(&mut self) -> Result<Standstill> {
+        // A debugger sets breakpoints of its own.
+        for thread in Vec::from_iter(self.machine.threads.keys().copied()) {
+            self.machine.set_breakpoints(thread, &[])?;
+        }
         let machine = &self.machine;
         let survey = &mut self.survey;
         let focus = match survey.breakpoint {

@@ -35,6 +35,7 @@ impl Supervisor {
                 let process = Tracee(process.cast_signed());
                 return inquiries::skew(machine, process, jump_ms, drift_ppm);
             }
+            Request::AllowHolds(are_allowed) => self.races.allow(are_allowed, machine.moment),
             Request::MoveTo(host) => {
                 machine.thread(call.thread)?.host = host;
                 self.survey.note_logs(call.process);

@@ -5,9 +5,7 @@ use std::io;
 use rustix::io::{Errno, Result};
 
 use super::Supervisor;
-use super::spinning::{self, Activity};
-use super::watchdog::SLICE_NANOS;
-use crate::clocks::{MICROSECOND, MILLISECOND, span_words};
+use crate::clocks::{MICROSECOND, span_words};
 use crate::files;
 use crate::kernel::page::SCRATCH;
 use crate::kernel::tracee::{Stop, Tracee};
@@ -79,6 +77,7 @@ impl Supervisor {
         }
         let day = self.machine.process(process)?.day;
         self.machine.clock.show(&day);
+        self.begin_running(thread, was_preempted)?;
         self.run_on(thread, process, call)
     }
 
@@ -94,26 +93,15 @@ impl Supervisor {
         let mut timeless = 0;
         let mut program = None;
         loop {
-            if let Some(call) = last.as_ref().filter(|call| is_exec(call)) {
+            let stop = if let Some(call) = last.as_ref().filter(|call| is_exec(call)) {
                 program = files::path_of(call).ok();
-            }
-            thread.resume(std::mem::take(&mut signal))?;
-            let mut stop = if last.as_ref().is_some_and(|call| is_exec(call)) {
-                self.machine.await_stop(thread)
+                self.execute_program(thread, std::mem::take(&mut signal))?
             } else {
-                self.machine.await_plain_stop(thread, process)
-            };
-            // Only the watchdog sends a real `SIGSTOP`. Those of programs are emulated.
-            if stop == Stop::Signal(libc::SIGSTOP) {
-                match spinning::examine(&mut self.machine, thread)? {
-                    Activity::Spins => return self.defer_spinning(thread),
-                    Activity::Computes if self.watchdog.is_overdue() => {
-                        return self.preempt(thread);
-                    }
-                    Activity::Computes => continue,
-                    Activity::Stopped(other) => stop = other,
+                match self.run_code(thread, process, std::mem::take(&mut signal))? {
+                    Some(stop) => stop,
+                    None => return Ok(()),
                 }
-            }
+            };
             self.watchdog.count_stop();
             match stop {
                 Stop::Call => {
@@ -139,11 +127,20 @@ impl Supervisor {
                 }
                 Stop::Gone(code) => return self.end(thread, code),
                 Stop::Signal(libc::SIGSEGV) if inquiries::count_cycles(&self.machine, thread)? => {}
-                Stop::Step | Stop::Notice | Stop::Signal(libc::SIGSTOP) => {}
+                Stop::Step | Stop::Notice => {}
+                // The watchdog has interrupted a thread whose exec has failed.
+                Stop::Signal(libc::SIGSTOP) => last = None,
                 Stop::Signal(_) if self.survey.stops_before(&self.machine, thread) => return Ok(()),
                 Stop::Signal(received) => signal = received,
             }
         }
+    }
+
+    /// Lets the kernel carry out a thread's `execve`, and returns the thread's next stop.
+    fn execute_program(&mut self, thread: Tracee, signal: i32) -> Result<Stop> {
+        self.machine.set_breakpoints(thread, &[])?;
+        thread.resume(signal)?;
+        Ok(self.machine.await_stop(thread))
     }
 
     /// Schedules the call that a thread has reached. Its clock readings on the way took `spent`.
@@ -254,26 +251,6 @@ impl Supervisor {
             }
             OnSignal::Return(done) => Reply::count(done),
         }
-    }
-
-    /// Reschedules a thread that spins until another one acts, with an exponential backoff.
-    fn defer_spinning(&mut self, thread: Tracee) -> Result<()> {
-        let now = self.machine.clock.now();
-        let record = self.machine.thread(thread)?;
-        let due = now + (MILLISECOND << record.yields.min(6));
-        record.yields = record.yields.saturating_add(1);
-        self.machine.schedule(thread, due);
-        Ok(())
-    }
-
-    /// Ends the turn of a thread that has computed for too long, and gives the others one slice of
-    /// virtual time.
-    fn preempt(&mut self, thread: Tracee) -> Result<()> {
-        self.machine.journal.preempted.insert(describe(thread));
-        let due = self.machine.clock.now() + SLICE_NANOS;
-        self.machine.thread(thread)?.was_preempted = true;
-        self.machine.schedule(thread, due);
-        Ok(())
     }
 
     fn end(&mut self, thread: Tracee, code: i32) -> Result<()> {

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use testimony_engine::plan::virtual_lab::CodeAddress;
 
 use super::requests::Host;
 
-/// The point before a thread's call or signal. Equal runs have equal points.
+/// The point before a thread's call, signal or hold. Equal runs have equal points.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Point {
@@ -42,6 +43,20 @@ pub enum Act {
     /// The program sent bytes over TCP, which reached the command at this time. Another program may
     /// have passed them on through a pipe.
     Answer(Duration),
+}
+
+/// A thread that has stood still at one of the order's [breakpoints](crate::Order::breakpoints).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Hold {
+    /// The point at which the thread reached the instruction.
+    pub point: Point,
+    /// For how long the thread stood there.
+    pub duration: Duration,
+    /// The thread's host.
+    pub host: Host,
+    /// The instruction.
+    pub at: CodeAddress,
 }
 
 /// Where a run is to stop.

@@ -115,6 +115,7 @@ pub(crate) enum Request {
         jump_ms: i64,
         drift_ppm: i64,
     },
+    AllowHolds(bool),
     MoveTo(Host),
     SetLinks(Vec<(Route, Conditions)>),
     Reset(Vec<Route>),

@@ -1,6 +1,7 @@
 //! A plan's `[virtual]`: what a run in the virtual lab depends on besides its seed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -45,12 +46,81 @@ pub struct Virtual {
     /// How the lab answers system calls. A new plan gets the latest revision.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revision: Option<Revision>,
+    /// The instructions before which threads of the nodes may be held, to show races. A hunt
+    /// draws them, unless the scenario has this key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub breakpoints: Option<Vec<CodeAddress>>,
+    /// How many instructions of the nodes the run single-steps, to find places for breakpoints.
+    /// That does not change the run, so its folder's plan lacks this key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sample: Option<u64>,
+    /// One instruction of each loop in which a thread waits for another and counts its rounds. The
+    /// first run finds them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub loops: Vec<CodeAddress>,
     /// The environment of the programs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,
     /// The fingerprint of this plan's run, once it is over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ran: Option<Fingerprint>,
+}
+
+impl Virtual {
+    /// The breakpoints of the plan, if it has any.
+    pub fn breakpoints(&self) -> &[CodeAddress] {
+        self.breakpoints.as_deref().unwrap_or_default()
+    }
+}
+
+/// An instruction of a program, written as `/box/work/server+0x1a2b`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+#[non_exhaustive]
+pub struct CodeAddress {
+    /// The path of the program or library in the virtual lab. It is empty for code that is compiled
+    /// at run time.
+    pub file: String,
+    /// The instruction's offset in that file, or else its address in memory.
+    pub offset: u64,
+}
+
+impl CodeAddress {
+    /// The instruction at this offset of a file.
+    pub fn new(file: &str, offset: u64) -> Self {
+        CodeAddress {
+            file: file.to_owned(),
+            offset,
+        }
+    }
+}
+
+impl fmt::Display for CodeAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}+{:#x}", self.file, self.offset)
+    }
+}
+
+impl From<CodeAddress> for String {
+    fn from(address: CodeAddress) -> String {
+        address.to_string()
+    }
+}
+
+impl TryFrom<String> for CodeAddress {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        let parsed = text.rsplit_once("+0x").and_then(|(file, digits)| {
+            let offset = u64::from_str_radix(digits, 16).ok()?;
+            Some(CodeAddress::new(file, offset))
+        });
+        parsed.ok_or_else(|| {
+            format!(
+                "`{text}` is no instruction; write a file and an offset, as in /bin/server+0x1a2b"
+            )
+        })
+    }
 }
 
 /// A set of answers that the virtual lab gives to system calls. A better answer changes the runs
@@ -63,7 +133,8 @@ pub enum Revision {
     /// The revision of a plan that names none. Every `connect` succeeds or fails at once.
     #[default]
     First = 1,
-    /// Sockets, timers and signal descriptors give the answers of Linux.
+    /// Sockets, timers and signal descriptors give the answers of Linux, and threads can be held at
+    /// breakpoints.
     Second = 2,
 }
 

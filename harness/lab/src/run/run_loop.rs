@@ -2,6 +2,7 @@
 
 mod ending;
 mod held_calls;
+mod hold_switch;
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -43,6 +44,7 @@ use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
 use crate::recording::history::Recording;
 use held_calls::HeldCalls;
+use hold_switch::HoldSwitch;
 
 /// The run warns if the cluster does not serve after this time, since a mistake in the scenario
 /// looks like a slow start.
@@ -82,6 +84,7 @@ pub(super) struct RunLoop {
     deaths: Vec<Death>,
     /// Whether the run writes its [`EndRecord`]. Only an older plan of the virtual lab does not.
     writes_ending: bool,
+    hold_switch: HoldSwitch,
     tally: Tally,
     wake: Option<Nanos>,
     ticks: Interval,
@@ -180,6 +183,7 @@ impl RunLoop {
             fatal_errors,
             deaths: Vec::new(),
             writes_ending: plan.has_whole_ending(),
+            hold_switch: HoldSwitch::of(plan),
             tally: Tally::default(),
             wake: None,
             ticks,
@@ -483,6 +487,7 @@ impl RunLoop {
         if let Some(held) = &mut self.held_calls {
             held.follow(&self.conductor);
         }
+        self.hold_switch.follow(self.conductor.phase());
         commands
     }
 

@@ -90,7 +90,7 @@ fn ordinary_servers_and_clients_talk_as_on_linux() {
     for source in fs::read_dir(sources).unwrap().flatten() {
         fs::copy(source.path(), project.join(source.file_name())).unwrap();
     }
-    file(project, "body", &"abcdefgh".repeat(100_000));
+    file(project, "body", "abcdefgh".repeat(100_000));
     let mut words = vec![PYTHON, "drive.py", "python"];
     for (name, build) in [
         ("go", &["go", "build", "web.go"][..]),

@@ -319,6 +319,15 @@ pub(super) const VIRTUAL: &[KeyRow] = keys! {
     /// whether the lab saves time: `fallocate` leaves holes unless a disk can fill, and Go's
     /// runtime is stopped and woken less often
     "virtual.lean" = "false", default "true, unless the file has a `version`" {}
+    /// which [answers](../appendix/virtual-rules.md#differences-from-linux) system calls get
+    "virtual.revision" = "2", default "2, or 1 if the file has a `version`" {}
+    /// the instructions at which [threads are held](../reproduce/virtual.md#races-between-two-instructions);
+    /// `[]` keeps a hunt from drawing any
+    "virtual.breakpoints" = r#"["/box/work/server+0x1a2b"]"#, default "none" {}
+    /// how many instructions are single-stepped to list places for breakpoints in `sample.json`
+    "virtual.sample" = "400000", default "none" {}
+    /// the [loops](../appendix/virtual-rules.md#repeatability) in which threads wait
+    "virtual.loops" = r#"["/box/work/server+0x1a2b"]"#, default "set by the first run" {}
     /// what the run depended on
     "virtual.ran" = r#"{ digest = "0123456789abcdef" }"#, default "written by a run" {}
 };

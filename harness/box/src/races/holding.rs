@@ -1,0 +1,168 @@
+//! Decides which breakpoints are set, and which of their hits hold a thread for how long.
+//!
+//! There are only four debug registers, so the breakpoints take turns, for a *period* each. Within
+//! a period, a host's budgets bound the time that its threads are held, so that no correct system
+//! stalls, and the number of hits, which cost real time.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rustix::io::Result;
+use testimony_engine::plan::virtual_lab::CodeAddress;
+use testimony_engine::{Moments, Nanos};
+
+use crate::clocks::MILLISECOND;
+use crate::kernel::size;
+use crate::kernel::tracee::Tracee;
+use crate::machine::Machine;
+use crate::machine::stepping::BREAKPOINTS_MAX;
+use crate::terms::Order;
+use crate::terms::landmarks::{Hold, Point};
+use crate::terms::requests::Host;
+
+const PERIOD: u64 = 500 * MILLISECOND;
+/// The longest hold. Another call has to arrive meanwhile, and no heartbeat should be missed.
+const HOLD_MAX: u64 = 32 * MILLISECOND;
+/// For how long the threads of a host are held in one period, together.
+const HELD_MAX: u64 = 200 * MILLISECOND;
+/// A breakpoint is taken away for the rest of its period after this many hits on a host.
+const HITS_MAX: u64 = 100;
+/// The nth hit of a breakpoint in a period holds its thread with the probability `EARLY_HITS /
+/// (EARLY_HITS + n)`. So a rare instruction gets nearly as many holds as a frequent one.
+const EARLY_HITS: u64 = 3;
+
+pub(crate) struct Holding {
+    instructions: Vec<CodeAddress>,
+    chance: Moments,
+    period: u64,
+    usage: BTreeMap<Host, Usage>,
+    holds: Vec<Hold>,
+    /// The threads that are held now.
+    held: BTreeMap<Tracee, OpenHold>,
+}
+
+/// What a host has used of its budgets in the present period.
+#[derive(Default)]
+struct Usage {
+    held: u64,
+    /// The hits of each breakpoint, by its index.
+    hits: BTreeMap<usize, u64>,
+}
+
+struct OpenHold {
+    index: usize,
+    since: u64,
+}
+
+impl Holding {
+    pub(super) fn new(order: &Order) -> Self {
+        let name = format!("breakpoints of interleaving {}", order.interleaving);
+        Holding {
+            instructions: order.breakpoints.clone(),
+            chance: Moments::new(order.seed, &name),
+            period: 0,
+            usage: BTreeMap::new(),
+            holds: Vec::new(),
+            held: BTreeMap::new(),
+        }
+    }
+
+    /// The indexes of the breakpoints whose turn it is.
+    fn of_the_period(&self) -> impl Iterator<Item = usize> + use<> {
+        let count = self.instructions.len();
+        let first = size(self.period) * BREAKPOINTS_MAX;
+        (first..first + count.min(BREAKPOINTS_MAX)).map(move |place| place % count)
+    }
+
+    pub(super) fn breakpoints(
+        &mut self,
+        machine: &mut Machine,
+        thread: Tracee,
+        searched_for: u64,
+    ) -> Result<Vec<u64>> {
+        let mut addresses = Vec::new();
+        if self.instructions.is_empty() {
+            return Ok(addresses);
+        }
+        if self.period != searched_for / PERIOD {
+            self.period = searched_for / PERIOD;
+            self.usage.clear();
+        }
+        let indexes = self.of_the_period();
+        let usage = self.usage.entry(machine.thread(thread)?.host).or_default();
+        let mappings = machine.mappings(thread)?;
+        for index in indexes {
+            let hits = usage.hits.get(&index).copied().unwrap_or(0);
+            if hits < HITS_MAX && usage.held < HELD_MAX {
+                addresses.extend(mappings.address_of(&self.instructions[index]));
+            }
+        }
+        Ok(addresses)
+    }
+
+    /// A thread has reached a breakpoint. Returns for how long to hold it, if at all.
+    pub(crate) fn draw(
+        &mut self,
+        machine: &mut Machine,
+        thread: Tracee,
+        address: u64,
+    ) -> Result<Option<u64>> {
+        let reached = machine.mappings(thread)?.instruction_at(address);
+        let mut indexes = self.of_the_period();
+        let Some(index) = indexes.find(|index| self.instructions[*index] == reached) else {
+            return Ok(None);
+        };
+        let moment = machine.moment;
+        let record = machine.thread(thread)?;
+        let usage = self.usage.entry(record.host).or_default();
+        let hits = usage.hits.entry(index).or_default();
+        *hits += 1;
+        // The draw does not depend on the other breakpoints, so that shrinking can take those away.
+        let place = record.place.key ^ reached.offset;
+        let mut chance = self.chance.at(place, Nanos(moment + *hits));
+        if chance.below(EARLY_HITS + *hits) >= EARLY_HITS {
+            return Ok(None);
+        }
+        let duration = chance.between(MILLISECOND, HOLD_MAX);
+        usage.held += duration;
+        Ok(Some(duration))
+    }
+
+    /// Records that a thread is held at `address` from this point on.
+    pub(crate) fn note(
+        &mut self,
+        machine: &mut Machine,
+        thread: Tracee,
+        address: u64,
+        point: Point,
+    ) -> Result<()> {
+        let open = OpenHold {
+            index: self.holds.len(),
+            since: machine.clock.now(),
+        };
+        self.held.insert(thread, open);
+        self.holds.push(Hold {
+            point,
+            duration: Duration::ZERO,
+            host: machine.thread(thread)?.host,
+            at: machine.mappings(thread)?.instruction_at(address),
+        });
+        Ok(())
+    }
+
+    /// Notes that a thread goes on. A signal may end its hold early, and a pause late.
+    pub(super) fn release(&mut self, thread: Tracee, now: u64) {
+        if let Some(open) = self.held.remove(&thread) {
+            self.holds[open.index].duration = Duration::from_nanos(now - open.since);
+        }
+    }
+
+    /// All holds of the run. A thread that died while it was held counts as held for the longest
+    /// time.
+    pub(crate) fn take(&mut self) -> Vec<Hold> {
+        for open in self.held.values() {
+            self.holds[open.index].duration = Duration::from_nanos(HOLD_MAX);
+        }
+        std::mem::take(&mut self.holds)
+    }
+}
