@@ -6,6 +6,7 @@ mod breakpoints;
 pub(crate) mod debugger;
 mod dependencies;
 mod model_files;
+pub(crate) mod runtime;
 pub(crate) mod stopped_run;
 mod surroundings;
 mod watcher;

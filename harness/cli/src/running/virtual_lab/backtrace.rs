@@ -1,13 +1,16 @@
-//! Adds the backtrace of the dying thread to a crash. gdb takes it in a replay that stops before
-//! the death, so the run stays the same and no core is written.
+//! Adds the backtrace of the dying thread to a crash. A debugger for the node's runtime takes it in
+//! a replay that stops before the death, so the run stays the same and no core is written.
 
 use std::time::Duration;
-use std::{env, io, thread};
+use std::{env, fs, io, thread};
 
 use anyhow::anyhow;
-use testimony_box::{Account, Act, Breakpoint, Landmark, Point};
+use testimony_box::{Account, Act, Breakpoint, Landmark, Point, StoppedProcess};
 use testimony_engine::finding::Finding;
+use testimony_report::LogLine;
 
+use super::runtime::Runtime;
+use super::stopped_run::StoppedRun;
 use super::{VirtualRun, breakpoints, debugger};
 use crate::files::run_folder::RunFolder;
 use crate::shell::console;
@@ -18,22 +21,33 @@ use crate::shell::failure::stored::StoredFailure;
 /// secrets. The user has not asked for this gdb, so it runs no scripts and downloads no symbols.
 const GDB: &str = "gdb -batch -nx -iex 'set auto-load off' -iex 'set debuginfod enabled off' \
                    -iex 'set print frame-arguments presence' -iex 'set print address off' \
-                   -ex 'backtrace 32' 2>/dev/null";
-/// The time limit for gdb, which takes long to read the symbols of a large program.
+                   -ex 'backtrace 32'";
+/// The time limit for a debugger, which takes long to read the symbols of a large program.
 const LIMIT: Duration = Duration::from_secs(60);
 
+/// The most frames that are quoted from the JVM.
+const JAVA_FRAMES_MAX: usize = 8;
+/// The exit codes of a process that a signal has ended.
+const SIGNALLED: std::ops::RangeInclusive<i32> = 129..=192;
+
 impl VirtualRun {
-    /// Extends the evidence of the run's first crash, if it has one and gdb is installed.
+    /// Extends the evidence of the run's first crash, if it has one.
     pub(super) fn add_backtrace(&self, folder: &RunFolder, account: &Account) {
         let mut findings = folder.findings().unwrap_or_default();
-        let mut violations = findings.iter_mut().filter(|finding| finding.is_violation());
-        let first = violations
-            .find_map(|finding| Some((breakpoints::death(finding, &account.landmarks)?, finding)));
-        if let Some((death, crash)) = first
-            && let Some(lines) = self.backtrace(death, account)
-        {
-            crash.lines.extend(lines);
-            console::warn_on_error(folder.replace(Finding::FILE, &Finding::to_lines(&findings)));
+        for finding in findings.iter_mut().filter(|finding| finding.is_violation()) {
+            let logged = logged_frames(finding, folder);
+            let lines = match breakpoints::death(finding, &account.landmarks) {
+                _ if !logged.is_empty() => logged,
+                Some(death) => self.backtrace(death, account).unwrap_or_default(),
+                None => continue,
+            };
+            if !lines.is_empty() {
+                finding.lines.extend(lines);
+                console::warn_on_error(
+                    folder.replace(Finding::FILE, &Finding::to_lines(&findings)),
+                );
+            }
+            return;
         }
     }
 
@@ -47,7 +61,7 @@ impl VirtualRun {
     ) {
         let lines = breakpoints::crash_at_start(folder, failure, &account.landmarks)
             .and_then(|crash| breakpoints::death(&crash, &account.landmarks))
-            .filter(|death| matches!(death.act, Act::Exit(129..=192)))
+            .filter(|death| is_by_signal(death))
             .and_then(|death| self.backtrace(death, account));
         failure
             .why
@@ -55,53 +69,77 @@ impl VirtualRun {
     }
 
     fn backtrace(&self, death: &Landmark, account: &Account) -> Option<Vec<String>> {
-        if !account.preempted.is_empty() || !has_gdb() {
+        if !account.preempted.is_empty() || !["gdb", "jhsdb"].into_iter().any(is_installed) {
             return None;
         }
         console::progress("a crash: running it again, to take its backtrace");
-        match self.frames_at(death.point, account) {
-            // A Go program dies on its runtime's own stack, and has logged the trace that matters.
-            Ok(frames)
-                if frames
-                    .iter()
-                    .any(|frame| frame.contains(" runtime.fatalpanic")) =>
-            {
+        self.try_backtrace(death, account)
+            .unwrap_or_else(|failure| {
+                console::tell(&format!("warning: the crash has no backtrace: {failure}"));
                 None
-            }
-            Ok(frames) => {
-                let node = breakpoints::node_on(death.host);
-                Some(
-                    [
-                        vec![format!("backtrace of {node}, from gdb in a replay:")],
-                        frames,
-                    ]
-                    .concat(),
-                )
-            }
-            Err(Failure::Broken(error) | Failure::Usage { error, .. }) => {
-                console::tell(&format!("warning: the crash has no backtrace: {error:#}"));
-                None
-            }
-        }
+            })
     }
 
-    fn frames_at(&self, point: Point, account: &Account) -> Result<Vec<String>, Failure> {
+    /// A heading and the frames. `None` if a debugger could add nothing to the node's log.
+    fn try_backtrace(
+        &self,
+        death: &Landmark,
+        account: &Account,
+    ) -> Result<Option<Vec<String>>, Failure> {
+        let run = self.stopped_at(death.point, account)?;
+        let process = first_process(&run)?;
+        let runtime = Runtime::of(process.thread);
+        let tool;
+        let mut frames = Vec::new();
+        match runtime.stack_command(process.thread) {
+            Some(command) if runtime == Runtime::Jvm => {
+                tool = "jhsdb";
+                frames = exiting_java_thread(&self.output_of(&command, process)?);
+            }
+            // An exception has unwound Python's stack by the exit, and has logged its traceback.
+            Some(command) if !is_by_signal(death) => {
+                tool = "py-spy";
+                if is_installed(tool) {
+                    frames = python_frames(&self.output_of(&command, process)?);
+                }
+            }
+            _ => {
+                tool = "gdb";
+                if is_installed(tool) {
+                    frames = self.native_frames(&run)?;
+                }
+            }
+        }
+        // A Go program dies on its runtime's own stack, and has logged the trace that matters.
+        let is_go_panic = |frame: &String| frame.contains(" runtime.fatalpanic");
+        if frames.is_empty() || frames.iter().any(is_go_panic) {
+            return Ok(None);
+        }
+        let node = breakpoints::node_on(death.host);
+        frames.insert(0, format!("backtrace of {node}, from {tool} in a replay:"));
+        Ok(Some(frames))
+    }
+
+    /// Replays the run up to a point that its `account` names.
+    pub(super) fn stopped_at(
+        &self,
+        point: Point,
+        account: &Account,
+    ) -> Result<StoppedRun, Failure> {
         let run = self.run_to(Breakpoint::Point(point), account)?;
-        let process = match run.processes().next() {
-            Some((_, process)) if run.is_same => process,
-            _ => return Err(Failure::Broken(anyhow!("its replay was another run"))),
-        };
-        let (reader, writer) = io::pipe()?;
-        let output = thread::Builder::new().spawn(|| io::read_to_string(reader))?;
-        let gdb = debugger::attached_to(GDB, process.process, process.thread);
-        debugger::run(&gdb, writer.into(), LIMIT)?;
-        let output = output.join().ok().transpose()?.unwrap_or_default();
-        // Remove the process id, so that every replay writes the same files.
-        let output = output.replace(&format!("/proc/{}/root", process.thread), "");
+        if !run.is_same {
+            return Err(Failure::Broken(anyhow!("its replay was another run")));
+        }
+        Ok(run)
+    }
+
+    /// The lines of gdb's backtrace for the thread at which a run has stopped.
+    pub(super) fn native_frames(&self, run: &StoppedRun) -> Result<Vec<String>, Failure> {
+        let output = self.output_of(GDB, first_process(run)?)?;
         // gdb also prints the innermost frame when it selects the thread.
         let backtrace = &output[output.rfind("\n#0 ").unwrap_or(0)..];
         let frames = backtrace.lines().filter(|line| line.starts_with('#'));
-        let frames = Vec::from_iter(frames.map(|frame| self.secrets.redact(frame).into_owned()));
+        let frames = Vec::from_iter(frames.map(str::to_owned));
         if frames.is_empty() {
             let why = "gdb printed none; replay with --stop-at finding --exec 'gdb -batch -ex bt' \
                        to see why";
@@ -109,9 +147,86 @@ impl VirtualRun {
         }
         Ok(frames)
     }
+
+    /// What a debugger prints about a stopped process, without secrets.
+    fn output_of(&self, command: &str, process: &StoppedProcess) -> Result<String, Failure> {
+        let (reader, writer) = io::pipe()?;
+        let output = thread::Builder::new().spawn(|| io::read_to_string(reader))?;
+        let command = debugger::attached_to(command, process.process, process.thread);
+        debugger::run(
+            &format!("exec 2>/dev/null; {command}"),
+            writer.into(),
+            LIMIT,
+        )?;
+        let output = output.join().ok().transpose()?.unwrap_or_default();
+        // Remove the process id, so that every replay writes the same files.
+        let output = output.replace(&format!("/proc/{}/root", process.thread), "");
+        Ok(self.secrets.redact(&output).into_owned())
+    }
 }
 
-fn has_gdb() -> bool {
+fn first_process(run: &StoppedRun) -> Result<&StoppedProcess, Failure> {
+    let (_, process) = run
+        .processes()
+        .next()
+        .ok_or_else(|| Failure::Broken(anyhow!("no node was running")))?;
+    Ok(process)
+}
+
+fn is_by_signal(death: &Landmark) -> bool {
+    matches!(death.act, Act::Exit(code) if SIGNALLED.contains(&code))
+}
+
+/// The frames that the JVM has logged below an exception, if the finding quotes only that line.
+fn logged_frames(finding: &Finding, folder: &RunFolder) -> Vec<String> {
+    let ([node], [quoted]) = (&finding.nodes[..], &finding.lines[..]) else {
+        return Vec::new();
+    };
+    let log = fs::read(folder.file(&format!("nodes/{node}/stderr"))).unwrap_or_default();
+    let log = String::from_utf8_lossy(&log);
+    let below = log.lines().skip_while(|line| line != quoted).skip(1);
+    let frames = below.take_while(|line| line.starts_with("\tat "));
+    let frames = frames.take(JAVA_FRAMES_MAX);
+    Vec::from_iter(frames.map(|frame| format!(" {}", LogLine::new(0, frame.trim()).text)))
+}
+
+/// The frames of the thread that has called `System.exit`, from the output of `jhsdb jstack`.
+fn exiting_java_thread(stacks: &str) -> Vec<String> {
+    let is_exit =
+        |line: &&str| line.contains(" java.lang.Shutdown.") || line.contains(" java.lang.Runtime.");
+    let mut threads = stacks.split("\n\n");
+    let exiting = threads.find(|thread| thread.contains(" java.lang.Shutdown.halt"));
+    let lines = exiting.unwrap_or_default().lines();
+    let frames = lines.filter(|line| line.starts_with(" - ") && !is_exit(line));
+    let in_brief = |frame: &str| {
+        let (method, _) = frame[3..].split_once('(').unwrap_or((&frame[3..], ""));
+        match frame.split_once("line=") {
+            Some((_, rest)) => {
+                let digits = rest.split(|letter: char| !letter.is_ascii_digit()).next();
+                format!(" at {method}, line {}", digits.unwrap_or_default())
+            }
+            None => format!(" at {method}"),
+        }
+    };
+    frames.take(JAVA_FRAMES_MAX).map(in_brief).collect()
+}
+
+/// The frames of the thread that holds the interpreter, from the output of `py-spy dump`.
+fn python_frames(stacks: &str) -> Vec<String> {
+    let mut threads = stacks.split("\nThread ");
+    let running = threads.find(|thread| {
+        thread
+            .lines()
+            .next()
+            .is_some_and(|head| head.contains("gil"))
+    });
+    let frames = running.unwrap_or_default().lines().skip(1);
+    frames
+        .map(|frame| format!(" at {}", frame.trim()))
+        .collect()
+}
+
+pub(super) fn is_installed(program: &str) -> bool {
     let path = env::var_os("PATH").unwrap_or_default();
-    env::split_paths(&path).any(|folder| folder.join("gdb").is_file())
+    env::split_paths(&path).any(|folder| folder.join(program).is_file())
 }

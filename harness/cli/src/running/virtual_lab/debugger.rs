@@ -15,11 +15,16 @@ const GUARD: &str = "trap '' HUP INT TERM TTIN TTOU; read line; kill -9 0";
 const SEPARATORS: [char; 4] = [';', '|', '&', '\n'];
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Gives a shell command that begins with gdb or py-spy the options that attach it to the process.
+/// Gives a shell command that begins with gdb, jhsdb or py-spy the options that attach it to the
+/// process.
 pub(crate) fn attached_to(command: &str, process: i32, thread: i32) -> String {
     let (program, rest) = first_word(command);
     let attached_to = match program.rsplit('/').next() {
         Some("gdb" | "rust-gdb") => format!("{program} {}{rest}", gdb_options(process, thread)),
+        Some("jhsdb") if !command.contains("{pid}") => {
+            let (action, rest) = first_word(rest);
+            format!("{program} {action} --pid {{pid}}{rest}")
+        }
         Some("py-spy") => {
             let (action, rest) = first_word(rest);
             let typed = rest.split(SEPARATORS).next().unwrap_or_default();
@@ -108,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn py_spy_gets_each_option_once_and_another_program_only_what_it_asks_for() {
+    fn a_debugger_gets_each_option_once_and_another_program_only_what_it_asks_for() {
         for (typed, run) in [
             (
                 "py-spy dump; ps {pid}",
@@ -118,6 +123,7 @@ mod tests {
                 "bin/py-spy dump -p {pid}",
                 "bin/py-spy dump --nonblocking -p 7",
             ),
+            ("jhsdb jstack | head", "jhsdb jstack --pid 7 | head"),
             ("gdbus {pid} '{x}'", "gdbus 7 '{x}'"),
         ] {
             assert_eq!(attached_to(typed, 7, 8), run);

@@ -12,6 +12,7 @@ use crate::commands::args::ReplayArguments;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::running::stopping::When;
+use crate::running::virtual_lab::runtime::Runtime;
 use crate::running::virtual_lab::stopped_run::StoppedRun;
 use crate::running::virtual_lab::{VirtualRun, debugger};
 use crate::running::{planning, secrets};
@@ -56,15 +57,11 @@ fn describe(run: &StoppedRun, node: &NodeName) -> String {
             process.process,
             process.command.trim_end()
         );
-        let attached_to = |command| debugger::attached_to(command, process.process, process.thread);
-        text += &format!("  attach   {}\n", attached_to("gdb"));
-        if process
-            .command
-            .split(' ')
-            .next()
-            .is_some_and(|program| program.contains("python"))
-        {
-            text += &format!("           {}\n", attached_to("py-spy dump"));
+        let own_tool = Runtime::of(process.thread).stack_command(process.thread);
+        let mut label = "attach";
+        for command in own_tool.as_deref().into_iter().chain(["gdb"]) {
+            let command = debugger::attached_to(command, process.process, process.thread);
+            text += &format!("  {:<9}{command}\n", std::mem::take(&mut label));
         }
     }
     let state = if text.is_empty() { " is down" } else { "" };
