@@ -13,7 +13,7 @@ use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Schedule, Seeds};
 use crate::campaign::subject::Subject;
 use crate::campaign::views::files::ResultFiles;
-use crate::shell::console::{Bar, PROGRESS_SECONDS};
+use crate::shell::console::{Bar, PROGRESS_SECONDS, activity};
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, OnSecondInterrupt};
 use crate::shell::processor::Processor;
@@ -34,9 +34,19 @@ pub(crate) struct Sweep {
     pub(crate) stop: StopRule,
     pub(crate) files: ResultFiles,
     pub(crate) watch: Stopwatch,
+    /// How many runs or findings the caller will be content with, if the seeds do not say so. It
+    /// serves only to estimate the time that is left.
+    pub(crate) wanted: Option<Wanted>,
     schedule: Schedule<Result<RunResult, Failure>>,
     /// Whether the warning that the result files cannot be written was printed already.
     has_complained: bool,
+}
+
+/// The count in the results at which a caller ends a sweep.
+#[derive(Clone, Copy)]
+pub(crate) enum Wanted {
+    Runs(u64),
+    Findings(u64),
 }
 
 /// How many runs go on at once, and where.
@@ -129,6 +139,7 @@ impl Sweep {
             stop,
             files,
             watch: Stopwatch::start(),
+            wanted: None,
             has_complained: false,
         }
     }
@@ -140,6 +151,19 @@ impl Sweep {
     /// Limits the next call of [`run`](Self::run) to `more` runs.
     pub(crate) fn end_after(&mut self, more: u64) {
         self.schedule.end_after(more);
+        self.wanted = Some(Wanted::Runs(self.results.runs() + more));
+    }
+
+    /// How many runs the sweep will probably have made at its end.
+    fn expected_runs(&self) -> Option<u64> {
+        match self.wanted {
+            None => self.seeds().planned(),
+            Some(Wanted::Runs(runs)) => Some(runs),
+            Some(Wanted::Findings(findings)) => {
+                let found = self.results.count(RunOutcome::Violation);
+                (findings * self.results.runs()).checked_div(found)
+            }
+        }
     }
 
     /// Whether the sweep's time is up. Always false before the first run has begun.
@@ -312,11 +336,14 @@ impl Shared<'_, '_> {
                 clippy::cast_sign_loss,
                 reason = "the share is between 0 and 1"
             )]
-            bar.show((share * f64::from(BAR_STEPS)) as u64, words);
+            bar.show(
+                (share * f64::from(BAR_STEPS)) as u64,
+                words + &activity::of_oldest_run(),
+            );
         } else if now >= self.line_due {
             self.line_due = now + PROGRESS_SECONDS;
             let (_, words) = self.progress(now);
-            console::progress(&format!("{now:.0} s: {words}"));
+            console::progress(&format!("{now:.0} s: {words}{}", activity::of_oldest_run()));
         }
         if now >= self.file_due {
             self.sweep.save();
@@ -329,7 +356,7 @@ impl Shared<'_, '_> {
     /// The share of the work that is done, and the same in words.
     fn progress(&self, now: f64) -> (f64, String) {
         let runs = self.sweep.results.runs();
-        let planned = self.sweep.seeds().planned();
+        let planned = self.sweep.expected_runs();
         let spent = now - self.begun_at;
         let made = runs - self.runs_before;
         let mut by_runs = None;
@@ -343,6 +370,9 @@ impl Shared<'_, '_> {
             .map(|limit| (limit.as_secs_f64() - now).max(0.0));
         let left = by_runs.into_iter().chain(by_time).reduce(f64::min);
         let done = match planned {
+            Some(planned) if matches!(self.sweep.wanted, Some(Wanted::Findings(_))) => {
+                format!("{runs} of about {}", counted(planned, "run"))
+            }
             Some(planned) => format!("{runs} of {}", counted(planned, "run")),
             None => counted(runs, "run"),
         };

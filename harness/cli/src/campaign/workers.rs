@@ -24,6 +24,7 @@ use crate::files::runs::Runs;
 use crate::running::runner::Runner;
 use crate::running::secrets;
 use crate::running::warnings::Warnings;
+use crate::shell::console::activity;
 use crate::shell::failure::Failure;
 use crate::shell::failure::stored::{self, StoredFailure};
 use crate::shell::limits::Limits;
@@ -32,6 +33,7 @@ use crate::shell::{console, interrupts, limits, program};
 
 const ORDER: &str = "order.json";
 const ANSWER: &str = "answer.json";
+const ACTIVITY: &str = "activity";
 const STDERR: &str = "stderr";
 /// How often the parent checks whether a worker has exited.
 const POLL: Duration = Duration::from_millis(10);
@@ -204,6 +206,7 @@ impl<'a> Workers<'a> {
         command.arg(folder.path()).envs(secrets.values());
         command.stderr(File::create(folder.path().join(STDERR))?);
         let mut warnings = Warnings::in_file(folder.path().join(STDERR));
+        let _watch = activity::Watch::on(&folder.path().join(ACTIVITY));
         let status = wait_for(command.spawn()?, stop_request, &mut || {
             self.tell(&mut warnings);
         })?;
@@ -276,6 +279,7 @@ pub(crate) fn work(folder: &Path, inside: bool) -> Result<u8, Failure> {
         let (job, jobs) = order.job;
         keep_to_own_cores(job, jobs);
     }
+    activity::report_to(folder.join(ACTIVITY));
     let mut runner = Runner {
         to_the_end: order.to_the_end,
         repeats_findings: order.repeats_findings,

@@ -1,6 +1,7 @@
 //! Prints the library's warnings and progress. The command line installs a terminal. Without one,
 //! lines go to stderr in the way that `cargo test` captures.
 
+pub(crate) mod activity;
 pub(crate) mod waiting;
 
 use std::io::{self, Write};

@@ -4,7 +4,7 @@ use testimony_engine::{Phase, RunSpec};
 use testimony_lab::Progress;
 
 use crate::shell::console;
-use crate::shell::console::Bar;
+use crate::shell::console::{Bar, activity};
 
 /// Shows how a run goes, on stderr.
 pub(crate) struct Display {
@@ -28,6 +28,7 @@ impl Display {
 
     /// Updates the display. The lab calls this about ten times a second.
     pub(crate) fn show(&mut self, progress: &Progress) {
+        activity::note(progress.phase, progress.elapsed);
         match &self.bar {
             Some(bar) => {
                 let passed = u64::try_from(progress.elapsed.as_millis()).unwrap_or(u64::MAX);

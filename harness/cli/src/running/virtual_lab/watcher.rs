@@ -1,17 +1,19 @@
 //! Shows the progress of virtual time, prints the warnings of the harness in the box, and forwards
 //! Ctrl-C.
 
+use std::fs::File;
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::time::Duration;
 
 use testimony_box::{Caller, paths};
-use testimony_engine::RunSpec;
 use testimony_engine::scenario::secrets::Secrets;
+use testimony_engine::{Phase, RunSpec};
 
 use crate::running::labs::session;
 use crate::running::warnings::Warnings;
 use crate::shell::console;
-use crate::shell::console::{Bar, PROGRESS_SECONDS};
+use crate::shell::console::{Bar, PROGRESS_SECONDS, activity};
 use crate::shell::interrupts::{self, OnSecondInterrupt};
 use crate::shell::stopwatch::Stopwatch;
 
@@ -19,6 +21,10 @@ pub(super) struct Watcher<'a> {
     bar: Option<Bar>,
     silence: Stopwatch,
     folder: &'a Path,
+    /// For how long the plan makes calls.
+    length: Duration,
+    /// The virtual time at which the history was first seen to have an event.
+    began: Option<Duration>,
     /// The warnings of the harness in the box. `None` in a second run, which would only repeat
     /// them.
     pub(super) warnings: Option<Warnings>,
@@ -31,15 +37,32 @@ pub(super) struct Watcher<'a> {
 impl<'a> Watcher<'a> {
     pub(super) fn of(plan: &RunSpec, folder: &'a Path, secrets: &'a Secrets) -> Self {
         interrupts::listen(OnSecondInterrupt::Count);
-        let length = (plan.warm_up + plan.time).as_secs();
+        let length = plan.warm_up + plan.time;
         Watcher {
-            bar: Bar::of(length),
+            bar: Bar::of(length.as_secs()),
+            length,
+            began: None,
             silence: Stopwatch::start(),
             folder,
             warnings: Some(Warnings::in_file(folder.join(paths::OUTPUT))),
             secrets,
             interrupts: 0,
             interrupt_message: session::interrupt_message(plan),
+        }
+    }
+
+    /// The run's phase, as far as its history and its plan show it. The harness in the box cannot
+    /// tell, because every call of its own is part of the run.
+    fn phase(&mut self, elapsed: Duration) -> Phase {
+        if self.began.is_none() {
+            let history = File::open(self.folder.join("history.jsonl"));
+            let has_event = history.is_ok_and(|file| BufReader::new(file).lines().nth(1).is_some());
+            self.began = has_event.then_some(elapsed);
+        }
+        match self.began {
+            None => Phase::Starting,
+            Some(began) if elapsed <= began + self.length => Phase::Faults,
+            Some(_) => Phase::Healing,
         }
     }
 
@@ -53,6 +76,7 @@ impl<'a> Watcher<'a> {
 
 impl Caller for Watcher<'_> {
     fn elapsed(&mut self, elapsed: Duration) -> u32 {
+        activity::note(self.phase(elapsed), elapsed);
         if let Some(bar) = &self.bar {
             let seconds = elapsed.as_secs();
             bar.show(seconds, format!("{seconds} s of virtual time"));

@@ -1,0 +1,78 @@
+//! Passes on what a run in a worker process is doing, so that a command's progress can say it.
+//!
+//! The worker keeps one sentence in a file, and its parent reads that when it shows progress.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use testimony_engine::Phase;
+
+struct Activities {
+    /// In a worker: its file, and the sentence that it wrote last.
+    own_file: Option<PathBuf>,
+    own_words: String,
+    /// In a parent: the files of its workers, the oldest first.
+    watched: Vec<PathBuf>,
+}
+
+static ACTIVITIES: Mutex<Activities> = Mutex::new(Activities {
+    own_file: None,
+    own_words: String::new(),
+    watched: Vec::new(),
+});
+
+fn activities() -> MutexGuard<'static, Activities> {
+    ACTIVITIES.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Makes this process a worker that keeps its activity in `file`.
+pub(crate) fn report_to(file: PathBuf) {
+    activities().own_file = Some(file);
+}
+
+/// Notes the phase of this process's run. `elapsed` counts from the run's start.
+pub(crate) fn note(phase: Phase, elapsed: Duration) {
+    let doing = match phase {
+        Phase::Starting => "waits for its cluster to serve",
+        Phase::WarmUp | Phase::Faults => "makes its calls",
+        Phase::Healing => "waits for its nodes to serve again",
+        Phase::FinalReads => "waits for its final reads",
+        Phase::Done => "is being judged",
+    };
+    let words = format!("a run {doing}, at {} s", elapsed.as_secs());
+    let mut activities = activities();
+    if let Some(file) = &activities.own_file
+        && activities.own_words != words
+    {
+        // Without the file, the progress only says less.
+        let _ = fs::write(file, &words);
+        activities.own_words = words;
+    }
+}
+
+/// Makes [`of_oldest_run`] read a worker's file, until this is dropped.
+pub(crate) struct Watch(PathBuf);
+
+impl Watch {
+    pub(crate) fn on(file: &Path) -> Self {
+        activities().watched.push(file.to_owned());
+        Watch(file.to_owned())
+    }
+}
+
+impl Drop for Watch {
+    fn drop(&mut self) {
+        activities().watched.retain(|file| *file != self.0);
+    }
+}
+
+/// What the run is doing that has gone on for longest, as a clause to append to a line of progress.
+pub(crate) fn of_oldest_run() -> String {
+    let oldest = activities().watched.first().cloned();
+    match oldest.and_then(|file| fs::read_to_string(file).ok()) {
+        Some(words) if !words.is_empty() => format!("; {words}"),
+        _ => String::new(),
+    }
+}
