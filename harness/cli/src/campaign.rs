@@ -10,6 +10,7 @@ pub(crate) mod cluster;
 pub(crate) mod decision;
 #[cfg(feature = "cli")]
 pub(crate) mod merging;
+pub(crate) mod races;
 pub(crate) mod regressions;
 pub(crate) mod repetition;
 pub(crate) mod results;

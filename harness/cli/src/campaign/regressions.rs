@@ -119,6 +119,7 @@ impl Regressions<'_> {
             plan: &planning::overridden(plan, self.overrides)?,
             finding: None,
             earlier: None,
+            early_end: None,
             first: 0,
             jobs: self.jobs,
             duration: self.time_limit.map(|(watch, limit)| watch.left_of(limit)),

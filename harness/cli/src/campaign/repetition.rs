@@ -2,7 +2,10 @@
 //!
 //! Any change to a server changes its random numbers and the order of its threads. So the runs
 //! differ in both: in the seed, which also aims the triggers anew, and in the interleaving. A rate
-//! over such runs still holds for a server that was only rebuilt.
+//! over such runs still holds for a server that was only rebuilt. For the same reason, a plan with
+//! breakpoints gets new ones in each run.
+
+mod race_search;
 
 use std::fs;
 use std::path::Path;
@@ -22,7 +25,7 @@ use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
-use crate::campaign::sweep::{Jobs, Place, StopRule, Sweep};
+use crate::campaign::sweep::{Jobs, Place, StopRule, Sweep, Wanted};
 use crate::campaign::views::files::ResultFiles;
 use crate::campaign::workers::{self, StopRequest, Workers};
 use crate::files::disk;
@@ -34,10 +37,13 @@ use crate::running::runner::Runner;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
+use race_search::RaceSearch;
 
 /// How many runs may test nothing before the repetition gives up, in addition to the share that a
 /// hunt tolerates.
 const UNTESTED_SPARE: u64 = 3;
+/// One run in this many has the plan's whole length, even if the others end early.
+const WHOLE_RUNS_APART: u64 = 4;
 
 /// A plan that is to be repeated.
 pub(crate) struct Repetition<'a> {
@@ -46,6 +52,9 @@ pub(crate) struct Repetition<'a> {
     pub(crate) finding: Option<&'a str>,
     /// The original run. Its saved copy of the project's files is used if they are missing here.
     pub(crate) earlier: Option<RunFolder>,
+    /// How long after its first call a run may end, because the finding has come by then. Some runs
+    /// still go on, since a change may only have delayed the finding.
+    pub(crate) early_end: Option<Duration>,
     /// The number of the first run. Run 0 is the plan as it stands.
     pub(crate) first: u64,
     pub(crate) jobs: Option<u16>,
@@ -107,6 +116,8 @@ impl Repetition<'_> {
         let runner = Runner {
             simulator: self.simulator,
             announces: false,
+            // Only the count matters, and a second run or a backtrace would not change it.
+            repeats_findings: false,
             ..Runner::new(Runs::unlimited(scratch.path()), self.limits)
         };
         let jobs = sweep.jobs.count;
@@ -114,8 +125,13 @@ impl Repetition<'_> {
         let watch = sweep.watch;
         let end = self.duration.map(|time| time.saturating_add(self.grace));
         let stop_request = || StopRequest::at(watch, end, self.plan.lab_kind());
+        if let Goal::Rate(earlier) = goal {
+            sweep.wanted = Some(Wanted::Findings(earlier.hits_missing()));
+        }
+        let race_search = RaceSearch::default();
         let make = |id: RunId| {
-            let mut run = workers.perform_until(id, varied(self.plan, id.seed)?, &stop_request)?;
+            let perform = |plan| workers.perform_until(id, plan, &stop_request);
+            let mut run = race_search.perform(self.plan_of(id.seed)?, id.seed, &perform)?;
             run.settlement = self.settlement(&run);
             run.is_unfinished = run.is_interrupted && !run.is_judged();
             Ok(run)
@@ -146,6 +162,18 @@ impl Repetition<'_> {
         }
         repeated.red = red;
         Ok(repeated)
+    }
+
+    /// The plan of the run with this number.
+    fn plan_of(&self, number: u64) -> Result<RunSpec, Failure> {
+        let mut plan = interleaved(self.plan, number).into_plan();
+        plan.seed = plan.seed.wrapping_add(number);
+        if let Some(end) = self.early_end
+            && !number.is_multiple_of(WHOLE_RUNS_APART)
+        {
+            plan = plan.until(end);
+        }
+        Ok(plan.try_into()?)
     }
 
     fn sweep(&self) -> Result<Sweep, Failure> {
@@ -330,13 +358,6 @@ impl Repeated {
     fn is_hopeless(&self) -> bool {
         self.untested > UNTESTED_SPARE + self.made / FORGIVEN_SHARE
     }
-}
-
-/// The plan of the run with this number.
-fn varied(plan: &RunSpec, number: u64) -> Result<RunSpec, Failure> {
-    let mut plan = interleaved(plan, number).into_plan();
-    plan.seed = plan.seed.wrapping_add(number);
-    Ok(plan.try_into()?)
 }
 
 /// The plan in another order of threads, if its lab decides that order.

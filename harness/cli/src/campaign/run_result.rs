@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use testimony_engine::finding::FindingKind;
 use testimony_engine::hunt::{Served, failover_in};
 use testimony_engine::trigger::StrikeLog;
-use testimony_engine::{RunSpec, RunSummary};
+use testimony_engine::{CodeSample, RunSpec, RunSummary};
 use testimony_report::{HarmKind, RunOutcome, Violation, counted};
 use testimony_sim::{SimOptions, Simulator};
 
@@ -70,6 +70,8 @@ pub(crate) struct RunResult {
     pub(crate) is_interrupted: bool,
     /// Whether the run aborted because the system does not store values of the plan's `value_size`.
     pub(crate) refuses_value_size: bool,
+    /// What the run has learnt by single-stepping its nodes, if it did that.
+    pub(crate) sample: Option<CodeSample>,
     /// The run's folder and reports. A run in memory has none, nor one that broke off.
     pub(crate) rendered: Option<Rendered>,
     /// The run's plan. `None` if no valid plan could be drawn from the seed.
@@ -117,6 +119,7 @@ impl RunResult {
             failover: None,
             is_interrupted: false,
             refuses_value_size: false,
+            sample: None,
             rendered: None,
             plan: None,
             log: BTreeSet::new(),
@@ -280,6 +283,7 @@ impl RunResult {
             strikes: strikes.unwrap_or_default(),
             failover: run.and_then(|run| failover_in(run.injections, run.status)),
             is_interrupted: judged.is_interrupted(),
+            sample: judged.sample(),
             rendered: Some(Rendered::of(judged)),
             ..RunResult::lost(id, String::new())
         }

@@ -42,6 +42,8 @@ pub(crate) enum FirstRun {
     LongFailover,
     /// A run without faults in real time, in a hunt that is otherwise in virtual time.
     RealTime,
+    /// A run without faults that single-steps the nodes, to find places for breakpoints.
+    Sample,
 }
 
 impl RunId {
@@ -77,6 +79,7 @@ impl fmt::Display for FirstRun {
             FirstRun::WithoutFaults => "the run without faults",
             FirstRun::Failover => "the failover run",
             FirstRun::LongFailover => "the long failover run",
+            FirstRun::Sample => "the single-stepped run",
             FirstRun::RealTime => "the first run in real time",
         })
     }

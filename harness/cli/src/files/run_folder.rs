@@ -19,6 +19,7 @@ use testimony_engine::proof::{BreakOff, EndRecord};
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
     DeclaredExit, InjectionRecord, Moment, NodeName, Plan, RunSpec, RunSummary, StatusSample,
+    ThreadHold,
 };
 use testimony_report::StoppedEarly;
 use testimony_sim::{self as sim, Costs};
@@ -130,6 +131,7 @@ pub(crate) struct RunArtifacts {
     pub(crate) run_end: RunEnd,
     pub(crate) injections: Vec<InjectionRecord>,
     pub(crate) exits: Vec<DeclaredExit>,
+    pub(crate) holds: Vec<ThreadHold>,
     pub(crate) status: Vec<StatusSample>,
     /// The moments of `story.jsonl`, which tell what happened inside the cluster.
     pub(crate) story: Vec<Moment>,
@@ -161,6 +163,33 @@ impl RunFolder {
         };
         folder.write("plan.toml", plan.to_toml().as_bytes())?;
         Ok(folder)
+    }
+
+    /// Removes what a run has written, so that a run of `plan` can begin here.
+    pub(crate) fn start_over(&self, plan: &Plan) -> Result<(), Failure> {
+        for entry in fs::read_dir(&self.path)? {
+            let entry = entry?;
+            if entry.file_type()?.is_dir() {
+                fs::remove_dir_all(entry.path())?;
+            } else if !entry.file_name().as_bytes().starts_with(b".") {
+                fs::remove_file(entry.path())?;
+            }
+        }
+        self.write("plan.toml", plan.to_toml().as_bytes())
+    }
+
+    /// Writes the file of the held threads, if there are any.
+    pub(crate) fn write_holds(&self, holds: &[ThreadHold]) -> Result<(), Failure> {
+        if holds.is_empty() {
+            return Ok(());
+        }
+        write_to(&self.file(ThreadHold::FILE), |out| {
+            for hold in holds {
+                serde_json::to_writer(&mut *out, hold)?;
+                out.write_all(b"\n")?;
+            }
+            Ok(())
+        })
     }
 
     /// Whether `name` has the form of a run folder's name: `TIME-TARGET-NUMBER`.
@@ -292,6 +321,7 @@ impl RunFolder {
                 run_end,
                 injections: self.lines("injections.jsonl", |line| serde_json::from_slice(line))?,
                 exits: self.lines(DeclaredExit::FILE, |line| serde_json::from_slice(line))?,
+                holds: self.lines(ThreadHold::FILE, |line| serde_json::from_slice(line))?,
                 status: self.lines("status.jsonl", |line| serde_json::from_slice(line))?,
                 story: self.lines("story.jsonl", Moment::from_line)?,
                 outages: self.lines(Outage::FILE, |line| serde_json::from_slice(line))?,

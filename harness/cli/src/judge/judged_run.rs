@@ -14,7 +14,8 @@ use testimony_engine::finding::own::Assertions;
 use testimony_engine::hunt::Served;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
-    DeclaredExit, LabKind, Moment, NodeSource, Plan, RunSpec, RunSummary, Stretch, story,
+    CodeSample, DeclaredExit, LabKind, Moment, NodeSource, Plan, RunSpec, RunSummary, Stretch,
+    story,
 };
 use testimony_report::junit::Case;
 use testimony_report::text::Layout;
@@ -170,10 +171,30 @@ impl JudgedRun {
             folder,
             artifacts,
         };
-        let report = run.report_here();
-        let log = |node: &str, from, to| node_logs::lines(run.folder(), &run.logs, node, from, to);
-        run.recap = recap::story(&report, &log);
+        run.tell_steps();
         Ok(run)
+    }
+
+    /// Derives the few steps that led to the violation.
+    fn tell_steps(&mut self) {
+        let report = self.report_here();
+        let log =
+            |node: &str, from, to| node_logs::lines(self.folder(), &self.logs, node, from, to);
+        self.recap = recap::story(&report, &log);
+    }
+
+    /// Adds to a hold the functions in which its thread stood.
+    pub(crate) fn add_frames(&mut self, hold: usize, frames: Vec<String>) {
+        if let Some(hold) = self.artifacts.holds.get_mut(hold) {
+            hold.frames = frames;
+        }
+        console::warn_on_error(self.folder.write_holds(&self.artifacts.holds));
+        self.tell_steps();
+    }
+
+    /// What the run has learnt by single-stepping its nodes, if it did that.
+    pub(crate) fn sample(&self) -> Option<CodeSample> {
+        json_in(&self.folder, CodeSample::FILE)
     }
 
     /// Returns the result of the run at `path` if it is worse than that of its history. A history
@@ -287,6 +308,7 @@ impl JudgedRun {
         run.assertions = Some(&self.coverage.assertions);
         run.files = &self.linked_files;
         run.exits = &artifacts.exits;
+        run.holds = &artifacts.holds;
         run.strikes = self.strike_log.as_ref();
         run.outages = &artifacts.outages;
         run.rule_effects = artifacts.rule_effects.as_deref();
@@ -346,6 +368,9 @@ impl JudgedRun {
                 .write("story.jsonl", &Moment::to_lines(&artifacts.story)),
         );
         self.linked_files = linked_files(&self.folder);
+        if !self.artifacts.holds.is_empty() {
+            self.tell_steps();
+        }
         Ok(())
     }
 

@@ -66,9 +66,19 @@ impl Rate {
         sum
     }
 
-    /// Whether there are enough hits that more runs would improve the estimate only a little.
+    /// Whether there are enough hits that more runs would improve the estimate only a little. For a
+    /// frequent finding that is so once a fix needs no more passes than there were hits, because a
+    /// further run would save less than one pass.
     pub(crate) fn is_known(self) -> bool {
         self.hits >= HITS_ENOUGH
+            || self
+                .passes_needed()
+                .is_some_and(|passes| passes <= self.hits)
+    }
+
+    /// The most further hits that make the rate [known](Self::is_known).
+    pub(crate) fn hits_missing(self) -> u64 {
+        HITS_ENOUGH.saturating_sub(self.hits)
     }
 
     /// The 95 % interval of Clopper and Pearson, which is exact also for few hits.

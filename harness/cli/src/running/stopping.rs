@@ -16,8 +16,8 @@ use crate::judge::judged_run::JudgedRun;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
-const FORMS: &str = "write `finding`, a time such as 1.5s, op:N, injection:N, or a part of a \
-                     logged line as log:TEXT or n1:TEXT";
+const FORMS: &str = "write `finding`, `hold`, a time such as 1.5s, op:N, injection:N, or a part \
+                     of a logged line as log:TEXT or n1:TEXT";
 /// Answers that the lab reads in one batch are recorded within this many nanoseconds.
 const BATCH: u64 = 50_000;
 
@@ -25,6 +25,8 @@ const BATCH: u64 = 50_000;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum When {
     Finding,
+    /// The breakpoint at which the report says that a thread was held.
+    Hold,
     Time(Nanos),
     Operation(usize),
     Injection(u64),
@@ -38,6 +40,8 @@ pub(crate) enum Occasion {
     Answer(RecordedAnswer),
     Log(Option<NodeName>, String),
     Found(Finding),
+    /// The hold with this index among those of the run.
+    Hold(usize),
 }
 
 pub(crate) struct RecordedAnswer {
@@ -58,6 +62,7 @@ impl FromStr for When {
         let parts = text.split_once(':').map(|(kind, rest)| (kind, rest.trim()));
         let when = match parts {
             None if text == "finding" => Some(When::Finding),
+            None if text == "hold" => Some(When::Hold),
             None => span::parse(text).ok().map(|time| When::Time(time.into())),
             Some((_, "")) => None,
             Some(("op", number)) => {
@@ -102,6 +107,14 @@ impl When {
             When::Time(time) => Ok(Occasion::Time(*time, "as asked".to_owned())),
             When::Log(node, text) => Ok(Occasion::Log(node.clone(), text.clone())),
             When::Finding => finding(&judge(artifacts()?)?.report()),
+            When::Hold => {
+                let mut run = judge(artifacts()?)?;
+                if run.plan().lab_kind().row().has_interleavings {
+                    run.complete(run.plan().clone())?;
+                }
+                let hold = run.report().named_hold();
+                hold.map(Occasion::Hold).ok_or_else(no_hold)
+            }
             When::Operation(number) => operation(&judge(artifacts()?)?.report(), *number),
             When::Injection(number) => {
                 let all = artifacts()?.injections;
@@ -215,6 +228,10 @@ pub(crate) fn beyond(time: Nanos, length: Nanos) -> Failure {
 pub(crate) fn never_logged(node: Option<&NodeName>, text: &str) -> Failure {
     let node = node.map_or("any node", NodeName::as_str);
     refusal(&format!("no line in the log of {node} has {text:?}"))
+}
+
+pub(crate) fn no_hold() -> Failure {
+    refusal("the report of the replay names no thread that was held at a breakpoint")
 }
 
 fn refusal(why: &str) -> Failure {

@@ -5,6 +5,7 @@ mod backtrace;
 mod breakpoints;
 pub(crate) mod debugger;
 mod dependencies;
+mod holds;
 mod model_files;
 pub(crate) mod runtime;
 pub(crate) mod stopped_run;
@@ -17,8 +18,8 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::Context;
-use testimony_box::{Account, Ending, Order, paths};
-use testimony_engine::plan::virtual_lab::Fingerprint;
+use testimony_box::{Account, Ending, Order, Sampling, paths};
+use testimony_engine::plan::virtual_lab::{CodeAddress, Fingerprint, Revision};
 use testimony_engine::proof::BreakOff;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{NodeName, RunSpec};
@@ -48,6 +49,7 @@ const CUT_OFF: &str = "the run was interrupted, and was ended before it had heal
                        history is judged as far as it goes";
 
 /// A plan that is ready to run in the virtual lab's sandbox.
+#[derive(Clone)]
 pub(crate) struct VirtualRun {
     /// The plan, with its working folder and environment settled, and without a fingerprint.
     pub(crate) plan: RunSpec,
@@ -55,6 +57,8 @@ pub(crate) struct VirtualRun {
     secrets: Secrets,
     /// The fingerprint of an earlier run of exactly this plan.
     recorded: Option<Fingerprint>,
+    /// How many instructions the first run single-steps.
+    sample: Option<u64>,
     interrupted: Cell<bool>,
 }
 
@@ -76,7 +80,11 @@ impl VirtualRun {
         };
         Ok(VirtualRun {
             recorded,
-            plan: settled.with_virtual_lab(|virtual_lab| virtual_lab.ran = None),
+            plan: settled.with_virtual_lab(|virtual_lab| {
+                virtual_lab.ran = None;
+                virtual_lab.sample = None;
+            }),
+            sample: plan.virtual_lab().sample,
             surroundings,
             secrets: secrets::of(plan)?,
             interrupted: Cell::new(false),
@@ -91,7 +99,13 @@ impl VirtualRun {
         repeats_findings: bool,
         judge: impl FnOnce(RunEnd) -> Result<JudgedRun, Failure>,
     ) -> Result<JudgedRun, Failure> {
-        let account = self.run_in_box(folder, &self.order(folder)?, true)?;
+        let account = self.run_in_box(folder, &self.first_order(folder)?, true)?;
+        if let Ending::FoundLoop(instruction) = &account.ending {
+            let informed = self.with_loop(instruction);
+            folder.start_over(&informed.plan)?;
+            return informed.perform(folder, repeats_findings, judge);
+        }
+        console::warn_on_error(holds::record(&account, folder));
         let mut fingerprint =
             dependencies::fingerprint(&account, &self.surroundings, &self.secrets);
         if let Some(recorded) = &self.recorded {
@@ -115,7 +129,24 @@ impl VirtualRun {
             console::warn_on_error(self.carry(&fingerprint, folder));
         }
         judged.complete(self.write_plan(folder, &fingerprint))?;
+        if repeats_findings && judged.outcome() == RunOutcome::Violation && !self.was_interrupted()
+        {
+            self.add_frames_of_hold(&mut judged, &account);
+        }
         Ok(judged)
+    }
+
+    /// The same run, in which the box knows one more loop from the start.
+    fn with_loop(&self, instruction: &CodeAddress) -> Self {
+        console::progress(&format!(
+            "a thread waits in a loop at {instruction}: starting over, so that the run is repeatable"
+        ));
+        let mut informed = self.clone();
+        informed.plan = self
+            .plan
+            .with_virtual_lab(|virtual_lab| virtual_lab.loops.push(instruction.clone()));
+        informed.recorded = None;
+        informed
     }
 
     /// If this run uses an earlier run's copies of the project, copies them into its own folder,
@@ -205,6 +236,18 @@ impl VirtualRun {
         plan
     }
 
+    /// The box's settings for the run that is recorded. Only that one takes a sample, and looks for
+    /// loops.
+    fn first_order(&self, folder: &RunFolder) -> Result<Order, Failure> {
+        let mut order = self.order(folder)?;
+        order.finds_loops = order.revision >= Revision::Second;
+        order.sampling = self.sample.map(|steps| Sampling {
+            steps,
+            over: self.plan.warm_up + self.plan.time,
+        });
+        Ok(order)
+    }
+
     /// The box's settings for a run of this plan in `folder`: its seed, interleaving, environment
     /// and visible files.
     fn order(&self, folder: &RunFolder) -> Result<Order, Failure> {
@@ -221,6 +264,8 @@ impl VirtualRun {
         order.in_memory = self.plan.node_names().into_iter().map(data).collect();
         order.lean = virtual_lab.lean.unwrap_or(false);
         order.revision = virtual_lab.revision.unwrap_or_default();
+        order.breakpoints = virtual_lab.breakpoints().to_vec();
+        order.loops.clone_from(&virtual_lab.loops);
         order.has_addresses = self.plan.has_addresses();
         order.project.clone_from(&self.surroundings.project);
         order.shown.clone_from(&self.surroundings.shown);

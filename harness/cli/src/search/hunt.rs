@@ -1,6 +1,7 @@
 //! Measures the failover, and then runs the seeds of a hunt until it is decided or its time is up.
 
 mod checkout;
+mod cost;
 mod evidence;
 mod examples;
 mod first_runs;

@@ -1,10 +1,11 @@
 //! Shrinks a failed run to a smaller plan with the same finding, and records that as a new run.
 
+mod breakpoints;
 mod fairness;
 mod held_calls;
 mod recorded;
 mod simulated;
-mod symptom;
+pub(crate) mod symptom;
 mod tries;
 
 use std::cell::Cell;
@@ -239,6 +240,7 @@ impl Allowance {
 struct Size {
     operations: Option<usize>,
     injections: usize,
+    breakpoints: usize,
     nodes: u32,
     /// The numbers of clients and keys. `None` if the user's workload program makes the calls.
     load: Option<ClientLoad>,
@@ -264,10 +266,12 @@ impl Size {
             keys.collect::<std::collections::BTreeSet<_>>().len()
         };
         let last = script.and_then(|script| script.calls.iter().map(|call| call.at).max());
-        let has_clients = RunSpec::of(plan).workload_program().is_none();
+        let spec = RunSpec::of(plan);
+        let has_clients = spec.workload_program().is_none();
         Size {
             operations: script.map(|script| script.calls.len()),
             injections: plan.injections.len(),
+            breakpoints: spec.virtual_lab().breakpoints().len(),
             nodes: plan.nodes,
             load: has_clients.then(|| ClientLoad {
                 clients: plan.clients,
@@ -290,6 +294,9 @@ impl std::fmt::Display for Size {
             parts.push(counted(operations as u64, "operation"));
         }
         parts.push(counted(self.injections as u64, "injection"));
+        if self.breakpoints > 0 {
+            parts.push(counted(self.breakpoints as u64, "breakpoint"));
+        }
         parts.push(counted(self.nodes.into(), "node"));
         if let Some(load) = &self.load {
             parts.push(counted(load.clients.into(), "client"));

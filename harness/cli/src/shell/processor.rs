@@ -1,4 +1,5 @@
-//! Tells whether the machine's processor has room for one more run in real time.
+//! Tells whether the machine's processor has room for one more run in real time, and how much of it
+//! the runs have used.
 
 use super::stopwatch::Stopwatch;
 
@@ -61,6 +62,18 @@ impl Ticks {
         100 * self.idle.saturating_sub(before.idle)
             > IDLE_PERCENT_MIN * self.all.saturating_sub(before.all)
     }
+}
+
+/// The processor time of all children that this process has waited for, where `/proc` tells it.
+pub(crate) fn seconds_of_children() -> Option<f64> {
+    /// `USER_HZ`, the unit of times in `/proc`.
+    const TICKS_PER_SECOND: f64 = 100.0;
+    let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
+    // The fields after the command's name begin with the third; see proc_pid_stat(5).
+    let (_, fields) = stat.rsplit_once(") ")?;
+    let user_and_system = fields.split(' ').skip(16 - 3).take(2);
+    let ticks: Option<f64> = user_and_system.map(|field| field.parse::<f64>().ok()).sum();
+    Some(ticks? / TICKS_PER_SECOND)
 }
 
 #[cfg(test)]

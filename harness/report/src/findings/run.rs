@@ -1,6 +1,7 @@
 //! The facts about the run that recorded a history, and the sentences that all formats share.
 
 pub(crate) mod finding;
+mod holds;
 pub(crate) mod logs;
 mod roles;
 pub(crate) mod stops;
@@ -16,7 +17,7 @@ use testimony_engine::proof::{EndRecord, Proof};
 use testimony_engine::trigger::{StrikeLog, Trigger};
 use testimony_engine::{
     ClientPlace, DeclaredExit, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan,
-    Recovery, RunSpec, RunSummary, Shortcoming, StatusSample, Stretch, Trouble,
+    Recovery, RunSpec, RunSummary, Shortcoming, StatusSample, Stretch, ThreadHold, Trouble,
 };
 
 use crate::blame::power;
@@ -58,6 +59,8 @@ pub struct RunFacts<'a> {
     pub injections: &'a [InjectionRecord],
     /// The exits that declared faults have caused.
     pub exits: &'a [DeclaredExit],
+    /// The threads that were held at breakpoints.
+    pub holds: &'a [ThreadHold],
     /// The log of the run's triggers, if it had any.
     pub strikes: Option<&'a StrikeLog>,
     /// The status that the nodes reported over time.
@@ -200,6 +203,7 @@ impl<'a> RunFacts<'a> {
             stopped_early: None,
             injections: &[],
             exits: &[],
+            holds: &[],
             status: &[],
             story: &[],
             recap: &[],

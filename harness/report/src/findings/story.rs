@@ -85,6 +85,10 @@ impl Report<'_> {
             None => Stops::default(),
         };
         let mut turns = joined(turns(moments, &cast, &focus, &stops));
+        if let Some(hold) = self.hold_step() {
+            let place = turns.partition_point(|turn| turn.time <= hold.time_ns);
+            turns.insert(place, Turn::new(hold.time_ns, Weight::Needed, hold.text));
+        }
         turns.extend(self.last_states());
         let turns = shortened(turns, &focus, room.max(2));
         let instants = Instants::telling_apart([]);

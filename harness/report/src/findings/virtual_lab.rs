@@ -10,6 +10,8 @@ use testimony_engine::plan::virtual_lab::Fingerprint;
 use crate::decision::outcome::RunOutcome;
 
 const UNEXPLORED: &str = "code between two system calls of a thread is not interleaved";
+const UNEXPLORED_WITH_BREAKPOINTS: &str =
+    "code between two system calls of a thread is interleaved only at the plan's breakpoints";
 
 /// Whether a run in the virtual lab is repeatable. It is the JSON field `virtual` of a verdict.
 #[derive(Debug, Serialize)]
@@ -40,7 +42,11 @@ impl Repetition {
             unknown_calls: fingerprint.unknown_calls,
             differences: fingerprint.differences,
             preempted: fingerprint.preempted,
-            unexplored: UNEXPLORED,
+            unexplored: if virtual_lab.breakpoints().is_empty() {
+                UNEXPLORED
+            } else {
+                UNEXPLORED_WITH_BREAKPOINTS
+            },
             repeated: fingerprint.repeated,
         })
     }
@@ -74,7 +80,7 @@ impl Repetition {
         let differences = self.differences.iter();
         remarks.extend(differences.map(|difference| ("differs", unlike_linux(difference))));
         if outcome == RunOutcome::Pass {
-            remarks.push(("unexplored", UNEXPLORED.to_owned()));
+            remarks.push(("unexplored", self.unexplored.to_owned()));
         }
         remarks
     }

@@ -74,6 +74,7 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     // The report's title names a failed assertion even if there is also a wrong answer, so add its
     // step.
     steps.extend(report.failed_assertion().map(finding_step));
+    steps.extend(report.hold_step());
     steps.sort_by_key(|step| step.time_ns);
     quote(&mut steps, read_log);
     // Around the first election a node logs its start, which says nothing about a later fault.
@@ -105,9 +106,15 @@ fn story_of_finding(report: &Report<'_>) -> Option<Vec<Step>> {
         let is_at_work = to.saturating_add(AFTERMATH) >= time;
         fault.verified && from <= time && (is_at_work || is_on_its_node(fault))
     });
-    let fault = earlier.max_by_key(|fault| (is_on_its_node(fault), fault.requested_at))?;
-    let mut steps = leadership(&reigns(&run.roles()), fault.requested_at.0, time);
-    steps.extend(fault_steps(run, fault, None, time));
+    let mut steps = Vec::new();
+    if let Some(fault) = earlier.max_by_key(|fault| (is_on_its_node(fault), fault.requested_at)) {
+        steps = leadership(&reigns(&run.roles()), fault.requested_at.0, time);
+        steps.extend(fault_steps(run, fault, None, time));
+    }
+    steps.extend(report.hold_step());
+    if steps.is_empty() {
+        return None;
+    }
     steps.push(finding_step(finding));
     // A restart is verified after the node has run for a while, and may have crashed already.
     steps.retain(|step| step.time_ns <= time);

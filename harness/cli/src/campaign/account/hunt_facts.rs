@@ -20,6 +20,8 @@ pub(crate) struct HuntFacts {
     /// For each stronger lab that the hunt could not use, a sentence with the reason, the lost
     /// coverage and the remedy.
     pub(crate) weaker_lab: Vec<String>,
+    /// Present if the hunt has looked for places for breakpoints.
+    pub(crate) races: Option<RaceFacts>,
     /// The kinds of faults and the workloads that the hunt may draw.
     pub(crate) faults: Vec<String>,
     pub(crate) workloads: Vec<String>,
@@ -40,6 +42,34 @@ pub(crate) struct NoFailover {
     pub(crate) folder: Option<String>,
 }
 
+/// What a hunt's sample has shown of the nodes' code.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct RaceFacts {
+    /// At how many instructions the hunt could hold threads.
+    pub(crate) instructions: u64,
+    pub(crate) has_generated_code: bool,
+    pub(crate) lacks_debug_registers: bool,
+}
+
+impl RaceFacts {
+    /// Which races the hunt cannot show in the virtual lab, if its sample has met an obstacle.
+    pub(crate) fn obstacle(self) -> Option<&'static str> {
+        if self.lacks_debug_registers {
+            Some(
+                "this machine has no debug registers, so the virtual lab shows no race between two \
+                 system calls; only runs in real time can",
+            )
+        } else if self.has_generated_code {
+            Some(
+                "the virtual lab holds no thread in code that is compiled at run time, as on the \
+                 JVM; only runs in real time can show a race between two system calls there",
+            )
+        } else {
+            None
+        }
+    }
+}
+
 impl HuntFacts {
     /// Merges the facts of another shard. The fields that follow from the scenario are equal in
     /// both, and stay as they are.
@@ -56,6 +86,10 @@ impl HuntFacts {
             if !self.weaker_lab.contains(sentence) {
                 self.weaker_lab.push(sentence.clone());
             }
+        }
+        // The shard that could search least decides what the whole hunt may claim.
+        if self.races.is_none() || other.races.and_then(RaceFacts::obstacle).is_some() {
+            self.races = other.races;
         }
         self.dropped.extend(other.dropped.iter().cloned());
         self.is_out_of_time |= other.is_out_of_time;

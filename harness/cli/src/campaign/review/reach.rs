@@ -93,10 +93,12 @@ impl Reach {
     pub(crate) fn unexplored(&self) -> Option<&'static str> {
         if self.lab.is_simulated() {
             Some("the simulator runs no server, so its threads, sockets and files are not tested")
+        } else if let Some(races) = self.facts.races {
+            races.obstacle()
         } else if self.lab.row().has_interleavings && self.activity.real_time_runs == 0 {
             Some(
-                "the virtual lab does not interleave the code between two system calls, and no run \
-                 was in real time; hunt with --lab process too",
+                "the virtual lab does not interleave the code between two system calls in a hunt \
+                 without breakpoints, and no run was in real time; hunt for a minute or more",
             )
         } else {
             None

@@ -334,6 +334,13 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
             .iter()
             .map(|sentence| row("weaker lab", sentence)),
     );
+    if let Some(races) = facts.races.filter(|races| races.instructions > 0) {
+        let instructions = counted(races.instructions, "instruction");
+        rows.push(row(
+            "breakpoints",
+            format!("drawn among {instructions}, to show races"),
+        ));
+    }
     if activity.real_time_runs > 0 {
         let runs = counted(activity.real_time_runs, "run");
         rows.push(row(

@@ -260,13 +260,13 @@ pub(crate) struct ReplayArguments {
     /// B.
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, conflicts_with = "until_violation")]
     pub(crate) interleavings: Option<std::ops::Range<u64>>,
-    /// Stop a virtual or simulated run to look inside: at `finding`, a time such as 1.5s, op:N or
-    /// injection:N as the report numbers them, or the first line with log:TEXT or NODE:TEXT.
+    /// Stop a virtual or simulated run to look inside: at `finding`, `hold`, a time such as 1.5s,
+    /// op:N or injection:N as the report numbers them, or the first line with log:TEXT or NODE:TEXT.
     #[arg(long, value_name = "WHEN")]
     #[arg(conflicts_with_all = ["until_violation", "interleavings", "require_recovery", "open", "json"])]
     pub(crate) stop_at: Option<When>,
-    /// Run this shell command for each stopped node, and then end. gdb and py-spy are given the
-    /// process; other commands can use {pid}, {node} and {data}.
+    /// Run this shell command for each stopped node, and then end. gdb, jhsdb and py-spy are given
+    /// the process; other commands can use {pid}, {node} and {data}.
     #[arg(long, value_name = "CMD", requires = "stop_at")]
     pub(crate) exec: Option<String>,
     /// Report a violation unless the cluster recovers within this time after the last heal.

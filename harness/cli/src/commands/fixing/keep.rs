@@ -42,9 +42,15 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
         FEW_RUNS
     };
     let rate = red.measured(&red.plan).rate;
+    // Each run searches anew for the race of a plan with breakpoints, and few find it.
+    let without_rate = if plan.virtual_lab().breakpoints().is_empty() {
+        FEW_RUNS
+    } else {
+        most
+    };
     let runs = rate
         .runs_to_reproduce()
-        .map_or(FEW_RUNS, |runs| runs.min(most));
+        .map_or(without_rate, |runs| runs.min(most));
     let (path, text) = regressions::file_of(plan, &red.what, runs);
     fs::create_dir_all(regressions::FOLDER)?;
     write_to(&path, |out| out.write_all(text.as_bytes()))?;

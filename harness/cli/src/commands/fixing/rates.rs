@@ -22,6 +22,10 @@ pub(super) struct Rates {
     own: Measured,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     others: Vec<OtherRate>,
+    /// The [early end](crate::campaign::repetition::Repetition::early_end) of the counted runs, in
+    /// seconds. The runs that test a fix must have the same.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) early_end: Option<u64>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -75,6 +79,11 @@ impl Rates {
     pub(super) fn write(&self, folder: &RunFolder) -> Result<(), Failure> {
         let json = serde_json::to_vec_pretty(self).map_err(std::io::Error::from)?;
         folder.replace(FILE, &json)
+    }
+
+    /// Whether no run has been counted under any settings.
+    pub(super) fn is_empty(&self) -> bool {
+        self.own.made == 0 && self.others.is_empty()
     }
 
     pub(super) fn with(&self, settings: &Settings) -> Measured {

@@ -1,6 +1,7 @@
 //! A run with a finding, and the rate that its folder keeps.
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::anyhow;
 use testimony_engine::RunSpec;
@@ -15,6 +16,7 @@ use crate::commands::args::Repeating;
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
 use crate::judge::rate::Rate;
+use crate::search::shrink::symptom::time_to_show;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
@@ -42,9 +44,13 @@ impl RedRun {
             let why = anyhow!("{path} has no finding: its outcome is {outcome}");
             return Err(Failure::usage_with_hint(why, Some("name a red run")));
         };
+        let mut rates = Rates::of(&folder).map_err(Failure::usage)?;
+        if rates.is_empty() {
+            rates.early_end = early_end(&judged, &signature);
+        }
         Ok(RedRun {
             plan: judged.plan().clone(),
-            rates: Rates::of(&folder).map_err(Failure::usage)?,
+            rates,
             signature,
             what,
             folder,
@@ -104,6 +110,7 @@ impl RedRun {
             plan,
             finding: Some(&self.signature),
             earlier: None,
+            early_end: self.rates.early_end.map(Duration::from_secs),
             // Skip run 0, the recorded one: it was picked for failing, and would bias the rate.
             first: 1 + self.measured(plan).made,
             jobs: how.jobs,
@@ -121,4 +128,27 @@ impl RedRun {
         self.rates.set(self.settings(plan), measured);
         self.rates.write(&self.folder)
     }
+}
+
+/// After how many seconds a repetition of the run may end. `None` if that saves little, or if the
+/// plan's verdict depends on its length.
+fn early_end(run: &JudgedRun, signature: &str) -> Option<u64> {
+    let plan = run.plan();
+    let keys = plan.keys();
+    let needs_its_length = keys.shrunk
+        || keys.require_availability.is_some()
+        || keys.updates_until.is_some()
+        || plan.script.is_some()
+        || plan.workload_program().is_some();
+    if needs_its_length || plan.lab_kind().is_simulated() {
+        return None;
+    }
+    // Under another seed the finding may come somewhat later.
+    let end = time_to_show(run, signature)?
+        .mul_f64(1.25)
+        .max(plan.warm_up);
+    let shorter = plan.until(end);
+    let keeps_a_fault = shorter.injections.is_empty() == plan.injections.is_empty();
+    let saves_much = end <= (plan.warm_up + plan.time).mul_f64(0.75);
+    (keeps_a_fault && saves_much).then_some(end.as_secs() + 1)
 }

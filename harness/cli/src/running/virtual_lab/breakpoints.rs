@@ -35,6 +35,11 @@ pub(super) fn find(occasion: Occasion, account: &Account) -> Result<(Breakpoint,
             let found = lines(node.as_slice(), &text, landmarks).next();
             found.ok_or_else(|| stopping::never_logged(node.as_ref(), &text))?
         }
+        Occasion::Hold(index) => {
+            let hold = account.holds.get(index).ok_or_else(stopping::no_hold)?;
+            let words = format!("where a thread of {} is held", node_on(hold.host));
+            (Breakpoint::Point(hold.point), words)
+        }
         Occasion::Found(finding) => {
             let dies = death(&finding, landmarks).map(|exit| {
                 (

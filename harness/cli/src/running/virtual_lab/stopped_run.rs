@@ -13,7 +13,7 @@ use testimony_engine::NodeName;
 
 use super::breakpoints::{self, node_on};
 use super::watcher::Watcher;
-use super::{VirtualRun, dependencies, run_end, supervisor, take_failure};
+use super::{VirtualRun, dependencies, holds, run_end, supervisor, take_failure};
 use crate::running::secrets;
 use crate::running::stopping::{self, Occasion, When};
 use crate::shell::failure::Failure;
@@ -43,6 +43,7 @@ impl VirtualRun {
         let account = self.run_in_box(&folder, &order, true)?;
         self.check_interrupts()?;
         self.compare_with_recorded(&account);
+        holds::record(&account, &folder)?;
         let mut failure = take_failure(&folder);
         let mut crash = None;
         if let Some(failure) = &mut failure {

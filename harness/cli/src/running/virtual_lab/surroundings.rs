@@ -38,7 +38,7 @@ pub(super) const SEARCH_PATHS: [&str; 12] = [
 pub(super) const HOLDS_SECRET: &str = "secret";
 const CARRIED_BYTES_MAX: u64 = 500_000_000;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Surroundings {
     pub(super) project: Option<Project>,
     /// The entries of the machine's temporary folders that the plan names, which the box makes

@@ -1,5 +1,5 @@
 //! Makes the runs that come before the seeds: one without faults, those that measure the failover,
-//! and one in real time if the hunt is in virtual time.
+//! and, if the hunt is in virtual time, one that is single-stepped and one in real time.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -7,12 +7,14 @@ use std::time::Duration;
 use testimony_engine::{Draft, span};
 use testimony_report::RunOutcome;
 
+use super::cost::CostMeter;
 use super::remembered::RememberedFailover;
 use super::repeating::FIRST_RUNS_SEED;
 use super::runs::HuntRuns;
 use super::setup::HuntSetup;
 use super::{Hunted, tell};
-use crate::campaign::account::hunt_facts::NoFailover;
+use crate::campaign::account::hunt_facts::{NoFailover, RaceFacts};
+use crate::campaign::races::Candidates;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{FirstRun, RunId};
 use crate::shell::console::{self, PROGRESS_SECONDS};
@@ -26,13 +28,16 @@ impl Hunted {
         setup: &mut HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
     ) -> Result<(), Failure> {
+        let cost = CostMeter::start();
         if let Some(draft) = setup.hunt.first_run_without_faults(FIRST_RUNS_SEED)
             && let Some(run) = self.make_first_run(setup, runs, &draft, FirstRun::WithoutFaults)?
         {
             runs.control.get_or_init(|| run.proofs.clone());
+            cost.tell(setup, &run);
             self.count(setup, run);
         }
         self.measure_failover(setup, runs)?;
+        self.take_sample(setup, runs)?;
         if setup.covers_real_time {
             self.try_real_time(setup, runs)?;
         }
@@ -86,6 +91,39 @@ impl Hunted {
         Ok(())
     }
 
+    /// Single-steps a run without faults, so that the seeds can get breakpoints.
+    fn take_sample(
+        &mut self,
+        setup: &HuntSetup<'_>,
+        runs: &HuntRuns<'_, '_>,
+    ) -> Result<(), Failure> {
+        if setup.sample_steps() == 0 {
+            return Ok(());
+        }
+        let Some(draft) = setup.hunt.control_run(FIRST_RUNS_SEED) else {
+            return Ok(());
+        };
+        let Some(run) = self.make_first_run(setup, runs, &draft, FirstRun::Sample)? else {
+            return Ok(());
+        };
+        if let Some(sample) = run.sample.as_ref().filter(|_| run.has_answered()) {
+            let facts = RaceFacts {
+                instructions: sample.candidates.len() as u64,
+                has_generated_code: sample.has_generated_code,
+                lacks_debug_registers: sample.lacks_debug_registers,
+            };
+            if let Some(obstacle) = facts.obstacle() {
+                console::tell(&format!("warning: {obstacle}"));
+            }
+            self.facts().races = Some(facts);
+            let mut candidates = Candidates::default();
+            candidates.add(sample);
+            runs.candidates.get_or_init(|| candidates);
+        }
+        self.count(setup, run);
+        Ok(())
+    }
+
     /// Tries a run without faults in each real-time lab, until the system answers in one. Only that
     /// run is counted.
     fn try_real_time(
@@ -131,6 +169,7 @@ impl Hunted {
         }
         let what = match name {
             FirstRun::WithoutFaults => "trying the full rate without faults".to_owned(),
+            FirstRun::Sample => "single-stepping the nodes, to find places for races".to_owned(),
             FirstRun::RealTime => format!("trying real time, in the {} lab", setup.lab),
             FirstRun::Failover | FirstRun::LongFailover => {
                 "measuring how long the cluster takes to replace its leader".to_owned()

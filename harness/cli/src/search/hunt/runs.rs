@@ -16,6 +16,7 @@ use testimony_report::RunOutcome;
 
 use super::evidence;
 use super::setup::{HuntOptions, HuntSetup};
+use crate::campaign::races::{self, Candidates};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{FirstRun, RunId};
 use crate::campaign::sweep::Sweep;
@@ -33,6 +34,8 @@ pub(super) struct HuntRuns<'a, 'b> {
     pub(super) real_time: RealTimeLabs<'a, 'b>,
     /// Which conditions for a pass the scenario met in its run without faults.
     pub(super) control: OnceLock<Proofs>,
+    /// The places for breakpoints, once the hunt has taken its sample.
+    pub(super) candidates: OnceLock<Candidates>,
     /// Whether the system has answered a call in any run.
     has_answered: AtomicBool,
     watch: Stopwatch,
@@ -51,6 +54,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         HuntRuns {
             real_time: RealTimeLabs::new(find),
             control: OnceLock::new(),
+            candidates: OnceLock::new(),
             has_answered: AtomicBool::new(false),
             workers: Workers::apart(options.runner(), None, sweep.jobs.count),
             watch: sweep.watch,
@@ -109,7 +113,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         draft: &Draft,
     ) -> Result<RunResult, Failure> {
         let mut run = match self.plan(setup, draft.clone()) {
-            Ok(plan) => self.run(setup, id, plan)?,
+            Ok(plan) => self.run(setup, id, self.with_race_search(setup, id, plan))?,
             Err(failure) if id.first_run.is_some() => return Err(failure),
             Err(failure) => return Ok(RunResult::without_plan(id, failure.to_string())),
         };
@@ -128,6 +132,15 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
                 .get_or_init(|| Duration::from_secs_f64(self.watch.seconds()));
         }
         Ok(run)
+    }
+
+    /// Lets a plan of the virtual lab take the hunt's sample, or gives it breakpoints from that.
+    fn with_race_search(&self, setup: &HuntSetup<'_>, id: RunId, plan: RunSpec) -> RunSpec {
+        match (id.first_run, self.candidates.get()) {
+            (Some(FirstRun::Sample), _) => races::sampling(&plan, setup.sample_steps()),
+            (None, Some(candidates)) if races::may_deal(&plan) => candidates.deal(&plan, id.seed),
+            _ => plan,
+        }
     }
 
     /// Marks a run that the end of the hunt has cut short. It is not counted, unless it had a

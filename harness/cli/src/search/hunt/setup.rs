@@ -9,6 +9,7 @@ use testimony_engine::plan::Choices;
 use testimony_engine::{Draft, LabKind, NodeSource, PlanError, RunSpec, TargetInfo};
 use testimony_sim::Simulator;
 
+use crate::campaign::races::{self, SAMPLE_STEPS};
 use crate::campaign::schedule::shard::Shard;
 use crate::campaign::subject::Method;
 use crate::files::runs::{Runs, Storage};
@@ -18,6 +19,12 @@ use crate::running::{planning, scenario_file};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
+
+/// How many steps of a sample each second and each run of a hunt pays for.
+const STEPS_PER_SECOND: u64 = 2_500;
+const STEPS_PER_RUN: u64 = 7_500;
+/// A smaller sample would not cover one request of each kind.
+const SAMPLE_STEPS_MIN: u64 = 150_000;
 
 /// The options of a hunt. Those without a comment are explained in `testimony hunt --help`.
 #[derive(Clone, Copy)]
@@ -132,6 +139,22 @@ impl<'a> HuntSetup<'a> {
         let lab = self.lab.row();
         let is_apart = lab.has_addresses || self.usual.system.is_none();
         !lab.repeatable && lab.nodes == NodeSource::Started && is_apart
+    }
+
+    /// How many instructions the hunt single-steps, to find places for breakpoints. That may take
+    /// about a twentieth of its time. It is 0 if the hunt is too short for a useful sample.
+    pub(super) fn sample_steps(&self) -> u64 {
+        let options = self.options;
+        let by_time = options
+            .duration
+            .map(|time| time.as_secs().saturating_mul(STEPS_PER_SECOND));
+        let by_runs = options.runs.map(|runs| runs.saturating_mul(STEPS_PER_RUN));
+        let steps = by_time
+            .into_iter()
+            .chain(by_runs)
+            .fold(SAMPLE_STEPS, u64::min);
+        let is_useful = steps >= SAMPLE_STEPS_MIN && races::may_deal(&self.usual);
+        if is_useful { steps } else { 0 }
     }
 
     /// The keys that the scenario sets, and that a hunt would otherwise randomize.

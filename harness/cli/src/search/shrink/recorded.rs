@@ -13,8 +13,8 @@ use testimony_engine::{Plan, RunSpec};
 use super::symptom::Symptom;
 use super::tries::Tries;
 use super::{
-    Allowance, ShrinkOptions, Shrunk, Size, TryResult, conclude, guesses, held_calls, smallest,
-    with_story, with_strikes,
+    Allowance, ShrinkOptions, Shrunk, Size, TryResult, breakpoints, conclude, guesses, held_calls,
+    smallest, with_story, with_strikes,
 };
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
@@ -99,7 +99,8 @@ fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
         let end = tries.symptom.end_in(&tries.best);
         let brief = end.map_or(best.clone(), |end| best.until(end));
         let listed = with_strikes(&RunSpec::try_from(&brief)?, tries.best.strike_log.as_ref());
-        let mut cuts = held_calls::cuts(tries.best.plan());
+        let mut cuts = breakpoints::cuts(&tries.best);
+        cuts.extend(held_calls::cuts(tries.best.plan()));
         cuts.extend(without_failed_faults(&listed, &tries.best).map(|plan| ("injections", plan)));
         cuts.extend(likely_cuts(&listed));
         cuts.extend((listed != brief).then_some(("triggers", listed)));

@@ -79,19 +79,24 @@ impl Symptom {
 
     /// How long after the first call the run has shown the symptom.
     pub(super) fn end_in(&self, run: &JudgedRun) -> Option<Duration> {
-        let report = run.report();
-        let mut findings = report.run.iter().flat_map(|run| &run.findings);
-        let found = findings.find(|finding| finding.cause == self.signature);
-        let last = found.map(|finding| finding.time.0).or(last_call(&report))?;
-        // Count from the run's start for a workload program, whose first event may come long after
-        // it starts.
-        let first = match run.plan().workload_program() {
-            Some(_) => 0,
-            None => report.recording.events.first()?.time?,
-        };
-        let span = Duration::from_nanos(last.saturating_sub(first));
-        Some(Duration::from_secs(span.as_secs() + 1) + run.plan().call_timeout)
+        time_to_show(run, &self.signature)
     }
+}
+
+/// How long after its first call a run has shown the finding with this signature.
+pub(crate) fn time_to_show(run: &JudgedRun, signature: &str) -> Option<Duration> {
+    let report = run.report();
+    let mut findings = report.run.iter().flat_map(|run| &run.findings);
+    let found = findings.find(|finding| finding.cause == signature);
+    let last = found.map(|finding| finding.time.0).or(last_call(&report))?;
+    // Count from the run's start for a workload program, whose first event may come long after
+    // it starts.
+    let first = match run.plan().workload_program() {
+        Some(_) => 0,
+        None => report.recording.events.first()?.time?,
+    };
+    let span = Duration::from_nanos(last.saturating_sub(first));
+    Some(Duration::from_secs(span.as_secs() + 1) + run.plan().call_timeout)
 }
 
 /// The run's first finding, unless a wrong answer came before it. A broken invariant of a bundled

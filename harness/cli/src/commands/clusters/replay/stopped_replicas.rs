@@ -79,6 +79,7 @@ fn stop(
             let words = format!("before {node} logs {text:?}");
             (found, words)
         }
+        Occasion::Hold(_) => return Err(stopping::no_hold()),
         // Stop before a crash, which destroys the node's state. Any other finding shows in the
         // state after its event.
         Occasion::Found(finding) if finding.kind == FindingKind::Crash => (

@@ -1,0 +1,71 @@
+//! Deals breakpoints to the runs of the virtual lab, so that they show races between two
+//! instructions.
+//!
+//! A first run single-steps the nodes, and lists the instructions at which a race can end. Each run
+//! gets the next part of that list, in a shuffled order. The list is never
+//! stored, because its addresses hold only for one build of the program.
+
+use std::collections::BTreeSet;
+
+use testimony_engine::plan::virtual_lab::{CodeAddress, Revision};
+use testimony_engine::{Chance, CodeSample, RunSpec};
+
+/// The most instructions that a sample steps, which takes about ten seconds.
+pub(crate) const SAMPLE_STEPS: u64 = 400_000;
+/// The box sets four breakpoints at a time, and changes them twice a second.
+const BREAKPOINTS_PER_SECOND: u64 = 8;
+/// The fewest and the most breakpoints of a plan. Those of a longer run get several turns.
+const BREAKPOINTS_MIN: u64 = 4;
+const BREAKPOINTS_MAX: u64 = 64;
+
+/// The instructions that samples of one build have listed.
+#[derive(Default)]
+pub(crate) struct Candidates(BTreeSet<CodeAddress>);
+
+impl Candidates {
+    pub(crate) fn add(&mut self, sample: &CodeSample) {
+        self.0.extend(sample.candidates.iter().cloned());
+    }
+
+    /// The plan with the breakpoints of the run that has this number.
+    pub(crate) fn deal(&self, plan: &RunSpec, number: u64) -> RunSpec {
+        let mut deck = Vec::from_iter(&self.0);
+        Chance::new(0, "breakpoints").shuffle(&mut deck);
+        let seconds = (plan.warm_up + plan.time).as_secs();
+        let count = seconds.saturating_mul(BREAKPOINTS_PER_SECOND);
+        let count = count.clamp(BREAKPOINTS_MIN, BREAKPOINTS_MAX);
+        let size = deck.len() as u64;
+        let first = number.wrapping_mul(count).checked_rem(size).unwrap_or(0);
+        let hand = deck.iter().cycle().skip(to_index(first));
+        let mut hand = Vec::from_iter(hand.take(to_index(count.min(size))).copied().cloned());
+        // The order decides when in the run each breakpoint is set.
+        Chance::new(number, "order of breakpoints").shuffle(&mut hand);
+        with_breakpoints(plan, hand)
+    }
+}
+
+fn to_index(number: u64) -> usize {
+    usize::try_from(number).unwrap_or(usize::MAX)
+}
+
+/// Whether a hunt may give this plan breakpoints: its lab has them, and its scenario lists none.
+pub(crate) fn may_deal(plan: &RunSpec) -> bool {
+    let settings = plan.virtual_lab();
+    plan.lab_kind().row().has_interleavings
+        && settings.revision.unwrap_or_default() >= Revision::Second
+        && settings.breakpoints.is_none()
+}
+
+pub(crate) fn with_breakpoints(plan: &RunSpec, breakpoints: Vec<CodeAddress>) -> RunSpec {
+    plan.with_virtual_lab(|settings| {
+        settings.breakpoints = (!breakpoints.is_empty()).then_some(breakpoints);
+    })
+}
+
+/// The plan of a run that takes a sample, and holds no thread.
+pub(crate) fn sampling(plan: &RunSpec, steps: u64) -> RunSpec {
+    plan.with_virtual_lab(|settings| {
+        settings.breakpoints = None;
+        settings.sample = Some(steps);
+    })
+}

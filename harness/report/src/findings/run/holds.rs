@@ -1,0 +1,170 @@
+//! Chooses the held thread that a violation most likely comes from, and says what overtook it.
+//!
+//! A thread does not say which operation it works on. So a hold counts as part of an operation if
+//! the operation's call is open on that node for the whole hold.
+
+use std::collections::BTreeMap;
+
+use testimony_engine::{Happening, Moment, ThreadHold};
+
+use crate::findings::report::Report;
+use crate::findings::run::logs::Step;
+use crate::words::phrase;
+
+/// The most overtaking operations that a sentence names.
+const NAMED_MAX: usize = 2;
+
+/// An operation of the run's story.
+struct Operation<'a> {
+    process: &'a str,
+    node: &'a str,
+    call: &'a str,
+    called: u64,
+    ended: u64,
+    is_in_counterexample: bool,
+}
+
+/// A hold, with the operations around it.
+struct Overtaking<'a> {
+    /// The hold's index among all holds of the run.
+    index: usize,
+    hold: &'a ThreadHold,
+    during: Option<&'a Operation<'a>>,
+    /// The operations that the node answered meanwhile, those of the counterexample first.
+    others: Vec<&'a Operation<'a>>,
+}
+
+impl Report<'_> {
+    /// The index of the hold that the report names, among [`holds`](super::RunFacts::holds).
+    pub fn named_hold(&self) -> Option<usize> {
+        let operations = self.operations_of_story();
+        Some(self.likeliest_hold(&operations)?.index)
+    }
+
+    /// The step that tells of the [named hold](Self::named_hold).
+    pub(crate) fn hold_step(&self) -> Option<Step> {
+        let operations = self.operations_of_story();
+        let overtaking = self.likeliest_hold(&operations)?;
+        let hold = overtaking.hold;
+        let node = Some(hold.node.as_str());
+        Some(Step::new(hold.from.0, node, &overtaking.in_words()))
+    }
+
+    /// The hold in which one operation of the counterexample overtook another. A shrunk plan has
+    /// only breakpoints that matter, so there the best of the other holds is named too.
+    fn likeliest_hold<'a>(&'a self, operations: &'a [Operation<'a>]) -> Option<Overtaking<'a>> {
+        let run = self.run.as_ref()?;
+        let returns = self.numbered_operations().into_iter();
+        let last_return = returns.filter_map(|operation| operation.returned).max();
+        let end = last_return.or(self.finding().map(|finding| finding.time.0))?;
+        let holds = run.holds.iter().enumerate();
+        let best = holds
+            .filter(|(_, hold)| hold.from.0 <= end)
+            .map(|(index, hold)| Overtaking::of(index, hold, operations))
+            .max_by_key(|overtaking| (overtaking.evidence(), !overtaking.others.is_empty()))?;
+        (best.evidence() == 2 || run.spec.keys().shrunk).then_some(best)
+    }
+
+    fn operations_of_story(&self) -> Vec<Operation<'_>> {
+        let Some(run) = self.run.as_ref().filter(|run| !run.holds.is_empty()) else {
+            return Vec::new();
+        };
+        let numbered = self.numbered_operations();
+        let mut operations = Vec::new();
+        let mut open = BTreeMap::new();
+        for Moment { time, what } in run.story {
+            match what {
+                Happening::Called {
+                    process,
+                    node,
+                    call,
+                } => {
+                    open.insert(process, operations.len());
+                    operations.push(Operation {
+                        process,
+                        node,
+                        call,
+                        called: time.0,
+                        ended: u64::MAX,
+                        is_in_counterexample: numbered.iter().any(|shown| shown.called == time.0),
+                    });
+                }
+                Happening::Ended { process, .. } => {
+                    if let Some(index) = open.remove(process) {
+                        operations[index].ended = time.0;
+                    }
+                }
+                _ => {}
+            }
+        }
+        operations
+    }
+}
+
+impl<'a> Overtaking<'a> {
+    fn of(index: usize, hold: &'a ThreadHold, operations: &'a [Operation<'a>]) -> Self {
+        let begun = operations.partition_point(|operation| operation.called <= hold.until.0);
+        let mut during: Option<&Operation<'_>> = None;
+        let mut others = Vec::new();
+        for operation in &operations[..begun] {
+            // A node may pass a call on to another, so an operation of the counterexample counts
+            // wherever it was sent.
+            let is_here = operation.node == hold.node.as_str() || operation.is_in_counterexample;
+            if !is_here || operation.ended < hold.from.0 {
+                continue;
+            }
+            if operation.ended <= hold.until.0 {
+                others.push(operation);
+            } else if operation.called <= hold.from.0
+                && during
+                    .is_none_or(|best| best.is_in_counterexample <= operation.is_in_counterexample)
+            {
+                during = Some(operation);
+            }
+        }
+        others.sort_by_key(|operation| !operation.is_in_counterexample);
+        Overtaking {
+            index,
+            hold,
+            during,
+            others,
+        }
+    }
+
+    /// Counts the sides that belong to the counterexample: the held operation, and an overtaking
+    /// one.
+    fn evidence(&self) -> usize {
+        let sides = self.during.iter().chain(self.others.first());
+        sides.filter(|side| side.is_in_counterexample).count()
+    }
+
+    fn in_words(&self) -> String {
+        let hold = self.hold;
+        let duration = phrase::duration(hold.until.0.saturating_sub(hold.from.0));
+        let mut text = format!("a thread of {} was held for {duration}", hold.node);
+        if let Some(operation) = self.during {
+            text += &format!(" during {}", operation.in_words());
+        }
+        text += &match &hold.frames[..] {
+            [] => format!(", at {}", hold.at),
+            [frame] => format!(", in {frame}"),
+            [frame, caller, ..] => format!(", in {frame}, called from {caller}"),
+        };
+        let named = self.others.iter().take(NAMED_MAX);
+        let mut named = Vec::from_iter(named.map(|operation| operation.in_words()));
+        if self.others.len() > NAMED_MAX {
+            let more = (self.others.len() - NAMED_MAX) as u64;
+            named = vec![named.join(", "), phrase::counted(more, "other operation")];
+        }
+        if !named.is_empty() {
+            text += &format!("; {} overtook it", named.join(" and "));
+        }
+        text
+    }
+}
+
+impl Operation<'_> {
+    fn in_words(&self) -> String {
+        format!("{}'s {}", self.process, self.call)
+    }
+}
