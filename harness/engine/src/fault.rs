@@ -299,8 +299,15 @@ impl Fault {
     }
 
     /// The fault with each node as `name` calls it, and without the nodes that `name` drops.
-    /// `None` if no node is left.
+    /// A service stays as it is. `None` if no node is left.
     pub(crate) fn renamed(&self, name: impl Fn(&Selector) -> Option<Selector>) -> Option<Fault> {
+        let name = |selector: &Selector| {
+            if selector.is_service() {
+                Some(selector.clone())
+            } else {
+                name(selector)
+            }
+        };
         let rename = |nodes: &mut Vec<Selector>| *nodes = nodes.iter().filter_map(&name).collect();
         let mut fault = self.clone();
         match fields!(&mut fault) {

@@ -6,7 +6,7 @@ use std::fmt;
 
 use Capability::{
     Admin, Clocks, Commands, CorruptMessages, Cpu, DataFiles, Disks, Elections, Internals, Links,
-    LoseMessages, Mounts, Power, Processes, Programs,
+    LoseMessages, Mounts, Power, Processes, Programs, Services,
 };
 
 /// A way in which a lab can disturb a cluster. Each kind of fault needs one capability.
@@ -43,6 +43,8 @@ pub enum Capability {
     Elections,
     /// Run the commands and requests of the faults that a scenario declares.
     Commands,
+    /// Cut a node off from a service of the scenario, and slow or pause that service.
+    Services,
 }
 
 /// The origin of a lab's nodes.
@@ -121,13 +123,15 @@ macro_rules! labs {
 labs! {
     /// Local processes on loopback, with a proxy for each link.
     Process = "process" {
-        capabilities: &[Links, Processes, Admin, Programs, Elections, DataFiles, Commands],
+        capabilities: &[
+            Links, Processes, Admin, Programs, Elections, DataFiles, Commands, Services,
+        ],
     }
     /// Local processes in network namespaces, joined by a bridge.
     Netns = "netns" {
         capabilities: &[
             Links, Processes, Admin, Programs, LoseMessages, CorruptMessages, Clocks, Disks, Mounts,
-            Cpu, Power, Elections, DataFiles, Commands,
+            Cpu, Power, Elections, DataFiles, Commands, Services,
         ],
         has_addresses: true,
         offers_addresses: true,
@@ -149,7 +153,7 @@ labs! {
     Virtual = "virtual" {
         capabilities: &[
             Links, Processes, Admin, Programs, LoseMessages, Clocks, Disks, Mounts, Power,
-            Elections, DataFiles, Commands,
+            Elections, DataFiles, Commands, Services,
         ],
         named_only: &[Elections, Disks, Mounts],
         offers_addresses: true,
@@ -165,6 +169,7 @@ labs! {
     Compose = "compose" {
         capabilities: &[
             Links, Processes, Programs, LoseMessages, CorruptMessages, Elections, Commands,
+            Services,
         ],
         nodes: NodeSource::Containers,
     }

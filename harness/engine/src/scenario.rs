@@ -15,6 +15,7 @@ pub mod own_test;
 mod replica;
 mod requests;
 pub mod secrets;
+mod service;
 mod start;
 mod template;
 
@@ -28,6 +29,7 @@ pub use external::{Aim, Endpoint, External, UserFault};
 pub use lifecycle::{Members, Setup, Variation};
 pub use replica::{DigestLookup, ReplicaLookup};
 pub use requests::{OPERATIONS, Requests};
+pub use service::{InService, ServiceDescription, ServiceWord};
 pub use start::{LeaderLookup, PeerFormat, Ready, Start};
 pub(crate) use template::variables_in;
 pub use template::{InCall, InCommand, InPeer, InSetup, InStart, Template, VARIABLE, Vocabulary};

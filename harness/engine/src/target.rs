@@ -2,6 +2,7 @@
 
 pub mod host;
 pub mod map_lock;
+mod service;
 
 pub use crate::units::json;
 

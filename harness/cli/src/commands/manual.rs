@@ -95,6 +95,7 @@ const APPENDIX: &[(&str, &[Page])] = &[
             "manual/appendix/timing",
             "manual/appendix/workload-rules",
             "manual/appendix/substitution",
+            "manual/appendix/services",
             "manual/appendix/program-protocols",
             "manual/appendix/fixing-rules",
             "manual/appendix/campaigns",

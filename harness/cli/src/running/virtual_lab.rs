@@ -217,7 +217,8 @@ impl VirtualRun {
         // file.
         order.environment.extend(self.secrets.values().clone());
         let data = |node| format!("nodes/{node}/data").into();
-        order.in_memory = self.plan.node_names().into_iter().map(data).collect();
+        let with_data = [self.plan.node_names(), self.plan.service_names()].concat();
+        order.in_memory = with_data.into_iter().map(data).collect();
         order.lean = virtual_lab.lean.unwrap_or(false);
         order.has_addresses = self.plan.has_addresses();
         order.project.clone_from(&self.surroundings.project);

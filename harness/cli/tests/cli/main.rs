@@ -47,6 +47,7 @@ mod report_consistency;
 mod run;
 mod run_folders;
 mod scenarios;
+mod services;
 mod shrink;
 mod simulate;
 #[cfg(feature = "slow-tests")]

@@ -42,6 +42,12 @@ impl NodeName {
         NodeName(Arc::from(format!("n{number}")))
     }
 
+    /// Whether this is a name like `n1`, which no service may have.
+    pub(crate) fn is_numbered(&self) -> bool {
+        let number = self.0.strip_prefix('n');
+        number.is_some_and(|number| number.parse::<u32>().is_ok())
+    }
+
     /// The name as it stands in files.
     pub fn as_str(&self) -> &str {
         &self.0

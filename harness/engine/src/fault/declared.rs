@@ -2,16 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::action::Action;
+use super::action::{Action, Targets};
 use super::{Fault, FaultKind, Selector};
 use crate::cluster::node::NodeName;
-use crate::labs::LabKind;
+use crate::labs::{Capability, LabKind};
 use crate::scenario::own_test::{BuiltIn, DeclaredFault, OwnTest};
 use crate::scenario::{Aim, External};
 
-/// The faults of `[system.faults]` and `[external.faults]`, by name.
+/// The faults that only some scenarios have: those of `[system.faults]` and `[external.faults]`,
+/// and those of services.
 #[derive(Clone, Debug, Default)]
-pub struct DeclaredFaults(BTreeMap<String, DeclaredFault>);
+pub struct DeclaredFaults {
+    by_name: BTreeMap<String, DeclaredFault>,
+    services: Vec<NodeName>,
+}
 
 impl DeclaredFault {
     /// The kind that its injections are counted as.
@@ -28,12 +32,34 @@ impl DeclaredFaults {
     pub(crate) fn new(test: &OwnTest, external: Option<&External>) -> Self {
         let external = external.iter().flat_map(|external| &external.faults);
         let external = external.map(|(name, fault)| (name.clone(), fault.into()));
-        DeclaredFaults(external.chain(test.faults.clone()).collect())
+        DeclaredFaults {
+            by_name: external.chain(test.faults.clone()).collect(),
+            services: Vec::new(),
+        }
+    }
+
+    pub(crate) fn with_services(self, services: Vec<NodeName>) -> Self {
+        DeclaredFaults { services, ..self }
+    }
+
+    pub(crate) fn services(&self) -> &[NodeName] {
+        &self.services
+    }
+
+    /// Whether the action pauses a service, or disturbs a link to one.
+    pub(crate) fn hits_service(&self, action: &Action) -> bool {
+        let is_service = |name: &NodeName| self.services.contains(name);
+        match action.targets() {
+            Targets::Links(links) => links
+                .iter()
+                .any(|link| is_service(&link.to) || is_service(&link.from)),
+            Targets::Nodes(nodes) => nodes.into_iter().any(is_service),
+        }
     }
 
     /// Each fault with its name.
     pub fn iter(&self) -> impl Iterator<Item = (&String, &DeclaredFault)> {
-        self.0.iter()
+        self.by_name.iter()
     }
 
     /// The declared fault that carries an action out, with its name and its node.
@@ -44,7 +70,7 @@ impl DeclaredFaults {
         let of_kind = |kind| self.iter().find(|(_, fault)| fault.kind() == kind);
         let ((name, fault), node) = match action {
             Action::Command { name, node } | Action::Once { name, node } => {
-                (self.0.get_key_value(name)?, node)
+                (self.by_name.get_key_value(name)?, node)
             }
             Action::Transfer { to } => (of_kind(FaultKind::TransferLeader)?, to),
             Action::Snapshot { node } => (of_kind(FaultKind::SnapshotNow)?, node),
@@ -75,11 +101,15 @@ impl DeclaredFaults {
     }
 
     pub(crate) fn get(&self, name: &str) -> Option<&DeclaredFault> {
-        self.0.get(name)
+        self.by_name.get(name)
     }
 
     pub(crate) fn kinds(&self) -> BTreeSet<FaultKind> {
-        self.0.values().map(DeclaredFault::kind).collect()
+        let mut kinds = BTreeSet::from_iter(self.by_name.values().map(DeclaredFault::kind));
+        if !self.services.is_empty() {
+            kinds.extend(FaultKind::known().filter(|kind| kind.needs() == Capability::Services));
+        }
+        kinds
     }
 
     /// Whether `lab` can inject this kind, through a fault that the scenario declares or else
@@ -88,7 +118,9 @@ impl DeclaredFaults {
         if self.kinds().contains(&kind) {
             kind.is_possible_in(lab)
         } else {
-            kind != FaultKind::Command && LabKind::of(lab).can(kind.needs())
+            let needs_declaration =
+                matches!(kind.needs(), Capability::Commands | Capability::Services);
+            !needs_declaration && LabKind::of(lab).can(kind.needs())
         }
     }
 

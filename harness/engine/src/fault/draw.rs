@@ -17,6 +17,8 @@ const ROLL_DOWN: SpanRange = SpanRange::millis(200, 700);
 const ROLL_UP: SpanRange = SpanRange::millis(300, 800);
 /// How long a leader is down when it is killed to provoke an election.
 const PROVOKED: Duration = Duration::from_millis(40);
+/// The percentage of cuts from a service that hit the leader, whose lease then runs out.
+const CUTS_LEADER_PERCENT: u32 = 70;
 
 pub(super) const FLAP_ROOM: Duration = FLAP.min.saturating_mul(3);
 pub(super) const ROLL_ROOM: Duration = ROLL_DOWN.min;
@@ -48,6 +50,7 @@ pub(crate) struct FaultDraw<'a> {
     /// The time within which all drawn injections must be over.
     pub(crate) room: Duration,
     pub(crate) commands: &'a [(String, Aim)],
+    pub(crate) services: &'a [NodeName],
     pub(crate) chance: &'a mut Chance,
 }
 
@@ -197,13 +200,34 @@ impl FaultDraw<'_> {
     }
 
     pub(super) fn slow(&mut self) -> Fault {
+        self.slow_links_of(Self::some_nodes)
+    }
+
+    pub(super) fn slow_service(&mut self) -> Fault {
+        self.slow_links_of(|draw| vec![draw.any_service()])
+    }
+
+    fn slow_links_of(&mut self, nodes: fn(&mut Self) -> Vec<Selector>) -> Fault {
         let delay = self.chance.between(20, 400);
         let jitter = self.chance.between(0, delay);
         Fault::Slow {
-            nodes: self.some_nodes(),
+            nodes: nodes(self),
             delay: Duration::from_millis(delay),
             jitter: Duration::from_millis(jitter),
         }
+    }
+
+    pub(super) fn cut_service(&mut self) -> Fault {
+        let node = if self.chance.percent(CUTS_LEADER_PERCENT) {
+            Selector::Leader
+        } else {
+            self.any_name()
+        };
+        isolate(node, vec![self.any_service()])
+    }
+
+    pub(super) fn any_service(&mut self) -> Selector {
+        Selector::any_service(self.services, self.chance)
     }
 
     pub(super) fn throttle(&mut self) -> Fault {

@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::chance::Chance;
 use crate::cluster::node::NodeName;
 
 /// Selects a node by its name, or by its role when the injection starts.
@@ -19,6 +20,18 @@ pub enum Selector {
 }
 
 impl Selector {
+    /// One of the services. A plan without any has no faults of services, so the name that stands
+    /// in for them reaches no lab.
+    pub(crate) fn any_service(services: &[NodeName], chance: &mut Chance) -> Selector {
+        let drawn = services.get(chance.index(services.len()));
+        Selector::Node(drawn.cloned().unwrap_or_else(|| "service".into()))
+    }
+
+    /// Whether this names a service. Every node of a plan has a name like `n1`.
+    pub(crate) fn is_service(&self) -> bool {
+        matches!(self, Selector::Node(name) if !name.is_numbered())
+    }
+
     /// Whether the selector means a node only while there is a leader.
     pub fn needs_leader(&self) -> bool {
         !matches!(self, Selector::Node(_))

@@ -323,4 +323,19 @@ faults! {
         needs: DataFiles, lane: Life, nodes_min: 3, weight: 1,
         group: Unpromised, draw: One(|draw| draw.damage(Damage::FlipBit)),
     }
+    /// One node, mostly the leader, is cut off from a service.
+    CutService = "cut-service" {
+        needs: Services, lane: Reach, nodes_min: 1, weight: 6,
+        group: Described, draw: One(|draw| draw.cut_service()),
+    }
+    /// A service's messages arrive late, by 20 to 400 ms on average.
+    SlowService = "slow-service" {
+        needs: Services, lane: Quality, nodes_min: 1, weight: 2,
+        group: Described, draw: One(|draw| draw.slow_service()),
+    }
+    /// A service is stopped with SIGSTOP and later continued.
+    PauseService = "pause-service" {
+        needs: Services, lane: Life, nodes_min: 1, weight: 2,
+        group: Described, draw: One(|draw| Fault::Pause { nodes: vec![draw.any_service()] }),
+    }
 }

@@ -191,14 +191,15 @@ impl Ended {
                 .is_none_or(|text| logged_texts.contains(text))
     }
 
-    /// Whether the node could not reach its leader or a majority. Its own kill or pause does not
-    /// cut it off.
+    /// Whether the node could not reach its leader, a majority or a service. Its own kill or pause
+    /// does not cut it off.
     fn is_cut_off(&self, run: &Circumstances<'_>) -> bool {
         let on_others = |action: &&Action| !action.lives().contains(&self.node);
         let actions = run.faults.since(run.since).filter(on_others);
         let is_reached = |other: &NodeName| reaches(actions.clone(), &self.node, other);
         let reached = run.nodes.iter().filter(|other| is_reached(other)).count();
-        reached * 2 <= run.nodes.len() || run.leader.is_some_and(|leader| !is_reached(leader))
+        let mut needed = run.leader.into_iter().chain(run.faults.declared.services());
+        reached * 2 <= run.nodes.len() || !needed.all(is_reached)
     }
 
     pub(super) fn cause(&self) -> String {

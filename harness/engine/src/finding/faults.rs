@@ -218,6 +218,8 @@ impl Faults {
     pub(super) fn connected_majority(&self, nodes: &[NodeName]) -> Option<Vec<NodeName>> {
         let is_exact = |open: &Open| {
             let is_known = links(&open.action).is_some() || !open.action.lives().is_empty();
+            // No majority can be required to serve without its service.
+            let is_known = is_known && !self.declared.hits_service(&open.action);
             is_known && open.is_verified && open.healing_since.is_none()
         };
         if !self.open.values().all(is_exact) || !self.damaged.is_empty() {

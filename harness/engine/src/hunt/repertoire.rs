@@ -34,7 +34,7 @@ pub(super) struct Repertoire {
     reorders: bool,
     /// Whether a trigger can wait for a sync in this lab.
     pub(super) sees_syncs: bool,
-    /// The kinds of the faults in `[system.faults]`, as far as they are chosen.
+    /// The kinds of the faults in `[system.faults]` and of services, as far as they are chosen.
     declared: BTreeSet<FaultKind>,
     /// The declared faults that the nemesis names one by one.
     pub(super) commands: Vec<String>,
@@ -114,15 +114,15 @@ impl Repertoire {
         )
     }
 
-    /// The allowed strikes that are admin requests or declared faults.
+    /// The allowed strikes that are admin requests, or that the scenario declares.
     pub(super) fn requests(&self, nodes: u32) -> Vec<Strike> {
-        use Strike::{Command, Remove, Replace, Snapshot, Transfer};
-        let mut strikes = vec![Command, Transfer, Snapshot, Remove, Replace];
+        use Strike::{Command, CutService, Remove, Replace, Snapshot, Transfer};
+        let mut strikes = vec![Command, Transfer, Snapshot, Remove, Replace, CutService];
         strikes.retain(|strike| self.allows(*strike, nodes));
         strikes
     }
 
-    /// The [`requests`](Self::requests) that the scenario declares as its own faults.
+    /// The [`requests`](Self::requests) that only the scenario makes possible.
     pub(super) fn declared_strikes(&self, nodes: u32) -> Vec<Strike> {
         let mut strikes = self.requests(nodes);
         strikes.retain(|strike| self.declared.contains(&strike.kind()));

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::{NemesisParams, power};
 use crate::chance::Chance;
+use crate::cluster::node::NodeName;
 use crate::fault::draw::{FaultDraw, Recipe};
 use crate::fault::{FaultKind, Lane, PlannedInjection};
 use crate::units::span::SpanRange;
@@ -36,7 +37,7 @@ pub fn schedule(
     nodes: u32,
     time: Duration,
 ) -> Vec<PlannedInjection> {
-    schedule_up_to(usize::MAX, seed, params, nodes, time).unwrap_or_default()
+    schedule_up_to(usize::MAX, seed, params, nodes, &[], time).unwrap_or_default()
 }
 
 /// Like [`schedule`], but returns `None` as soon as more than `most` faults are drawn.
@@ -45,9 +46,10 @@ pub(crate) fn schedule_up_to(
     seed: u64,
     params: &NemesisParams,
     nodes: u32,
+    services: &[NodeName],
     time: Duration,
 ) -> Option<Vec<PlannedInjection>> {
-    let mut drawing = Drawing::new(seed, params, nodes, time);
+    let mut drawing = Drawing::new(seed, params, nodes, services, time);
     let mut at = whole_millis(drawing.chance.span(params.gap).min(time / 4));
     while drawing.drawn.len() <= most {
         match drawing.kind(at) {
@@ -71,6 +73,7 @@ struct Drawing<'a> {
     seed: u64,
     params: &'a NemesisParams,
     nodes: u32,
+    services: &'a [NodeName],
     /// When the last fault is over.
     end: Duration,
     rest: Duration,
@@ -84,11 +87,18 @@ struct Drawing<'a> {
 }
 
 impl<'a> Drawing<'a> {
-    fn new(seed: u64, params: &'a NemesisParams, nodes: u32, time: Duration) -> Self {
+    fn new(
+        seed: u64,
+        params: &'a NemesisParams,
+        nodes: u32,
+        services: &'a [NodeName],
+        time: Duration,
+    ) -> Self {
         Drawing {
             seed,
             params,
             nodes,
+            services,
             end: last_end(time),
             rest: REST_MAX.min(params.gap.min),
             chance: Chance::new(seed, "nemesis"),
@@ -161,6 +171,7 @@ impl<'a> Drawing<'a> {
             span: self.span_of(kind),
             room: self.end - at,
             commands: &self.params.commands,
+            services: self.services,
             chance: &mut self.chance,
         };
         let steps = draw.steps(kind.row().draw);
@@ -255,7 +266,7 @@ mod tests {
             ..NemesisParams::of([FaultKind::PauseOne])
         };
         let draw =
-            |most, seconds| schedule_up_to(most, 4, &params, 3, Duration::from_secs(seconds));
+            |most, seconds| schedule_up_to(most, 4, &params, 3, &[], Duration::from_secs(seconds));
         let all = schedule(4, &params, 3, Duration::from_secs(2));
         assert_eq!(draw(all.len() - 1, 2), None);
         assert_eq!(draw(all.len(), u64::from(u32::MAX)), None);

@@ -6,6 +6,7 @@ mod line;
 use thiserror::Error;
 
 use crate::fault::FaultKind;
+use crate::labs::Capability;
 use crate::units::number::counted;
 
 /// Why a plan cannot be run.
@@ -215,6 +216,11 @@ fn unsupported(target: &str, lab: &str, kind: FaultKind, supported: &[String]) -
     if !kind.is_possible_in(lab) {
         return format!(
             "the {lab} lab cannot inject the fault `{kind}`; see `testimony manual faults`"
+        );
+    }
+    if kind.needs() == Capability::Services {
+        return format!(
+            "`{kind}` needs a service: add [system.services.NAME] or `compose.services`"
         );
     }
     format!(

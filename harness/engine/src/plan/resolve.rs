@@ -131,7 +131,9 @@ impl RunSpec {
             .weights
             .retain(|kind, _| named.contains(kind) || !is_named_only(kind));
         let most = nemesis::INJECTIONS_MAX;
-        let drawn = nemesis::schedule_up_to(most, self.seed, &params, self.nodes, self.time);
+        let services = &self.service_names();
+        let drawn =
+            nemesis::schedule_up_to(most, self.seed, &params, self.nodes, services, self.time);
         let mut drawn = drawn.ok_or_else(|| too_many_faults(self.time))?;
         self.name_nodes_of(&mut drawn);
         let declared = self.declared_faults();

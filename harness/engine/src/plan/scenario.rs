@@ -44,7 +44,9 @@ impl Scenario {
     }
 
     pub(crate) fn declared_faults(&self) -> DeclaredFaults {
+        let services = self.keys.service_names(self.system.as_ref());
         DeclaredFaults::new(&self.keys.own_test, self.draft.external.as_ref())
+            .with_services(services)
     }
 
     /// Adds the declared faults and workload to those that the target offers, and chooses that

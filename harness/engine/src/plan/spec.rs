@@ -6,6 +6,7 @@ pub(super) mod hunt_keys;
 pub(super) mod keys;
 pub(super) mod known;
 pub(super) mod own_test;
+mod services;
 pub(super) mod tempo;
 mod triggers;
 mod variables;

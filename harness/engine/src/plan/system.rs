@@ -75,6 +75,7 @@ impl RunSpec {
             return Err(PlanError::Own(problem.to_owned()));
         }
         self.check_description()?;
+        self.check_services()?;
         self.check_variables()?;
         self.check_external_nodes()
     }

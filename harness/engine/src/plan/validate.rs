@@ -6,7 +6,8 @@ use super::spec::RunSpec;
 use super::{PlanError, PlannedInjection};
 use testimony_history::Function;
 
-use crate::fault::{Fault, Selector};
+use crate::fault::{Fault, FaultKind, Selector};
+use crate::labs::Capability;
 use crate::units::span;
 use crate::workload::WorkloadParams;
 
@@ -93,9 +94,42 @@ impl RunSpec {
         self.check_selectors(injection)
     }
 
+    /// Only these faults may name a service: a lab does nothing else to one.
+    fn check_fault_of_service(&self, injection: &PlannedInjection) -> Result<(), PlanError> {
+        let services = Vec::from_iter(self.service_names().into_iter().map(Selector::Node));
+        let mut named = injection.fault.selectors();
+        named.retain(|selector| selector.is_service());
+        let is_its_fault = matches!(
+            (injection.kind, &injection.fault),
+            (
+                FaultKind::CutService,
+                Fault::Partition { .. } | Fault::OneWay { .. }
+            ) | (FaultKind::SlowService, Fault::Slow { .. })
+                | (FaultKind::PauseService, Fault::Pause { .. })
+        );
+        if !is_its_fault {
+            Err(invalid_injection(
+                injection,
+                "names different faults in `kind` and in `fault`",
+            ))
+        } else if !matches!(named[..], [service] if services.contains(service)) {
+            Err(invalid_injection(
+                injection,
+                "has to name exactly one of the scenario's services",
+            ))
+        } else {
+            Ok(())
+        }
+    }
+
     fn check_selectors(&self, injection: &PlannedInjection) -> Result<(), PlanError> {
+        let is_of_service = injection.kind.needs() == Capability::Services;
+        if is_of_service {
+            self.check_fault_of_service(injection)?;
+        }
         for selector in injection.fault.selectors() {
             let known = match selector {
+                _ if is_of_service && selector.is_service() => true,
                 Selector::Leader => true,
                 Selector::Follower(number) => (1..self.nodes).contains(number),
                 Selector::Node(name) => self.node_names().contains(name),

@@ -9,7 +9,9 @@ use super::lifecycle::{Members, Setup, Variation};
 use super::own_test::{DeclaredFault, OwnTest, OwnWorkload, TestProgram};
 use super::replica::ReplicaLookup;
 use super::requests::Requests;
-use super::{LeaderLookup, OwnSystem, Ready, Start};
+use super::{
+    InSetup, InStart, LeaderLookup, OwnSystem, Ready, ServiceDescription, Start, Template,
+};
 use crate::cluster::damage::Damage;
 use crate::cluster::node::NodeName;
 use crate::labs::{LabKind, NodeSource};
@@ -51,6 +53,9 @@ pub struct Description {
     /// The damage to a minority's data that the system claims to survive.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub survives: Vec<Damage>,
+    /// The servers beside the nodes, by their names.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub services: BTreeMap<String, ServiceDescription>,
     // A file has `faults`, `workload` and `check` in `[system]`, and `take_test` moves them to the
     // plan's keys.
     #[serde(skip_serializing)]
@@ -114,8 +119,13 @@ impl Description {
     /// Whether the description uses an `image` or `{service}`, which only containers have.
     pub(crate) fn names_containers(&self) -> bool {
         let mut variations = self.roles.values().chain(&self.first).chain(&self.upgrade);
-        let setup = self.setup.iter();
-        let setup = setup.flat_map(|setup| {
+        variations.any(|variation| variation.image.is_some())
+            || self.shell_commands().any(|command| command.has("service"))
+    }
+
+    /// The commands of `setup` and `members`.
+    fn shell_commands(&self) -> impl Iterator<Item = &Template<InSetup>> {
+        let setup = self.setup.iter().flat_map(|setup| {
             [
                 &setup.prepare,
                 &setup.bootstrap,
@@ -125,17 +135,35 @@ impl Description {
         });
         let members = self.members.iter();
         let members = members.flat_map(|members| [&members.leave, &members.join, &members.verify]);
-        variations.any(|variation| variation.image.is_some())
-            || setup
-                .flatten()
-                .chain(members)
-                .any(|command| command.has("service"))
+        setup.flatten().chain(members)
+    }
+
+    /// The texts with which a node is started, before any upgrade.
+    fn start_texts(&self) -> impl Iterator<Item = &Template<InStart>> {
+        let variations = self.roles.values().chain(&self.first);
+        let usual = self.start.iter().flat_map(Start::templates);
+        usual.chain(variations.flat_map(Variation::templates))
+    }
+
+    /// The names in all placeholders such as `{service.NAME.port}`.
+    pub(crate) fn used_services(&self) -> Vec<&str> {
+        let upgraded = self.upgrade.iter().flat_map(Variation::templates);
+        let at_starts = self.start_texts().chain(upgraded);
+        let words = at_starts.flat_map(Template::service_words);
+        let words = words.chain(self.shell_commands().flat_map(Template::service_words));
+        words.map(|word| word.service).collect()
+    }
+
+    /// Whether a node learns the address of this service when it is prepared or started.
+    pub(crate) fn tells_nodes_of(&self, service: &str) -> bool {
+        let prepare = self.setup.iter().flat_map(|setup| &setup.prepare);
+        let words = self.start_texts().flat_map(Template::service_words);
+        let mut words = words.chain(prepare.flat_map(Template::service_words));
+        words.any(|word| word.service == service)
     }
 
     fn start_uses_any(&self, words: &[&str]) -> bool {
-        let variations = self.roles.values().chain(&self.first);
-        let usual = self.start.iter().flat_map(Start::templates);
-        let mut texts = usual.chain(variations.flat_map(Variation::templates));
+        let mut texts = self.start_texts();
         texts.any(|text| words.iter().any(|word| text.has(word)))
     }
 

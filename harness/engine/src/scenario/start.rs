@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::answers::pointer;
-use super::template::InStatus;
+use super::template::{InStatus, Vocabulary};
 use super::{InPeer, InStart, Template};
 
 /// How a node is started.
@@ -102,7 +102,9 @@ impl Start {
     }
 }
 
-fn command<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Template<InStart>>, D::Error> {
+pub(super) fn command<'de, D: Deserializer<'de>, V: Vocabulary>(
+    from: D,
+) -> Result<Vec<Template<V>>, D::Error> {
     let command = Vec::deserialize(from)?;
     if command.is_empty() {
         let problem =

@@ -3,7 +3,8 @@
 //! A placeholder is a word of lower-case letters and hyphens in braces; `{{` is one brace. Any
 //! other brace stands for itself, so that JSON can be written as it is. A word that means nothing
 //! where it stands is an error, and so is one that has a meaning and is written otherwise: what is
-//! misspelt would go to the system as it stands. `{var.NAME}` is a variable of the scenario.
+//! misspelt would go to the system as it stands. `{var.NAME}` is a variable of the scenario,
+//! and `{service.NAME.port}` a part of a service's address.
 
 mod shell;
 
@@ -12,6 +13,8 @@ use std::fmt;
 use std::marker::PhantomData;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::service::ServiceWord;
 
 /// How the placeholder of a variable begins.
 pub const VARIABLE: &str = "var.";
@@ -24,6 +27,8 @@ pub trait Vocabulary {
     const WORDS: &'static [&'static str];
     /// Whether this part of the scenario allows `{var.NAME}`.
     const HAS_VARIABLES: bool = false;
+    /// Whether this part of the scenario allows `{service.NAME.ip}` and `{service.NAME.port}`.
+    const HAS_SERVICES: bool = false;
 }
 
 /// The placeholders of the command, the environment and the files that start a node.
@@ -59,6 +64,7 @@ pub(super) enum InAnswer {}
 pub(super) enum InStatus {}
 
 impl Vocabulary for InStart {
+    const HAS_SERVICES: bool = true;
     const HAS_VARIABLES: bool = true;
     const PLACE: &'static str = "a node's start command";
     const WORDS: &'static [&'static str] = {
@@ -68,6 +74,7 @@ impl Vocabulary for InStart {
 }
 
 impl Vocabulary for InSetup {
+    const HAS_SERVICES: bool = true;
     const HAS_VARIABLES: bool = true;
     const PLACE: &'static str = "a command of `setup` or `members`";
     const WORDS: &'static [&'static str] = &[
@@ -152,7 +159,7 @@ enum Part {
         quoted: bool,
     },
     Variable {
-        /// The variable's name, with the prefix `var.`.
+        /// The variable's name with the prefix `var.`, or a [`ServiceWord`].
         word: String,
         quoted: bool,
     },
@@ -176,6 +183,12 @@ impl<V: Vocabulary> Template<V> {
                 }
                 _ if let Some(word) = variable(from_brace) => {
                     parts.variable(allowed::<V>(word)?);
+                    &from_brace[word.len() + 2..]
+                }
+                _ if let Some(word) = prefixed(from_brace, ServiceWord::PREFIX)
+                    && V::HAS_SERVICES =>
+                {
+                    parts.variable(of_service(word)?);
                     &from_brace[word.len() + 2..]
                 }
                 Some(word) => {
@@ -240,6 +253,14 @@ impl<V: Vocabulary> Template<V> {
         self.parts.iter().filter_map(|part| match part {
             Part::Slot { word, .. } => Some(*word),
             Part::Text(_) | Part::Variable { .. } => None,
+        })
+    }
+
+    /// The placeholders in the template that are parts of a service's address.
+    pub(super) fn service_words(&self) -> impl Iterator<Item = ServiceWord<'_>> {
+        self.parts.iter().filter_map(|part| match part {
+            Part::Variable { word, .. } => ServiceWord::parse(word),
+            Part::Text(_) | Part::Slot { .. } => None,
         })
     }
 
@@ -381,9 +402,23 @@ pub(crate) fn variables_in(text: &str) -> Vec<String> {
 
 /// The `var.NAME` in the braces that the text begins with.
 fn variable(text: &str) -> Option<&str> {
-    let name = text.strip_prefix('{')?.strip_prefix(VARIABLE)?;
+    prefixed(text, VARIABLE)
+}
+
+/// The word in the braces that the text begins with, if it has this prefix.
+fn prefixed<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
+    let name = text.strip_prefix('{')?.strip_prefix(prefix)?;
     let length = name.find(|letter: char| !letter.is_alphanumeric() && !"_-.".contains(letter))?;
-    (length > 0 && name[length..].starts_with('}')).then(|| &text[1..=VARIABLE.len() + length])
+    (length > 0 && name[length..].starts_with('}')).then(|| &text[1..=prefix.len() + length])
+}
+
+fn of_service(word: &str) -> Result<&str, String> {
+    match ServiceWord::parse(word) {
+        Some(_) => Ok(word),
+        None => Err(format!(
+            "{{{word}}} is no part of an address: write {{service.NAME.ip}} or {{service.NAME.port}}"
+        )),
+    }
 }
 
 fn allowed<V: Vocabulary>(word: &str) -> Result<&str, String> {

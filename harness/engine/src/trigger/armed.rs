@@ -439,6 +439,11 @@ impl ArmedTriggers {
             None if strike == Strike::Transfer => Fault::Transfer {
                 to: node_for(Aim::Follower),
             },
+            None if strike == Strike::CutService => {
+                let service = Selector::any_service(self.declared.services(), chance);
+                let groups = vec![vec![node_for(Aim::Any)], vec![service]];
+                Fault::Partition { groups }
+            }
             None => {
                 let commands = self.declared.commands(&trigger.faults);
                 let (name, aim) = commands

@@ -50,6 +50,8 @@ pub enum Strike {
     /// Fails the disk call that the lab holds back, or else the node's next sync, with an
     /// input/output error.
     FailCall,
+    /// Cuts the node off from one of the scenario's services.
+    CutService,
 }
 
 struct StrikeRow {
@@ -64,7 +66,7 @@ const fn row(strike: Strike, name: &'static str, kind: FaultKind) -> StrikeRow {
 }
 
 /// The rows, in the order of the variants of [`Strike`].
-const STRIKES: [StrikeRow; 19] = [
+const STRIKES: [StrikeRow; 20] = [
     row(Strike::Kill, "kill", FaultKind::KillOne),
     row(Strike::KillAll, "kill-all", FaultKind::KillAll),
     row(Strike::PowerLoss, "power-loss", FaultKind::PowerLossOne),
@@ -92,6 +94,7 @@ const STRIKES: [StrikeRow; 19] = [
     row(Strike::Replace, "replace-node", FaultKind::ReplaceNode),
     row(Strike::Duplicate, "duplicate", FaultKind::LossyLinks),
     row(Strike::FailCall, "fail-call", FaultKind::DiskFailure),
+    row(Strike::CutService, "cut-service", FaultKind::CutService),
 ];
 
 /// A delayed message arrives after up to so many times the duration of its strike.
@@ -188,7 +191,7 @@ impl Strike {
                     lateness: duration.saturating_mul(DELAY_FACTOR_MAX),
                 },
             },
-            Strike::Command | Strike::Transfer => return None,
+            Strike::Command | Strike::Transfer | Strike::CutService => return None,
         })
     }
 }
@@ -242,7 +245,10 @@ mod tests {
                 let victims = [nodes.len() - 1];
                 let fault = strike.fault(&nodes, &victims, 0, Duration::from_secs(1), &mut chance);
                 let Some(fault) = fault else {
-                    assert!(matches!(strike, Strike::Command | Strike::Transfer));
+                    assert!(matches!(
+                        strike,
+                        Strike::Command | Strike::Transfer | Strike::CutService
+                    ));
                     continue;
                 };
                 assert!(fault.resolve(&nodes, None).is_ok(), "{strike}, {count}");

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::fs;
 
-use testimony_engine::labs::LabKind;
+use testimony_engine::labs::{Capability, LabKind};
 use testimony_engine::{FaultKind, NemesisParams};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/test/faults.md");
@@ -72,9 +72,13 @@ fn every_fault_is_possible_in_some_lab() {
     }
 }
 
-/// One more kind in `all` would change the schedule of every seed.
+/// One more kind in `all` would change the schedule of every seed. The faults of services do not,
+/// because no scenario had services before them.
 #[test]
 fn no_fault_has_joined_all_since_its_release() {
-    let last = FaultKind::known().filter(|kind| kind.is_in_all()).last();
+    let in_all = FaultKind::known().filter(|kind| kind.is_in_all());
+    let last = in_all
+        .filter(|kind| kind.needs() != Capability::Services)
+        .last();
     assert_eq!(last, Some(FaultKind::RollingUpgrade));
 }

@@ -105,6 +105,9 @@ pub enum LabError {
         /// Why the attempt to store the value failed.
         failure: Box<LabError>,
     },
+    /// A service of `[system.services]` did not become ready, or ended by itself.
+    #[error("{0}")]
+    Service(String),
 }
 
 impl LabError {

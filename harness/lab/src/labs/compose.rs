@@ -79,7 +79,8 @@ pub async fn run(
         let project = &mut file.project;
         let nodes = &file.nodes;
         images::provide(&commands, project, nodes, file.upgrade.as_deref()).await?;
-        images::provide_for_sidecars(&commands, project, nodes, &file.sidecar, &program).await
+        images::provide_for_sidecars(&commands, project, &file.linked, &file.sidecar, &program)
+            .await
     };
     tokio::select! {
         provided = provided => provided.map_err(LabError::Containers)?,

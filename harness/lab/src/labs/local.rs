@@ -6,6 +6,7 @@ mod equipment;
 mod faults;
 pub(crate) mod network;
 pub(crate) mod nodes;
+mod services;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -106,6 +107,11 @@ impl LocalLab {
 impl Lab for LocalLab {
     fn start(&self) -> BoxFuture<'_, Result<(), LabError>> {
         Box::pin(async {
+            if let Some((services, host)) = self.local.services.as_ref().zip(self.host.as_ref()) {
+                services
+                    .start(&host.shell, host.fatal_errors.clone())
+                    .await?;
+            }
             for node in self.local.cluster.nodes.iter().map(|node| &node.name) {
                 let started = self.local.nodes.start(node).await;
                 started.map_err(|source| LabError::Start {
@@ -196,7 +202,14 @@ impl Lab for LocalLab {
     fn stop(&self) -> BoxFuture<'_, Vec<String>> {
         // A server may wait for its clients to disconnect.
         self.host.iter().for_each(|host| host.destroy());
-        Box::pin(self.local.nodes.stop())
+        Box::pin(async {
+            let remarks = self.local.nodes.stop().await;
+            if let Some(services) = &self.local.services {
+                // A service is not under test, so how it ends does not matter.
+                services.processes.stop().await;
+            }
+            remarks
+        })
     }
 
     fn processes(&self, node: &NodeName) -> Option<Vec<u32>> {
@@ -208,7 +221,7 @@ impl Lab for LocalLab {
     }
 
     fn clue(&self) -> Option<&'static str> {
-        let is_cluster = self.local.cluster.nodes.len() > 1;
+        let is_cluster = self.local.cluster.nodes.len() > 1 && self.local.services.is_none();
         (is_cluster && self.local.network.is_unused()).then_some(
             "no node has connected to another over the links of this lab: do the nodes understand \
              `{peers}` as it is written? The process lab carries no UDP between nodes; for UDP, \
@@ -223,5 +236,8 @@ impl Lab for LocalLab {
     fn destroy(&self) {
         self.host.iter().for_each(|host| host.destroy());
         self.local.nodes.destroy();
+        if let Some(services) = &self.local.services {
+            services.processes.destroy();
+        }
     }
 }

@@ -27,7 +27,7 @@ pub(crate) struct LabHost {
     has_addresses: bool,
     /// The nodes' network namespaces, once they exist.
     pub(crate) spaces: OnceLock<BTreeMap<NodeName, Option<PathBuf>>>,
-    fatal_errors: mpsc::UnboundedSender<LabError>,
+    pub(crate) fatal_errors: mpsc::UnboundedSender<LabError>,
     held: Mutex<HostResources>,
 }
 

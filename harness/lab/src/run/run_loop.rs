@@ -16,8 +16,8 @@ use testimony_engine::journal::Journal;
 use testimony_engine::proof::EndRecord;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
-    Action, BoxFuture, ClusterStatus, Command, Conductor, FaultKind, Nanos, NodeName, NodeStatus,
-    Role, RunSpec, Signal, Stretch, span,
+    Action, BoxFuture, ClusterStatus, Command, Conductor, FaultKind, Nanos, NodeName, NodeSource,
+    NodeStatus, Role, RunSpec, Signal, Stretch, span,
 };
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -58,6 +58,8 @@ pub(super) struct RunLoop {
     clock: Clock,
     conductor: Conductor,
     node_names: Vec<NodeName>,
+    /// The nodes, and the services that have a data folder as they do.
+    with_data: Vec<NodeName>,
     folder: Folder,
     options: LabOptions,
     lab: Arc<dyn Lab>,
@@ -122,7 +124,11 @@ impl RunLoop {
     ) -> Result<Self, LabError> {
         let clock = Clock::start();
         let node_names = plan.node_names();
-        let folder = Folder::create(&options.folder, &node_names)?;
+        let mut with_data = node_names.clone();
+        if plan.lab_kind().row().nodes == NodeSource::Started {
+            with_data.extend(plan.service_names());
+        }
+        let folder = Folder::create(&options.folder, &with_data)?;
         let (deaths, death_notes) = mpsc::unbounded_channel();
         let (sender, fatal_errors) = mpsc::unbounded_channel();
         let notes = RunChannels {
@@ -172,6 +178,7 @@ impl RunLoop {
             processes: Processes::new(Arc::clone(&lab), plan, recorder, sender, sink)?,
             trial: PaddingTrial::of(plan),
             node_names,
+            with_data,
             folder,
             lab,
             shell,
@@ -235,7 +242,7 @@ impl RunLoop {
         lab.put_away(self.options.keep_data);
         drop(lab);
         if !self.options.keep_data {
-            self.folder.remove_data(&self.node_names);
+            self.folder.remove_data(&self.with_data);
         }
         let exits = self.journal.settle_exits(&mut finished);
         let written = self.journal.finish().and_then(|out| out.sync_all());

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use testimony_engine::{Action, DeclaredExit, InjectionRecord, NodeName, Role, StatusSample};
+use testimony_engine::{
+    Action, DeclaredExit, FaultKind, InjectionRecord, NodeName, Role, StatusSample,
+};
 
 use crate::findings::run::RunFacts;
 
@@ -87,13 +89,14 @@ pub(super) fn exits_of<'a>(
         .filter(move |exit| exit.injection == injection)
 }
 
-/// Whether a fault stopped a node or kept it from reaching a majority. What a user's command does
-/// to its node is not known, so it counts.
+/// Whether a fault stopped a node or kept it from reaching a majority or a service. What a user's
+/// command does to its node is not known, so it counts.
 pub(super) fn hits(fault: &InjectionRecord, node: &str, nodes: u32) -> bool {
     match &fault.action {
         Action::Cut { links } => {
             let cut = links.iter().filter(|link| link.from.as_str() == node);
-            cut.count() * 2 >= nodes as usize
+            let count = cut.count();
+            count * 2 >= nodes as usize || (count > 0 && fault.kind == FaultKind::CutService)
         }
         Action::Command { node: aim, .. } | Action::Once { node: aim, .. } => aim.as_str() == node,
         action => stopped(action).iter().any(|name| name.as_str() == node),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::scenario::{Description, External, InSetup, InStart, Template};
+use testimony_engine::scenario::{Description, External, InSetup, InStart, ServiceWord, Template};
 use testimony_engine::{Cluster, ClusterNode, NodeFile, NodeName, NodeSpec, Program};
 
 use super::address::Address;
@@ -162,6 +162,17 @@ impl Layout<'_> {
 
     /// The value of the placeholder `word` for the node `this`.
     pub(crate) fn word(&self, word: &str, this: &ClusterNode) -> String {
+        if let Some(ServiceWord {
+            service, is_port, ..
+        }) = ServiceWord::parse(word)
+            && let Some(route) = this.routes.get(&NodeName::new(service))
+        {
+            return if is_port {
+                route.port().to_string()
+            } else {
+                route.ip().to_string()
+            };
+        }
         let first = &self.cluster.nodes[0];
         let ports = self.ports.and_then(|ports| ports.get(&this.name));
         let extra = |number: usize| ports.map_or(0, |ports| ports[number]).to_string();

@@ -1,11 +1,15 @@
 //! `testimony run --dry-run`: prints the commands, requests and faults of a run, and starts
 //! nothing.
 
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 
+use testimony_engine::scenario::ServiceDescription;
 use testimony_engine::scenario::own_test::TestProgram;
 use testimony_engine::trigger::Strike;
-use testimony_engine::{Cluster, ClusterNode, NodeName, NodeSource, RunSpec, Target, quoted, span};
+use testimony_engine::{
+    Cluster, ClusterNode, NodeName, NodeSource, Program, RunSpec, Target, quoted, span,
+};
 use testimony_lab::command_line;
 use testimony_lab::compose::ResolvedFile;
 use testimony_report::{RunOutcome, counted};
@@ -45,7 +49,8 @@ pub(super) fn describe(mut plan: RunSpec) -> Result<RunOutcome, Failure> {
 }
 
 fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
-    let cluster = sample_cluster(plan);
+    let mut cluster = sample_cluster(plan);
+    let service_places = cluster.nodes.split_off(plan.node_names().len());
     let words = |words: &[String]| Vec::from_iter(words.iter().map(|word| quoted(word))).join(" ");
     let secrets = secrets::of(plan)?;
     let mut lines = inputs(plan);
@@ -61,6 +66,10 @@ fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
     if let Some(system) = plan.description() {
         let target = own_target(plan)?;
         let asked = target.preview(&cluster);
+        let variables = plan.variables_with(&secrets);
+        for (service, place) in system.services.values().zip(&service_places) {
+            lines.extend(service_lines(service, place, &variables));
+        }
         lines.extend(nodes(&target, &cluster));
         lines.extend(system.client.as_ref().map(|client| {
             (
@@ -175,8 +184,26 @@ fn nodes(target: &dyn Target, cluster: &Cluster) -> Lines {
     lines
 }
 
+fn service_lines(
+    service: &ServiceDescription,
+    place: &ClusterNode,
+    variables: &BTreeMap<String, String>,
+) -> Lines {
+    let name = &place.name;
+    let spec = service.spec(place, variables);
+    let commands = |programs: &[Program]| String::from_iter(programs.iter().map(command_line));
+    let ready = service.ready_command(place, variables);
+    vec![
+        (format!("{name} prepare"), commands(&spec.preparations)),
+        (format!("{name} start"), commands(&spec.programs)),
+        (format!("{name} ready"), ready.unwrap_or_default()),
+    ]
+}
+
+/// The nodes and then the services, at addresses like those of a run.
 fn sample_cluster(plan: &RunSpec) -> Cluster {
-    let numbered: Vec<(NodeName, u8)> = plan.node_names().into_iter().zip(1..).collect();
+    let names = [plan.node_names(), plan.service_names()].concat();
+    let numbered: Vec<(NodeName, u8)> = names.into_iter().zip(1..).collect();
     // Nodes with addresses of their own have the same ports.
     let at = |port: u16, number: u8| {
         if plan.has_addresses() {

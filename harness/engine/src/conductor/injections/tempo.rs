@@ -201,7 +201,8 @@ fn leadership(status: &ClusterStatus, eligible: impl Fn(&NodeName) -> bool) -> O
     })
 }
 
-/// Whether, under these actions, some node reaches a majority that no longer hears the leader.
+/// Whether, under these actions, some node reaches a majority that no longer hears the leader, or
+/// the leader is cut off from a service.
 fn can_replace(leader: &NodeName, actions: &[&Action], nodes: &[NodeName]) -> bool {
     let mut down = BTreeSet::new();
     for action in actions {
@@ -216,6 +217,14 @@ fn can_replace(leader: &NodeName, actions: &[&Action], nodes: &[NodeName]) -> bo
             |action: &&Action| matches!(action, Action::Cut { links } if links.contains(&link));
         actions.iter().any(cuts)
     };
+    let leaves_nodes = |link: &Link| link.from == *leader && !nodes.contains(&link.to);
+    let cuts_service = |action: &&Action| match action {
+        Action::Cut { links } => links.iter().any(leaves_nodes),
+        _ => false,
+    };
+    if nodes.len() > 1 && actions.iter().any(cuts_service) {
+        return true;
+    }
     let is_voter = |node: &&NodeName| {
         *node != leader && !down.contains(node) && (down.contains(leader) || is_cut(leader, node))
     };

@@ -13,7 +13,12 @@ use toml::de::{DeTable, DeValue, Error, ValueDeserializer};
 use super::rows;
 
 /// The tables whose keys are names that the user chooses. A row's name leaves those out.
-const OF_NAMES: [&str; 3] = ["system.faults", "system.roles", "system.http"];
+const OF_NAMES: [&str; 4] = [
+    "system.faults",
+    "system.roles",
+    "system.services",
+    "system.http",
+];
 
 /// Serde's words for what it expected, and those of a scenario.
 const TYPES: [(&str, &str); 8] = [

@@ -59,6 +59,13 @@ pub(super) const SYSTEM: &[KeyRow] = keys! {
     "system.members.leave" = r#""./admin remove {node}""#, default "required" {}
     "system.members.join" = r#""./admin add {node}""# {}
     "system.members.verify" = r#""./admin has {node}""# {}
+    /// a [service](../appendix/services.md): its program, and shell commands before its
+    /// start and until it is ready
+    "system.services.command" = r#"["./store", "{port}"]"#, default "`command` is required" {}
+    "system.services.env" = r#"{ DIR = "{data}" }"# {}
+    "system.services.unprivileged" = "true" {}
+    "system.services.prepare" = r#""./store init {data}""# {}
+    "system.services.ready" = r#""./store ping {port}""# {}
     /// the steps of [a fault](../test/your-test.md#faults): a command, or a table with `path` and
     /// any of `method` (GET), `body`, `to_leader`, `ok` (a status) and `contains`
     "system.faults.inject" = r#""./admin drain {node}""#, default "`inject` is required" {}

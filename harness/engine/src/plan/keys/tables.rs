@@ -287,6 +287,8 @@ pub(super) const COMPOSE: &[KeyRow] = keys! {
     "compose.nodes" = r#"["db1", "db2", "db3"]"#, default "required" {}
     /// the port that clients call inside the containers, or a list with one for each node
     "compose.port" = "8080", default "required" {}
+    /// the [services](../appendix/services.md) that faults may cut off, slow or pause
+    "compose.services" = r#"["store"]"#, default "none" {}
 };
 
 pub(super) const EXTERNAL: &[KeyRow] = keys! {

@@ -97,7 +97,7 @@ fn line_of(row: &KeyRow, value: &str) -> String {
     match path[..] {
         ["triggers", key] => return format!("triggers = [{{ {key} = {value} }}]"),
         ["system", "http", _] => path.insert(2, "read"),
-        ["system", "faults" | "roles", _] => path.insert(2, "mine"),
+        ["system", "faults" | "roles" | "services", _] => path.insert(2, "mine"),
         _ => {}
     }
     format!("{} = {value}", path.join("."))

@@ -35,6 +35,9 @@ pub struct Compose {
     /// The port that clients call inside the containers: one for all nodes, or one for each.
     #[serde(deserialize_with = "ports")]
     pub port: Vec<u16>,
+    /// The services that the nodes depend on, and that faults may cut off, slow or pause.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub services: Vec<String>,
 }
 
 impl Compose {
@@ -44,10 +47,16 @@ impl Compose {
         port.copied().unwrap_or_default()
     }
 
+    /// The nodes and then the services: all whose links a run can disturb.
+    pub fn linked(&self) -> Vec<String> {
+        [&self.nodes[..], &self.services].concat()
+    }
+
     fn problem(&self, nodes: u32) -> Option<String> {
         let listed = counted(self.nodes.len() as u64, "node");
-        let mut places = self.nodes.iter().enumerate();
-        let twice = places.find(|(at, service)| self.nodes[..*at].contains(service));
+        let linked = self.linked();
+        let mut places = linked.iter().enumerate();
+        let twice = places.find(|(at, service)| linked[..*at].contains(service));
         Some(if let Some((_, service)) = twice {
             format!("[compose] lists the service `{service}` twice")
         } else if u32::try_from(self.nodes.len()) != Ok(nodes) {

@@ -18,6 +18,7 @@ impl RunSpec {
     /// The faults that the scenario declares.
     pub fn declared_faults(&self) -> DeclaredFaults {
         DeclaredFaults::new(&self.keys.own_test, self.external.as_ref())
+            .with_services(self.service_names())
     }
 
     /// The workload, if a program of the user's makes all calls in place of the clients.

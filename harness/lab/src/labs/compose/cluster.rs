@@ -49,6 +49,7 @@ impl ContainerCluster {
         folder: &Folder,
     ) -> io::Result<Self> {
         let names = plan.node_names();
+        let services = plan.service_names();
         let mut containers = Vec::new();
         let mut nodes = Vec::new();
         for (place, service) in project.services.iter().enumerate() {
@@ -60,6 +61,8 @@ impl ContainerCluster {
                 };
                 let name = project.container(&service.name, replica);
                 let mut container = Container::new(&context, name, service.clone(), output);
+                let listed = services.iter().find(|name| name.as_str() == service.name);
+                container.linked_as = names.get(place).or(listed).cloned();
                 if let Some(node) = names.get(place) {
                     let inner = service.client_port;
                     let port = ClientPort::new()?;
@@ -110,13 +113,15 @@ impl ContainerCluster {
             let name = self
                 .project
                 .container(&sidecar_of(&container.service.name), 1);
-            Some((container.node.clone()?, name))
+            Some((container.linked_as.clone()?, name))
         };
         let sidecars = Vec::from_iter(self.containers.iter().filter_map(sidecar));
         let ContainerContext {
             commands, notes, ..
         } = &*self.context;
-        let connected = Sidecars::connect(commands, &sidecars, self.seed, &notes.fatal_errors);
+        let nodes = self.cluster.nodes.len();
+        let connected =
+            Sidecars::connect(commands, &sidecars, nodes, self.seed, &notes.fatal_errors);
         let connected = timeout(deadline, connected).await;
         let connected = connected.map_or_else(|_| Err(late()), |result| result.map_err(text));
         let sidecars = connected.map_err(at("cannot take over the nodes' network"))?;
@@ -173,7 +178,7 @@ impl ContainerCluster {
 
     pub(super) fn container(&self, node: &NodeName) -> Result<Arc<Container>, String> {
         let mut containers = self.containers.iter();
-        let found = containers.find(|container| container.node.as_ref() == Some(node));
+        let found = containers.find(|container| container.linked_as.as_ref() == Some(node));
         found.cloned().ok_or(format!("there is no node {node}"))
     }
 

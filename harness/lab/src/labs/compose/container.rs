@@ -49,6 +49,8 @@ pub(super) struct Container {
     pub(super) name: String,
     pub(super) service: Service,
     pub(super) node: Option<NodeName>,
+    /// The name by which faults know the container, if it is a node or a service of `[compose]`.
+    pub(super) linked_as: Option<NodeName>,
     /// Present if clients call this container.
     pub(super) port: Option<PortMapping>,
     /// Where the container's output is appended.
@@ -113,6 +115,7 @@ impl Container {
             name,
             service,
             node: None,
+            linked_as: None,
             port: None,
             folder,
             context: Arc::clone(context),

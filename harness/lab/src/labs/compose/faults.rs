@@ -16,8 +16,7 @@ use crate::link::LinkFault;
 
 /// The message for a user whose nodes talk only to other services.
 pub(super) const LINKS_UNUSED: &str = "no node has sent a packet to another, so faults of links \
-    test nothing. To cut nodes off from another service, make it a node that clients do not call; \
-    `testimony manual compose` shows how";
+    test nothing. To cut nodes off from another service, list it in `compose.services`";
 
 pub(super) fn prepare(
     cluster: &Arc<ContainerCluster>,
@@ -124,12 +123,16 @@ impl Injection for ContainerPause {
         }))
     }
 
-    /// Verified when the engine shows every container as running, and its node answers again.
+    /// Verified when the engine shows every container as running, and a node answers again.
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
         let ContainerPause { cluster, nodes } = &*self;
         Box::pin(all(nodes, move |node| async move {
-            let resumed = cluster.container(node)?.set_paused(false).await;
+            let container = cluster.container(node)?;
+            let resumed = Arc::clone(&container).set_paused(false).await;
             resumed.map_err(at(node))?;
+            if container.node.is_none() {
+                return Ok(());
+            }
             cluster.answers(node).await
         }))
     }

@@ -32,6 +32,8 @@ pub struct ResolvedFile {
     pub(super) sidecar: SidecarSource,
     pub(super) project: Project,
     pub(super) nodes: Vec<String>,
+    /// The nodes and the services of `[compose]`, each of which has a sidecar.
+    pub(super) linked: Vec<String>,
     /// The image of `[system.upgrade]`.
     pub(super) upgrade: Option<String>,
 }
@@ -72,6 +74,7 @@ impl ResolvedFile {
             sidecar: SidecarSource::choose(&engine).map_err(PreflightError::Machine)?,
             project,
             nodes: table.nodes.clone(),
+            linked: table.linked(),
             upgrade: upgrade.map(|image| image.filled_text(&variables, |_| String::new())),
         })
     }

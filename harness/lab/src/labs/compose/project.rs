@@ -81,7 +81,7 @@ impl Project {
         compose: &Compose,
         has_client_port: impl Fn(usize) -> bool,
     ) -> Result<Self, Vec<String>> {
-        let mut problems = refusals::of(&model, &compose.nodes);
+        let mut problems = refusals::of(&model, compose);
         let others = entries(&model["services"]).map(|(name, _)| name);
         let others = others.filter(|name| !compose.nodes.contains(name));
         let service = |name: &String| Service::of(name, &model["services"][name]);
@@ -108,7 +108,11 @@ impl Project {
         for (place, node) in compose.nodes.iter().enumerate() {
             let port = has_client_port(place).then(|| compose.port_of(place));
             project.services[place].client_port = port;
-            project.add_sidecar(node, port, &compose.nodes);
+            project.add_sidecar(node, port, &compose.linked());
+        }
+        for service in &compose.services {
+            project.add_sidecar(service, None, &compose.linked());
+            project.start_before(service, &compose.nodes);
         }
         project.model["name"] = name.into();
         Ok(project)
@@ -278,6 +282,16 @@ impl Project {
             for port in service.get_mut("ports").into_iter().flat_map(items_mut) {
                 take(port, "published");
                 port["host_ip"] = "127.0.0.1".into();
+            }
+        }
+    }
+
+    /// Lets each node depend on the service, unless the file says how it does.
+    fn start_before(&mut self, service: &str, nodes: &[String]) {
+        for node in nodes {
+            let dependency = &mut self.service(node)["depends_on"][service];
+            if dependency.is_null() {
+                *dependency = json!({ "condition": "service_started" });
             }
         }
     }

@@ -31,11 +31,15 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(20);
 
 type Answer = oneshot::Sender<Result<Outcome, String>>;
 
-/// The sidecars of all nodes.
+/// The sidecars of all nodes, and of the services that faults may hit.
 pub(super) struct Sidecars {
     all: BTreeMap<NodeName, SidecarEnd>,
     /// How many probes were sent, and so the number of the last.
     probes: AtomicU64,
+    /// The names that belong to nodes, and not to services.
+    nodes: BTreeSet<NodeName>,
+    /// How many of the probes were sent from one node to another.
+    probes_of_nodes: AtomicU64,
     listener: Arc<ReportListener>,
 }
 
@@ -57,9 +61,11 @@ struct ReportListener {
 
 impl Sidecars {
     /// Attaches to these running containers, which from then on carry the packets between nodes.
+    /// The first `node_count` of them belong to nodes, and the others to services.
     pub(super) async fn connect(
         commands: &Arc<Commands>,
         containers: &[(NodeName, String)],
+        node_count: usize,
         seed: u64,
         fatal_errors: &mpsc::UnboundedSender<LabError>,
     ) -> io::Result<Self> {
@@ -90,6 +96,11 @@ impl Sidecars {
         let mut sidecars = Sidecars {
             all,
             probes,
+            nodes: containers[..node_count]
+                .iter()
+                .map(|(name, _)| name.clone())
+                .collect(),
+            probes_of_nodes: AtomicU64::new(0),
             listener,
         };
         let orders = containers.iter().zip(0..).map(|((node, _), place)| {
@@ -131,13 +142,19 @@ impl Sidecars {
         }
     }
 
-    /// Whether faults of links were injected although no packet except their probes used a link.
+    /// Whether faults of links between nodes were injected although no packet except their probes
+    /// used such a link.
     pub(super) async fn carried_only_probes(&self) -> bool {
-        let probes = self.probes.load(Ordering::Relaxed);
-        let links = self.links();
+        let probes = self.probes_of_nodes.load(Ordering::Relaxed);
+        let mut links = self.links();
+        links.retain(|link| self.joins_nodes(link));
         let counts = try_join_all(links.iter().map(|link| self.treated(link))).await;
         let came = counts.map(|counts| counts.iter().map(|counts| counts.came).sum::<u64>());
         probes > 0 && came.is_ok_and(|came| came <= probes)
+    }
+
+    fn joins_nodes(&self, link: &Link) -> bool {
+        self.nodes.contains(&link.from) && self.nodes.contains(&link.to)
     }
 
     fn networks_of(&self, node: &NodeName) -> Vec<Attachment> {
@@ -236,6 +253,9 @@ impl PacketNetwork for Sidecars {
         let address = address.ok_or(io::ErrorKind::NetworkUnreachable)?;
         let to = (address, self.end(&link.to)?.probe_port).into();
         let number = self.probes.fetch_add(1, Ordering::Relaxed) + 1;
+        if self.joins_nodes(link) {
+            self.probes_of_nodes.fetch_add(1, Ordering::Relaxed);
+        }
         self.send(&link.from, Order::Probe(to, number))?;
         Ok(number)
     }

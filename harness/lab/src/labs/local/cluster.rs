@@ -17,6 +17,7 @@ use super::network::bridge::Bridge;
 use super::network::proxies::Proxies;
 use super::network::supervised::Supervised;
 use super::nodes::{Nodes, Place};
+use super::services::LocalServices;
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
 use crate::link::Links;
@@ -39,6 +40,7 @@ pub(crate) struct LocalCluster {
     /// Declared before `network` so that it is dropped first: a namespace lasts as long as a
     /// process is in it.
     pub(crate) nodes: Nodes,
+    pub(super) services: Option<LocalServices>,
     pub(crate) network: Arc<dyn Network>,
     pub(crate) target: Arc<dyn Target>,
     pub(crate) equipment: Equipment,
@@ -66,10 +68,13 @@ impl LocalCluster {
         let names = plan.node_names();
         let wired = wire(plan, folder, clock).await;
         let Wiring {
-            nodes,
+            mut nodes,
             network,
             mut ports,
         } = wired.map_err(LabError::Network)?;
+        let services = nodes.split_off(names.len());
+        let services = LocalServices::new(plan, &services, &*network, &launcher);
+        let services = services.map_err(LabError::Network)?;
         let cluster = Cluster { nodes };
         let equipment = Equipment::of(plan, folder).map_err(LabError::Equipment)?;
         let spec = |name: &NodeName| {
@@ -94,6 +99,7 @@ impl LocalCluster {
         Ok(LocalCluster {
             cluster,
             nodes,
+            services,
             network,
             seed: plan.seed,
             kills_children: plan.keys().kill_children.unwrap_or(true),
@@ -124,6 +130,12 @@ impl LocalCluster {
         threads
             .collect::<io::Result<_>>()
             .map_err(LabError::Network)
+    }
+
+    /// The processes of the service with this name, if it is one.
+    pub(super) fn service(&self, name: &NodeName) -> Option<&Nodes> {
+        let services = self.services.as_ref()?;
+        services.has(name).then_some(&services.processes)
     }
 
     /// Waits until no other fault stops or continues the node's processes.
@@ -166,9 +178,10 @@ struct ListenAddresses {
     client: SocketAddr,
 }
 
-/// Makes the network of the plan's lab, and places the nodes in it.
+/// Makes the network of the plan's lab, and places the nodes and then the services in it.
 async fn wire(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wiring> {
-    let names = plan.node_names();
+    let services = plan.service_names();
+    let names = [plan.node_names(), services.clone()].concat();
     let row = plan.lab_kind().row();
     let mut ports = Vec::new();
     let mut listens = |address: Option<IpAddr>| match address {
@@ -193,7 +206,7 @@ async fn wire(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wirin
         (nodes, Arc::new(Bridge::new(network)))
     } else if row.has_interleavings {
         let messages = Messages::create(folder, clock).map_err(io::Error::other)?;
-        let network = Supervised::open(&names, messages)?;
+        let network = Supervised::open(&names, services, messages)?;
         let nodes = place(&|name| Some(network.host(name)?.address().into()))?;
         (nodes, Arc::new(network))
     } else {
@@ -205,7 +218,7 @@ async fn wire(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wirin
         for node in &mut nodes {
             node.routes = links.routes(&node.name);
         }
-        (nodes, Arc::new(Proxies::new(links)))
+        (nodes, Arc::new(Proxies::new(links, services)))
     };
     Ok(Wiring {
         nodes,

@@ -39,6 +39,7 @@ pub(crate) fn switch_seed(plan: &RunSpec) -> Option<u64> {
         matches!(
             kind,
             FaultKind::SlowLinks
+                | FaultKind::SlowService
                 | FaultKind::Throttle
                 | FaultKind::LossyLinks
                 | FaultKind::CorruptLinks

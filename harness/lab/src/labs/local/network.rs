@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use testimony_engine::NodeName;
+use testimony_engine::{Link, NodeName};
 use tokio::time::{Instant, sleep};
 
 use crate::lab::events::EventSink;
@@ -60,6 +60,43 @@ pub(crate) trait Network: Any + Send + Sync {
     fn is_unused(&self) -> bool {
         false
     }
+}
+
+/// The links that a fault has to find in use, or else the nodes bypass them: those to the service
+/// that it hits, or those between the nodes.
+struct UsedLinks<'a> {
+    services: &'a [NodeName],
+    hit: Option<&'a NodeName>,
+}
+
+impl<'a> UsedLinks<'a> {
+    fn of(fault: &LinkFault, services: &'a [NodeName]) -> Self {
+        let is_hit = |service: &&NodeName| fault.links.iter().any(|link| touches(link, service));
+        let hit = services.iter().find(is_hit);
+        UsedLinks { services, hit }
+    }
+
+    fn contains(&self, link: &Link) -> bool {
+        match self.hit {
+            Some(service) => touches(link, service),
+            None => !self.services.iter().any(|service| touches(link, service)),
+        }
+    }
+
+    /// Why the fault has no effect if none of these links was used.
+    fn complaint(&self) -> String {
+        match self.hit {
+            Some(service) => format!(
+                "no node has connected to the service {service}, so the fault has no effect: let \
+                 nodes reach it at {{service.{service}.ip}} and {{service.{service}.port}}"
+            ),
+            None => UNUSED.to_owned(),
+        }
+    }
+}
+
+fn touches(link: &Link, name: &NodeName) -> bool {
+    link.from == *name || link.to == *name
 }
 
 /// Calls `reset` until it has dropped a connection. It returns how many it has dropped.

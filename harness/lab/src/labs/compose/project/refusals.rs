@@ -2,6 +2,7 @@
 //! faults.
 
 use serde_json::Value;
+use testimony_engine::plan::Compose;
 
 use super::model::{entries, is_set, items, plain, replicas, sidecar_of};
 
@@ -9,10 +10,11 @@ use super::model::{entries, is_set, items, plain, replicas, sidecar_of};
 const OUTWARD_KEYS: [&str; 4] = ["external_links", "provider", "models", "use_api_socket"];
 
 /// A sentence for each setting that keeps the compose file from running.
-pub(super) fn of(model: &Value, nodes: &[String]) -> Vec<String> {
+pub(super) fn of(model: &Value, compose: &Compose) -> Vec<String> {
+    let linked = compose.linked();
     let services = &model["services"];
     let mut found = Vec::new();
-    for node in nodes.iter().filter(|node| services[node].is_null()) {
+    for node in linked.iter().filter(|node| services[node].is_null()) {
         let known = Vec::from_iter(entries(services).map(|(name, _)| name.as_str())).join(", ");
         found.push(format!(
             "there is no service `{node}`, which [compose] lists; the file has {known}. A service \
@@ -21,8 +23,8 @@ pub(super) fn of(model: &Value, nodes: &[String]) -> Vec<String> {
     }
     for (name, service) in entries(services) {
         let mut problems = of_service(service);
-        if nodes.contains(name) && problems.is_empty() {
-            problems.extend(of_node(model, name, nodes));
+        if linked.contains(name) && problems.is_empty() {
+            problems.extend(of_linked(model, name, &compose.nodes));
         }
         found.extend(
             problems
@@ -61,21 +63,30 @@ fn of_service(service: &Value) -> Vec<String> {
     found
 }
 
-fn of_node(model: &Value, name: &str, nodes: &[String]) -> Option<String> {
+/// Why the links of a node, or of a service that `[compose]` lists, cannot be disturbed.
+fn of_linked(model: &Value, name: &str, nodes: &[String]) -> Option<String> {
+    let is_node = nodes.iter().any(|node| node == name);
+    let role = if is_node {
+        "a node"
+    } else {
+        "a service that faults hit"
+    };
     let networks =
         |node: &str| entries(&model["services"][node]["networks"]).map(|(network, _)| network);
     let is_apart = |other: &&String| {
         networks(other).next().is_some()
-            && other.as_str() > name
+            && (!is_node || other.as_str() > name)
             && !networks(other).any(|theirs| networks(name).any(|own| own == theirs))
     };
     let service = &model["services"][name];
     Some(if let Some(mode) = service["network_mode"].as_str() {
-        format!("has `network_mode: {mode}`, and a node needs a network of the file")
+        format!("has `network_mode: {mode}`, and {role} needs a network of the file")
     } else if replicas(service) != 1 {
         let count = replicas(service);
-        format!("has {count} replicas, and a node is one container: write a service for each")
-    } else if networks(name).all(|network| model["networks"][network]["internal"] == true) {
+        format!("has {count} replicas, and {role} is one container: write a service for each")
+    } else if is_node
+        && networks(name).all(|network| model["networks"][network]["internal"] == true)
+    {
         "is only in networks with `internal: true`, where no port can be published".to_owned()
     } else if !model["services"][sidecar_of(name)].is_null() {
         format!("needs the name `{}` for its sidecar", sidecar_of(name))

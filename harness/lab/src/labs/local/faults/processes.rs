@@ -98,7 +98,8 @@ impl Injection for Pause {
         let NodeGroup { local, nodes } = &self.0;
         Box::pin(all(nodes, move |node| async move {
             let _turn = local.turn(node).await;
-            local.nodes.pause(node).await.map_err(at(node))
+            let processes = local.service(node).unwrap_or(&local.nodes);
+            processes.pause(node).await.map_err(at(node))
         }))
     }
 
@@ -124,6 +125,9 @@ impl NodeGroup {
     /// Verified when the kernel shows every node as running, and it answers again.
     pub(super) async fn resume(&self) -> Seen {
         all(&self.nodes, |node| async move {
+            if let Some(service) = self.local.service(node) {
+                return service.resume(node).await.map_err(at(node));
+            }
             let turn = self.local.turn(node).await;
             self.local.nodes.resume(node).await.map_err(at(node))?;
             drop(turn);

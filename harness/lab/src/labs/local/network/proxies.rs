@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
-use testimony_engine::{BoxFuture, Link};
+use testimony_engine::{BoxFuture, Link, NodeName};
 use tokio::time::Instant;
 
-use super::{Network, UNUSED, reset_when_connected};
+use super::{Network, UsedLinks, reset_when_connected};
 use crate::lab::events::EventSink;
 use crate::lab::injection::{ALL_CUT, Injection, Prepared, UNSUPPORTED};
 use crate::lab::verification::{Seen, text};
@@ -29,6 +29,7 @@ type Probes = BTreeMap<Link, Probe>;
 
 pub(crate) struct Proxies {
     pub(crate) links: Links,
+    services: Vec<NodeName>,
     faults: LinkFaults,
 }
 
@@ -142,9 +143,7 @@ impl Injection for CountedCut {
             traffic,
         } = self;
         Box::pin(async move {
-            if proxies.is_unused() {
-                return Err(UNUSED.to_owned());
-            }
+            proxies.check_used(fault)?;
             proxies.set(proxies.faults.add(fault))?;
             *traffic = proxies.traffic(fault)?;
             Ok(None)
@@ -193,16 +192,29 @@ impl Injection for ProxyShape {
 }
 
 impl Proxies {
-    pub(crate) fn new(links: Links) -> Self {
+    pub(crate) fn new(links: Links, services: Vec<NodeName>) -> Self {
         let faults = LinkFaults::default();
-        Proxies { links, faults }
+        Proxies {
+            links,
+            services,
+            faults,
+        }
+    }
+
+    fn check_used(&self, fault: &LinkFault) -> Result<(), String> {
+        let needed = UsedLinks::of(fault, &self.services);
+        let links = self.links.names().filter(|link| needed.contains(link));
+        let mut traffic = links.flat_map(|link| self.links.traffic(link));
+        if traffic.any(|traffic| traffic.connections > 0) {
+            Ok(())
+        } else {
+            Err(needed.complaint())
+        }
     }
 
     /// Opens a probe on each link that is not cut, and then lets the fault begin.
     async fn apply_under_probes(&self, fault: &Arc<LinkFault>) -> Result<Probes, String> {
-        if self.is_unused() {
-            return Err(UNUSED.to_owned());
-        }
+        self.check_used(fault)?;
         let opened = try_join_all(fault.links.iter().map(|link| self.links.probe(link))).await;
         let opened = opened.map_err(|error| format!("no probe: {error}"))?;
         self.set(self.faults.add(fault))?;

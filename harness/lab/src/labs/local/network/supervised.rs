@@ -13,7 +13,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::task::JoinSet;
 
-use super::{Network, UNUSED, reset_when_connected};
+use super::{Network, UsedLinks, reset_when_connected};
 use crate::lab::events::EventSink;
 use crate::lab::injection::{ALL_CUT, Injection, Prepared};
 use crate::lab::verification::{Seen, text};
@@ -24,6 +24,7 @@ use crate::recording::messages::Messages;
 
 pub(crate) struct Supervised {
     hosts: BTreeMap<NodeName, Host>,
+    services: Vec<NodeName>,
     faults: LinkFaults,
     sink: Arc<OnceLock<EventSink>>,
     _listener: JoinSet<()>,
@@ -37,7 +38,12 @@ struct ByteCounts {
 
 impl Supervised {
     /// Gives each node a host, numbered from 1, and notes in `messages` what crosses their links.
-    pub(crate) fn open(nodes: &[NodeName], messages: Messages) -> io::Result<Self> {
+    /// The `services` are among the `nodes`.
+    pub(crate) fn open(
+        nodes: &[NodeName],
+        services: Vec<NodeName>,
+        messages: Messages,
+    ) -> io::Result<Self> {
         let hosts = BTreeMap::from_iter(nodes.iter().cloned().zip((1..Host::FIRST.0).map(Host)));
         if hosts.len() < nodes.len() {
             let most = hosts.len();
@@ -51,6 +57,7 @@ impl Supervised {
         listener.spawn(listen(ours, nodes.to_vec(), messages, Arc::clone(&sink)));
         Ok(Supervised {
             hosts,
+            services,
             faults: LinkFaults::default(),
             sink,
             _listener: listener,
@@ -67,6 +74,19 @@ impl Supervised {
 
     fn routes(&self, fault: &LinkFault) -> Vec<Route> {
         Vec::from_iter(fault.links.iter().filter_map(|link| self.route(link)))
+    }
+
+    /// Whether no node has used any of the links that `counts` selects.
+    fn are_unused(&self, counts: impl Fn(&Link) -> bool) -> bool {
+        let mut routes = Vec::new();
+        for (sender, from) in &self.hosts {
+            for (receiver, to) in &self.hosts {
+                if counts(&Link::new(sender, receiver)) {
+                    routes.push((*from, *to));
+                }
+            }
+        }
+        inside::count(Count::Uses, routes).is_ok_and(|uses| uses == 0)
     }
 
     fn set(&self, effects: Vec<(Link, Effect)>) -> Result<(), String> {
@@ -118,9 +138,7 @@ impl Network for Supervised {
     }
 
     fn is_unused(&self) -> bool {
-        let hosts = || self.hosts.values().copied();
-        let routes = hosts().flat_map(|from| hosts().map(move |to| (from, to)));
-        inside::count(Count::Uses, routes.collect()).is_ok_and(|uses| uses == 0)
+        self.are_unused(|_| true)
     }
 }
 
@@ -137,8 +155,9 @@ impl Injection for Disturbance {
         Box::pin(async {
             let network = &self.network;
             let fault = &self.fault;
-            if network.is_unused() {
-                return Err(UNUSED.to_owned());
+            let needed = UsedLinks::of(fault, &network.services);
+            if network.are_unused(|link| needed.contains(link)) {
+                return Err(needed.complaint());
             }
             if !fault.effect.shape.cut && network.faults.open(fault).is_empty() {
                 return Err(ALL_CUT.to_owned());

@@ -1,0 +1,82 @@
+//! The services of a plan: servers beside the nodes, which `[system.services]` describes or
+//! `[compose]` names.
+
+use super::RunSpec;
+use super::keys::ScenarioKeys;
+use crate::cluster::node::NodeName;
+use crate::fault::Selector;
+use crate::labs::NodeSource;
+use crate::plan::PlanError;
+use crate::scenario::Description;
+
+/// The most services in a plan. Each needs an address, and a link to each node.
+const SERVICES_MAX: usize = 9;
+
+impl ScenarioKeys {
+    pub(in crate::plan) fn service_names(&self, system: Option<&Description>) -> Vec<NodeName> {
+        let started = system.into_iter().flat_map(|system| system.services.keys());
+        let composed = self.compose.iter().flat_map(|compose| &compose.services);
+        let names = started.chain(composed);
+        names.map(|name| NodeName::new(name)).collect()
+    }
+}
+
+impl RunSpec {
+    /// The names of the services. A link or a pause names a service as it does a node.
+    pub fn service_names(&self) -> Vec<NodeName> {
+        self.keys.service_names(self.description())
+    }
+
+    /// Refuses a service that the lab cannot run, or whose faults would test nothing.
+    pub(in crate::plan) fn check_services(&self) -> Result<(), PlanError> {
+        let problem = self.service_problem();
+        problem.map_or(Ok(()), |problem| Err(PlanError::Own(problem)))
+    }
+
+    fn service_problem(&self) -> Option<String> {
+        let names = self.service_names();
+        if names.len() > SERVICES_MAX {
+            return Some(format!("a run has at most {SERVICES_MAX} services"));
+        }
+        if let Some(name) = names.iter().find(|name| !is_fit_name(name)) {
+            return Some(format!(
+                "a service cannot be called `{}`: use letters, digits, hyphens and underscores, \
+                 and no name of a node such as `n1` or `leader`",
+                name.as_str().escape_debug()
+            ));
+        }
+        let system = self.description()?;
+        if !system.services.is_empty() && self.lab_kind().row().nodes != NodeSource::Started {
+            return Some(format!(
+                "the {} lab does not start [system.services]: remove them. With a compose file, \
+                 list them in `compose.services`",
+                self.lab
+            ));
+        }
+        let used = system.used_services();
+        if let Some(name) = used
+            .iter()
+            .find(|name| !system.services.contains_key(**name))
+        {
+            return Some(format!(
+                "the scenario uses {{service.{name}.…}}, but has no [system.services.{name}]"
+            ));
+        }
+        let mut declared = system.services.keys();
+        let unused = declared.find(|name| !system.tells_nodes_of(name))?;
+        Some(format!(
+            "no node is told where `{unused}` is, so its faults would test nothing: use \
+             {{service.{unused}.ip}} and {{service.{unused}.port}} in [system.start]"
+        ))
+    }
+}
+
+/// Whether a fault can tell this name from those of nodes, and a folder can have it.
+fn is_fit_name(name: &NodeName) -> bool {
+    let word = name.as_str();
+    let is_letter = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
+    !word.is_empty()
+        && word.chars().all(is_letter)
+        && !name.is_numbered()
+        && matches!(Selector::from(word), Selector::Node(_))
+}

@@ -1,0 +1,158 @@
+//! The services of a local cluster: servers that start before the nodes and outlive their kills.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use testimony_engine::scenario::Setup;
+use testimony_engine::{ClusterNode, NodeName, RunSpec, span};
+use tokio::net::TcpStream;
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+
+use super::network::Network;
+use super::nodes::{Nodes, Place};
+use crate::lab::death::Death;
+use crate::lab::error::LabError;
+use crate::os::process::{Launcher, Spawner, secrets_of};
+use crate::run::host::command::Shell;
+
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The services of one run.
+pub(crate) struct LocalServices {
+    pub(super) processes: Nodes,
+    readiness: BTreeMap<NodeName, Readiness>,
+    /// How long each service may take to become ready.
+    limit: Duration,
+    /// Has each service that ends by itself. It is taken when the services start.
+    deaths: Mutex<Option<mpsc::UnboundedReceiver<Death>>>,
+}
+
+/// How a service shows that the nodes can use it.
+struct Readiness {
+    address: SocketAddr,
+    command: Option<String>,
+}
+
+impl LocalServices {
+    /// Prepares the plan's services at these places. `None` if it has none.
+    pub(super) fn new(
+        plan: &RunSpec,
+        places: &[ClusterNode],
+        network: &dyn Network,
+        launcher: &Launcher,
+    ) -> io::Result<Option<Self>> {
+        let Some(system) = plan
+            .description()
+            .filter(|system| !system.services.is_empty())
+        else {
+            return Ok(None);
+        };
+        let variables = plan.variables_with(&secrets_of(plan)?);
+        let mut specs = BTreeMap::new();
+        let mut readiness = BTreeMap::new();
+        for (service, at) in system.services.values().zip(places) {
+            let place = Place {
+                folder: at.folder().to_owned(),
+                data: at.data.clone(),
+                net: network.space(&at.name),
+                supervisor: None,
+            };
+            specs.insert(at.name.clone(), (service.spec(at, &variables), place));
+            let ready = Readiness {
+                address: at.peer_listen,
+                command: service.ready_command(at, &variables),
+            };
+            readiness.insert(at.name.clone(), ready);
+        }
+        let (sender, deaths) = mpsc::unbounded_channel();
+        let spawner = Spawner::for_plan(launcher.clone(), plan)?;
+        Ok(Some(LocalServices {
+            processes: Nodes::new(spawner, specs, sender),
+            readiness,
+            limit: system
+                .setup
+                .as_ref()
+                .map_or(Setup::USUAL_LIMIT, Setup::limit),
+            deaths: Mutex::new(Some(deaths)),
+        }))
+    }
+
+    pub(super) fn has(&self, name: &NodeName) -> bool {
+        self.readiness.contains_key(name)
+    }
+
+    /// Starts each service, and waits until it is ready. If one ends later, `break_off` is told:
+    /// that is no fault of the nodes, and they cannot serve without it.
+    pub(super) async fn start(
+        &self,
+        shell: &Shell,
+        break_off: mpsc::UnboundedSender<LabError>,
+    ) -> Result<(), LabError> {
+        let deaths = self
+            .deaths
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take();
+        let Some(mut deaths) = deaths else {
+            return Ok(());
+        };
+        for (name, readiness) in &self.readiness {
+            let started = self.processes.start(name).await;
+            started.map_err(|source| LabError::Start {
+                node: name.clone(),
+                source,
+            })?;
+            tokio::select! {
+                biased;
+                Some(death) = deaths.recv() => return Err(ended(&death)),
+                ready = readiness.wait(shell, self.limit) => ready.map_err(|why| {
+                    LabError::Service(format!(
+                        "the service {name} was not ready within {}: {why}. If it only needs \
+                         longer, increase `[system.setup] timeout`",
+                        span::format(self.limit)
+                    ))
+                })?,
+            }
+        }
+        tokio::spawn(async move {
+            if let Some(death) = deaths.recv().await {
+                // The send fails only if the run loop has ended, and then the run is over.
+                let _ = break_off.send(ended(&death));
+            }
+        });
+        Ok(())
+    }
+}
+
+impl Readiness {
+    /// Tries until the service is ready. After the time `limit`, returns the last obstacle.
+    async fn wait(&self, shell: &Shell, limit: Duration) -> Result<(), String> {
+        let mut obstacle = "its `ready` command did not end".to_owned();
+        let attempts = async {
+            while let Err(why) = self.check(shell).await {
+                obstacle = why;
+                sleep(RETRY_INTERVAL).await;
+            }
+        };
+        let ended = timeout(limit, attempts).await;
+        ended.map_err(|_| obstacle)
+    }
+
+    async fn check(&self, shell: &Shell) -> Result<(), String> {
+        if TcpStream::connect(self.address).await.is_err() {
+            return Err(format!("it accepts no connection at {}", self.address));
+        }
+        match &self.command {
+            Some(command) => shell.run(command, None).await.map(drop),
+            None => Ok(()),
+        }
+    }
+}
+
+fn ended(death: &Death) -> LabError {
+    LabError::Service(format!("the service {death}"))
+}
