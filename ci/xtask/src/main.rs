@@ -108,6 +108,18 @@ enum Chore {
     Matrix(Matrix),
     /// Measure one claim of the virtual lab, and fail unless it holds.
     Claim(ClaimArgs),
+    /// Run and replay each packaged system and example in the virtual lab, and put the table into
+    /// the documentation.
+    Replays {
+        /// Only the systems that have this text in their name.
+        #[arg(default_value = "")]
+        name: String,
+    },
+    /// Hunt, replay, shrink and confirm races between two instructions, hunt correct systems, and
+    /// put the tables into the documentation.
+    ///
+    /// It takes about two hours on two cores, and exits with 1 if a claim does not hold.
+    Races(measure::races::Races),
     /// Measure the checker, and put the table into the documentation.
     BenchTable {
         /// Every combination, up to ten million operations: takes hours.
@@ -166,6 +178,8 @@ fn run(chore: &Chore) -> Result<ExitCode> {
         Chore::BuildCost { against } => build_cost::compare(against),
         Chore::Matrix(matrix) => return Ok(exit_code(matrix.run())),
         Chore::Claim(claim) => return Ok(exit_code(claim.run())),
+        Chore::Replays { name } => return Ok(exit_code(systems::replays::write(name))),
+        Chore::Races(races) => return Ok(exit_code(races.run())),
         Chore::BenchTable { full } => bench_table::write(*full),
         Chore::Speed { only } => speed::write(&toolbox::program()?, only.as_deref()),
     };

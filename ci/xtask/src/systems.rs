@@ -3,6 +3,7 @@
 pub(crate) mod claim;
 pub(crate) mod matrix;
 mod recording;
+pub(crate) mod replays;
 mod runner;
 #[cfg(test)]
 mod tests;

@@ -84,6 +84,9 @@ pub struct Order {
     /// The instructions before which threads on the hosts may be held.
     #[serde(default)]
     pub breakpoints: Vec<CodeAddress>,
+    /// The only hit of a breakpoint on each host that holds its thread. Without it they are drawn.
+    #[serde(default)]
+    pub hit: Option<u64>,
     /// How much of the code on the hosts is single-stepped for [`Account::sample`].
     #[serde(default)]
     pub sampling: Option<Sampling>,
@@ -127,6 +130,7 @@ impl Order {
             lean: false,
             revision: Revision::First,
             breakpoints: Vec::new(),
+            hit: None,
             sampling: None,
             loops: Vec::new(),
             finds_loops: false,

@@ -209,7 +209,7 @@ impl Row {
     }
 }
 
-fn outcome(ended: &Ended) -> String {
+pub(super) fn outcome(ended: &Ended) -> String {
     match ended.code {
         Some(0) => "pass".to_owned(),
         Some(1) => "violation".to_owned(),

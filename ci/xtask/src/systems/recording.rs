@@ -61,6 +61,15 @@ impl Recording {
         interleaving.context("the plan names no interleaving")
     }
 
+    /// The digest of a virtual run. `None` if a thread was preempted, since that is not repeatable.
+    pub(super) fn exact_digest(&self) -> Result<Option<Value>> {
+        let ran = self.plan()?["virtual"]["ran"].take();
+        Ok(ran
+            .get("preempted")
+            .is_none()
+            .then(|| ran["digest"].clone()))
+    }
+
     fn plan(&self) -> Result<Value> {
         toml::from_str(&self.text("plan.toml")?).context("plan.toml")
     }

@@ -33,6 +33,10 @@ const EARLY_HITS: u64 = 3;
 
 pub(crate) struct Holding {
     instructions: Vec<CodeAddress>,
+    /// The number of the only hit on each host that holds its thread, if the hits are not drawn.
+    only_hit: Option<u64>,
+    /// The hits on each host since the run began.
+    all_hits: BTreeMap<Host, u64>,
     chance: Moments,
     period: u64,
     usage: BTreeMap<Host, Usage>,
@@ -59,6 +63,8 @@ impl Holding {
         let name = format!("breakpoints of interleaving {}", order.interleaving);
         Holding {
             instructions: order.breakpoints.clone(),
+            only_hit: order.hit,
+            all_hits: BTreeMap::new(),
             chance: Moments::new(order.seed, &name),
             period: 0,
             usage: BTreeMap::new(),
@@ -117,10 +123,16 @@ impl Holding {
         let usage = self.usage.entry(record.host).or_default();
         let hits = usage.hits.entry(index).or_default();
         *hits += 1;
+        let all_hits = self.all_hits.entry(record.host).or_default();
+        *all_hits += 1;
         // The draw does not depend on the other breakpoints, so that shrinking can take those away.
         let place = record.place.key ^ reached.offset;
         let mut chance = self.chance.at(place, Nanos(moment + *hits));
-        if chance.below(EARLY_HITS + *hits) >= EARLY_HITS {
+        let is_held = match self.only_hit {
+            Some(only_hit) => *all_hits == only_hit,
+            None => chance.below(EARLY_HITS + *hits) < EARLY_HITS,
+        };
+        if !is_held {
             return Ok(None);
         }
         let duration = chance.between(MILLISECOND, HOLD_MAX);

@@ -233,7 +233,7 @@ impl Sampler {
         if matches!(instruction, Instruction::Load(_)) {
             turn.loads.push_front(word.address);
             turn.loads.truncate(LOADS_REMEMBERED);
-        } else if turn.loads.contains(&word.address) {
+        } else if turn.loads.contains(&word.address) && !is_of_libc(at) {
             self.updates.entry(at.clone()).or_default().insert(word);
         }
         Ok(())
@@ -254,6 +254,13 @@ impl Sampler {
         sample.lacks_debug_registers = self.has_debug_registers == Some(false);
         sample
     }
+}
+
+/// Whether an instruction belongs to libc. Most of the stores that a C server passes are there, in
+/// `malloc` and `printf`, which guard their own state.
+fn is_of_libc(instruction: &CodeAddress) -> bool {
+    let name = instruction.file.rsplit('/').next().unwrap_or_default();
+    name.starts_with("libc.so") || name.starts_with("ld-")
 }
 
 /// Whether the thread belongs to a server with other threads. A process whose input is a pipe is a

@@ -6,9 +6,10 @@
 //! stored, because its addresses hold only for one build of the program.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use testimony_engine::plan::virtual_lab::{CodeAddress, Revision};
-use testimony_engine::{Chance, CodeSample, RunSpec};
+use testimony_engine::{Chance, CodeSample, PlanError, RunSpec};
 
 /// The most instructions that a sample steps, which takes about ten seconds.
 pub(crate) const SAMPLE_STEPS: u64 = 400_000;
@@ -59,13 +60,25 @@ pub(crate) fn may_deal(plan: &RunSpec) -> bool {
 pub(crate) fn with_breakpoints(plan: &RunSpec, breakpoints: Vec<CodeAddress>) -> RunSpec {
     plan.with_virtual_lab(|settings| {
         settings.breakpoints = (!breakpoints.is_empty()).then_some(breakpoints);
+        settings.hit = None;
     })
+}
+
+/// The plan in a form that suits a search without a hint: with drawn calls, and long enough to give
+/// the most breakpoints their turn. A few listed calls would meet only the first four.
+pub(crate) fn searching(plan: RunSpec) -> Result<RunSpec, PlanError> {
+    let mut plan = plan.into_plan();
+    plan.script = None;
+    let length = Duration::from_secs(BREAKPOINTS_MAX / BREAKPOINTS_PER_SECOND);
+    plan.time = plan.time.max(length.saturating_sub(plan.warm_up));
+    plan.try_into()
 }
 
 /// The plan of a run that takes a sample, and holds no thread.
 pub(crate) fn sampling(plan: &RunSpec, steps: u64) -> RunSpec {
     plan.with_virtual_lab(|settings| {
         settings.breakpoints = None;
+        settings.hit = None;
         settings.sample = Some(steps);
     })
 }

@@ -131,7 +131,8 @@ const APPENDIX: &[(&str, &[Page])] = &[
             "pages/consensus/bugs",
             "pages/checker/benchmarks",
             "pages/consensus/costs",
-            "pages/harness/maelstrom-results"
+            "pages/harness/maelstrom-results",
+            "pages/harness/virtual-results"
         ],
     ),
     (

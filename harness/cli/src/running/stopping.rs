@@ -231,7 +231,10 @@ pub(crate) fn never_logged(node: Option<&NodeName>, text: &str) -> Failure {
 }
 
 pub(crate) fn no_hold() -> Failure {
-    refusal("the report of the replay names no thread that was held at a breakpoint")
+    refusal(
+        "the report names no thread that was held at a breakpoint; if the plan has breakpoints, \
+         `testimony shrink` finds the hold that matters",
+    )
 }
 
 fn refusal(why: &str) -> Failure {

@@ -266,6 +266,7 @@ impl VirtualRun {
         order.lean = virtual_lab.lean.unwrap_or(false);
         order.revision = virtual_lab.revision.unwrap_or_default();
         order.breakpoints = virtual_lab.breakpoints().to_vec();
+        order.hit = virtual_lab.hit;
         order.loops.clone_from(&virtual_lab.loops);
         order.has_addresses = self.plan.has_addresses();
         order.project.clone_from(&self.surroundings.project);

@@ -4,6 +4,8 @@
 mod against_linux;
 mod lean;
 #[cfg(feature = "slow-tests")]
+mod races;
+#[cfg(feature = "slow-tests")]
 mod stop_at;
 #[cfg(feature = "slow-tests")]
 mod supervisor;

@@ -11,9 +11,9 @@ fn history(header: &str, operations: &[(u32, &str, &str, &str)]) -> String {
         for (nanos, kind) in ["invoke", "ok"].into_iter().enumerate() {
             let is_open = kind == "invoke" && ["read", "dequeue"].contains(f);
             let value = if is_open { "null" } else { value };
-            let who = format!(r#""time":{second}00000000{nanos},"process":{process}"#);
+            let origin = format!(r#""time":{second}00000000{nanos},"process":{process}"#);
             let what = format!(r#""type":"{kind}","f":"{f}","key":"{key}","value":{value}"#);
-            writeln!(lines, "{{{who},{what}}}").expect("writing to memory cannot fail");
+            writeln!(lines, "{{{origin},{what}}}").expect("writing to memory cannot fail");
         }
     }
     lines

@@ -50,6 +50,10 @@ pub struct Virtual {
     /// draws them, unless the scenario has this key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub breakpoints: Option<Vec<CodeAddress>>,
+    /// Holds a thread only at the hit of a breakpoint that has this number on its node, counted
+    /// from 1. Shrinking sets it, to single out the hold that makes a race.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hit: Option<u64>,
     /// How many instructions of the nodes the run single-steps, to find places for breakpoints.
     /// That does not change the run, so its folder's plan lacks this key.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -12,6 +12,8 @@ use crate::decision::outcome::RunOutcome;
 const UNEXPLORED: &str = "code between two system calls of a thread is not interleaved";
 const UNEXPLORED_WITH_BREAKPOINTS: &str =
     "code between two system calls of a thread is interleaved only at the plan's breakpoints";
+const HELD: &str = "threads were held at breakpoints; `testimony shrink` tells whether the finding \
+                    needs that, and where";
 
 /// Whether a run in the virtual lab is repeatable. It is the JSON field `virtual` of a verdict.
 #[derive(Debug, Serialize)]
@@ -25,6 +27,9 @@ pub(crate) struct Repetition {
     unexplored: &'static str,
     #[serde(skip)]
     repeated: Option<bool>,
+    /// Whether the plan has breakpoints that may have nothing to do with its finding.
+    #[serde(skip)]
+    has_drawn_breakpoints: bool,
 }
 
 impl Repetition {
@@ -48,6 +53,7 @@ impl Repetition {
                 UNEXPLORED_WITH_BREAKPOINTS
             },
             repeated: fingerprint.repeated,
+            has_drawn_breakpoints: !virtual_lab.breakpoints().is_empty() && !spec.keys().shrunk,
         })
     }
 
@@ -79,6 +85,9 @@ impl Repetition {
         }
         let differences = self.differences.iter();
         remarks.extend(differences.map(|difference| ("differs", unlike_linux(difference))));
+        if outcome == RunOutcome::Violation && self.has_drawn_breakpoints {
+            remarks.push(("held", HELD.to_owned()));
+        }
         if outcome == RunOutcome::Pass {
             remarks.push(("unexplored", self.unexplored.to_owned()));
         }

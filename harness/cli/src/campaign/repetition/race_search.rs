@@ -43,6 +43,7 @@ impl RaceSearch {
         if plan.virtual_lab().breakpoints().is_empty() {
             return perform(plan);
         }
+        let plan = races::searching(plan)?;
         // The other jobs wait for the sample, since they have nothing to deal without it.
         let mut progress = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if progress.runs >= progress.sample_due {

@@ -31,6 +31,9 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     arguments.warn_of_time_limit();
     let path = arguments.choice().scenario();
     let mut draft = scenario_file::over(path.as_deref(), arguments.draft()?)?;
+    if let Some(seeds) = &arguments.seeds {
+        draft.seed = Some(seeds.start);
+    }
     draft.seed.get_or_insert_with(chance::seed);
     let info = info(&draft)?;
     let plan = resolved(draft.clone(), &info, path.as_deref())?;

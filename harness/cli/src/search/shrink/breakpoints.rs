@@ -1,26 +1,30 @@
-//! Proposes plans with fewer breakpoints.
+//! Proposes plans with fewer breakpoints, and at last with a single hold.
 //!
 //! The breakpoints of a plan take turns, so with fewer of them each is set for longer. A smaller
 //! plan that still has the right one therefore shows its race more often.
 
-use testimony_engine::Plan;
 use testimony_engine::plan::virtual_lab::CodeAddress;
+use testimony_engine::{Plan, ThreadHold};
 
 use crate::campaign::races::with_breakpoints;
 use crate::judge::judged_run::JudgedRun;
 
 /// Up to this many breakpoints are also tried without each single one.
 const FEW: usize = 4;
+/// How many of the breakpoints that were hit last before the finding are tried alone. These are
+/// the breakpoints of one second.
+const SUSPECTS: usize = 8;
+/// The most hits that are tried as the only hold.
+const HITS_MAX: u64 = 40;
 
-/// Candidate plans without any breakpoint, with only that of the hold that the report names, and
+/// Candidate plans without any breakpoint, with one that was hit shortly before the finding, and
 /// with a part of them.
 pub(super) fn cuts(run: &JudgedRun) -> Vec<(&'static str, Plan)> {
     let all = run.plan().virtual_lab().breakpoints();
     let report = run.report();
-    let holds = report.run.as_ref().map_or(&[][..], |facts| facts.holds);
+    let holds = report.holds_before_finding();
     let mut parts = vec![Vec::new()];
-    let named = report.named_hold().and_then(|index| holds.get(index));
-    parts.extend(named.map(|hold| vec![hold.at.clone()]));
+    parts.extend(last_breakpoints(holds).into_iter().map(|last| vec![last]));
     let has_held = |instruction: &&CodeAddress| holds.iter().any(|hold| hold.at == **instruction);
     let used = Vec::from_iter(all.iter().filter(has_held).cloned());
     let (first_half, second_half) = used.split_at(used.len() / 2);
@@ -44,4 +48,33 @@ pub(super) fn cuts(run: &JudgedRun) -> Vec<(&'static str, Plan)> {
         }
     }
     cuts
+}
+
+/// The breakpoints of the last holds, the latest first.
+fn last_breakpoints(holds: &[ThreadHold]) -> Vec<CodeAddress> {
+    let mut last = Vec::new();
+    for hold in holds.iter().rev() {
+        if last.len() < SUSPECTS && !last.contains(&hold.at) {
+            last.push(hold.at.clone());
+        }
+    }
+    last
+}
+
+/// Candidate plans in which only one hit holds its thread.
+///
+/// A breakpoint inside a lock is hit wherever the lock is taken, and most of those holds only delay
+/// a call. If one hold alone shows the finding, it is inside the race's window.
+pub(super) fn single_holds(run: &JudgedRun) -> Vec<(&'static str, Plan)> {
+    let holds = run.report().holds_before_finding().len() as u64;
+    if holds < 2 || run.plan().virtual_lab().hit.is_some() {
+        return Vec::new();
+    }
+    // About half of a breakpoint's first hits hold their thread.
+    let hits = 1..=HITS_MAX.min(4 * holds);
+    let with_hit = |hit| {
+        let plan = run.plan();
+        plan.with_virtual_lab(|settings| settings.hit = Some(hit))
+    };
+    Vec::from_iter(hits.map(|hit| ("holds", with_hit(hit).into_plan())))
 }

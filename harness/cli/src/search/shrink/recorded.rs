@@ -49,6 +49,7 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
         if tries.best.plan().workload_program().is_none() {
             remark = shrink_operations(&mut tries)?;
         }
+        single_out_hold(&mut tries)?;
     } else {
         console::progress("shrinking in real time: each try runs the cluster (--tries, --within)");
         cut(&mut tries, &REAL_ROUNDS)?;
@@ -109,6 +110,18 @@ fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
             round = round.saturating_sub(1);
         } else {
             round += 1;
+        }
+    }
+    Ok(())
+}
+
+/// Looks for one held thread that is enough for the finding. Its hold lasts for another time in
+/// each interleaving.
+fn single_out_hold(tries: &mut Tries<'_>) -> Result<(), Failure> {
+    let plans = breakpoints::single_holds(&tries.best);
+    for times in VIRTUAL_ROUNDS {
+        if plans.is_empty() || tries.is_over() || tries.first_of(&plans, times)? {
+            break;
         }
     }
     Ok(())

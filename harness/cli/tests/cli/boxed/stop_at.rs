@@ -15,7 +15,7 @@ use crate::program::{Answer, command, file, has_lab, testimony, text_of, typed, 
 
 /// Runs a tool. If it is not installed, reports the test as skipped and returns `None`.
 #[expect(clippy::disallowed_methods, reason = "a person builds the server")]
-fn tool(folder: &Path, name: &str, words: &str) -> Option<Answer> {
+pub(super) fn tool(folder: &Path, name: &str, words: &str) -> Option<Answer> {
     let output = Command::new(name)
         .args(words.split(' '))
         .current_dir(folder)
@@ -37,7 +37,7 @@ fn project() -> Option<TempDir> {
     Some(folder)
 }
 
-fn stop(folder: &Path, when: &str, exec: &str) -> Answer {
+pub(super) fn stop(folder: &Path, when: &str, exec: &str) -> Answer {
     testimony(
         folder,
         &["replay", "runs/latest", "--stop-at", when, "--exec", exec],
@@ -230,4 +230,34 @@ fn a_crash_before_the_cluster_serves_has_a_backtrace_and_can_be_stopped_at() {
     stop(here, "finding", "true")
         .exits_with(0)
         .says(&["before n1 dies"]);
+}
+
+#[test]
+fn a_finding_that_is_made_after_the_end_stops_the_simulator_at_its_end() {
+    let folder = tempfile::tempdir().unwrap();
+    let here = folder.path();
+    let hunt = "hunt --bug snapshot-misses-last --no-audit --seed 1001 --jobs 1";
+    typed(here, hunt).exits_with(1);
+    typed(here, "replay runs/latest --stop-at finding")
+        .exits_with(0)
+        .says(&["STOPPED", "store {"]);
+}
+
+#[test]
+fn a_node_on_the_jvm_shows_its_java_frames_when_it_exits_and_when_it_is_stopped() {
+    let Some(folder) = project() else { return };
+    let here = folder.path();
+    file(here, "Exits.java", include_str!("Exits.java"));
+    if tool(here, "javac", "Exits.java").is_none() {
+        return;
+    }
+    let command = r#""sh", "-c", "./cache {port} {data}; exit $?""#;
+    let java = r#""java", "-Xmx32m", "-Xint", "Exits", "{port}""#;
+    change(here, "scenario.toml", command, java);
+    typed(here, "run")
+        .exits_with(1)
+        .says(&["from jhsdb", "Exits.giveUp, line 26"]);
+    typed(here, "replay runs/latest --stop-at finding")
+        .exits_with(0)
+        .says(&["jhsdb jstack --pid"]);
 }

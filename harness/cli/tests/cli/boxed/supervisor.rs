@@ -123,6 +123,10 @@ fn a_run_names_exactly_the_differences_from_linux_that_it_met() {
             "peer.close(); it.shutdown(SHUT_WR); it.connect(address)",
             Some("after its connection had ended"),
         ),
+        (
+            "assert f':{address[1]:04X} ' in open('/proc/net/tcp').read()",
+            Some("/proc/net/tcp"),
+        ),
         ("socket(AF_INET, SOCK_RAW, 1)", Some("another protocol")),
         (
             "socket(type=SOCK_DGRAM).sendto(b'x', ('224.0.0.1', 9))",
@@ -140,6 +144,7 @@ fn a_run_names_exactly_the_differences_from_linux_that_it_met() {
             ([], None) => assert_eq!(account.ending, Ending::Exited(0), "{said}"),
             ([difference], Some(words)) => {
                 assert!(difference.contains(words), "{program}: {difference}");
+                assert!(!said.contains("AssertionError"), "{said}");
             }
             (all, _) => panic!("{program}: {all:?} {said}"),
         }

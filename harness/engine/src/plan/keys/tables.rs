@@ -326,6 +326,8 @@ pub(super) const VIRTUAL: &[KeyRow] = keys! {
     /// the instructions at which [threads are held](../reproduce/virtual.md#races-between-two-instructions);
     /// `[]` keeps a hunt from drawing any
     "virtual.breakpoints" = r#"["/box/work/server+0x1a2b"]"#, default "none" {}
+    /// which hit of a breakpoint holds its thread, counted from 1 on each node; `shrink` sets it
+    "virtual.hit" = "3", default "the hits are drawn" {}
     /// how many instructions are single-stepped to list places for breakpoints in `sample.json`
     "virtual.sample" = "400000", default "none" {}
     /// the [loops](../appendix/virtual-rules.md#repeatability) in which threads wait

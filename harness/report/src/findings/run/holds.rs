@@ -47,22 +47,35 @@ impl Report<'_> {
         let overtaking = self.likeliest_hold(&operations)?;
         let hold = overtaking.hold;
         let node = Some(hold.node.as_str());
-        Some(Step::new(hold.from.0, node, &overtaking.in_words()))
+        let mut text = overtaking.in_words();
+        let holds = self.holds_before_finding().len();
+        if holds > 1 {
+            text += &format!(" (the likeliest cause among {holds} holds)");
+        }
+        Some(Step::new(hold.from.0, node, &text))
     }
 
-    /// The hold in which one operation of the counterexample overtook another. A shrunk plan has
-    /// only breakpoints that matter, so there the best of the other holds is named too.
-    fn likeliest_hold<'a>(&'a self, operations: &'a [Operation<'a>]) -> Option<Overtaking<'a>> {
-        let run = self.run.as_ref()?;
+    /// The holds that began before the finding had shown.
+    pub fn holds_before_finding(&self) -> &[ThreadHold] {
+        let holds = self.run.as_ref().map_or(&[][..], |run| run.holds);
         let returns = self.numbered_operations().into_iter();
         let last_return = returns.filter_map(|operation| operation.returned).max();
-        let end = last_return.or(self.finding().map(|finding| finding.time.0))?;
-        let holds = run.holds.iter().enumerate();
-        let best = holds
-            .filter(|(_, hold)| hold.from.0 <= end)
+        match last_return.or(self.finding().map(|finding| finding.time.0)) {
+            Some(end) => &holds[..holds.partition_point(|hold| hold.from.0 <= end)],
+            None => holds,
+        }
+    }
+
+    /// The hold in which most likely one operation of the counterexample overtook another. Only a
+    /// shrunk plan has one, because in any other nearly all holds are harmless.
+    fn likeliest_hold<'a>(&'a self, operations: &'a [Operation<'a>]) -> Option<Overtaking<'a>> {
+        if !self.run.as_ref()?.spec.keys().shrunk || self.signature().is_none() {
+            return None;
+        }
+        let holds = self.holds_before_finding().iter().enumerate();
+        holds
             .map(|(index, hold)| Overtaking::of(index, hold, operations))
-            .max_by_key(|overtaking| (overtaking.evidence(), !overtaking.others.is_empty()))?;
-        (best.evidence() == 2 || run.spec.keys().shrunk).then_some(best)
+            .max_by_key(|overtaking| (overtaking.evidence(), !overtaking.others.is_empty()))
     }
 
     fn operations_of_story(&self) -> Vec<Operation<'_>> {

@@ -81,13 +81,13 @@ fn stop(
         }
         Occasion::Hold(_) => return Err(stopping::no_hold()),
         // Stop before a crash, which destroys the node's state. Any other finding shows in the
-        // state after its event.
+        // state after its event, or in the last state if it was made after the run's end.
         Occasion::Found(finding) if finding.kind == FindingKind::Crash => (
             at(finding.time)?,
             format!("before the crash: {}", finding.text),
         ),
         Occasion::Found(finding) => (
-            at(Nanos(finding.time.0 + 1))?,
+            at(Nanos(finding.time.min(length).0 + 1))?,
             stopping::at_finding(&finding),
         ),
     })

@@ -1,0 +1,367 @@
+//! Measures what the virtual lab does about races between two instructions, and writes the results
+//! into the documentation.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use clap::{Args, ValueEnum};
+use serde_json::Value;
+
+use super::region;
+use crate::toolbox;
+
+const FILE: &str = "harness/docs/virtual-results.md";
+const HUNT: [&str; 4] = ["hunt", "--lab", "virtual", "--no-shrink"];
+const FIRST_SEEDS: [&str; 3] = ["0", "1000", "2000"];
+const REPLAYS: usize = 20;
+/// The two hunts whose costs are compared make this many runs.
+const COMPARED_RUNS: &str = "60";
+/// The least share of its runs that a hunt keeps when it has breakpoints.
+const PACE_MIN: f64 = 0.8;
+
+/// A server of `examples/races` with a race.
+struct Store {
+    /// The first cell of the store's rows.
+    name: &'static str,
+    folder: &'static str,
+    scenario: &'static str,
+    source: &'static str,
+    /// A text of the source, and what it becomes in a change that leaves the race alone.
+    unrelated_change: [&'static str; 2],
+}
+
+const C_CHANGE: [&str; 2] = [
+    "    struct entry *entry = entries;",
+    "    if (*key == 0) fputs(\"no key\\n\", stderr);\n    struct entry *entry = entries;",
+];
+
+const STORES: [Store; 4] = [
+    Store {
+        name: "Go, lock released",
+        folder: "go-lock",
+        scenario: "scenario.toml",
+        source: "node.go",
+        unrelated_change: [
+            "\tvalue, found := values[key]",
+            "\tif key == \"\" {\n\t\tlog.Printf(\"%q\", os.Environ())\n\t}\n\tvalue, found := values[key]",
+        ],
+    },
+    Store {
+        name: "C, lock released",
+        folder: "c-lock",
+        scenario: "scenario.toml",
+        source: "node.c",
+        unrelated_change: C_CHANGE,
+    },
+    Store {
+        name: "tokio, lock released",
+        folder: "tokio-lock",
+        scenario: "scenario.toml",
+        source: "src/main.rs",
+        unrelated_change: [
+            "        let operation = words.next()?;",
+            "        let operation = words.next()?;\n        assert!(operation.len() < 99, \"{request:?}\");",
+        ],
+    },
+    Store {
+        name: "C, `count += n`",
+        folder: "c-lock",
+        scenario: "count.toml",
+        source: "node.c",
+        unrelated_change: C_CHANGE,
+    },
+];
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Part {
+    /// Each race is found, replayed, shrunk, and not called fixed after a rebuild
+    Found,
+    /// No correct system is accused
+    Correct,
+    /// The breakpoints cost few runs
+    Pace,
+}
+
+/// The arguments of `cargo xtask races`.
+#[derive(Args)]
+pub(crate) struct Races {
+    /// Only these parts.
+    #[arg(long, value_delimiter = ',', default_values = ["found", "correct", "pace"])]
+    part: Vec<Part>,
+    /// Only the systems that have this text in their name.
+    #[arg(default_value = "")]
+    name: String,
+}
+
+/// A system in a folder of its own, and the claims about it that have failed.
+struct Trial<'a> {
+    program: &'a Path,
+    name: &'a str,
+    folder: PathBuf,
+    scenario: &'a str,
+    failures: usize,
+}
+
+/// The exit code, the JSON and the times of a command.
+struct Ended {
+    code: Option<i32>,
+    json: Value,
+    seconds: f64,
+    processor_seconds: f64,
+}
+
+impl Races {
+    /// Measures, sets each cell as soon as it is known, and returns whether all claims hold.
+    pub(crate) fn run(&self) -> Result<bool> {
+        let program = std::path::absolute(toolbox::program()?)?;
+        let stores = STORES.iter().map(|store| (store.name, Some(store)));
+        let systems = stores.chain([("raft", None), ("etcd", None)]);
+        let systems = Vec::from_iter(systems.filter(|(name, _)| name.contains(&self.name)));
+        ensure!(
+            !systems.is_empty(),
+            "no system has {:?} in its name",
+            self.name
+        );
+        let mut failures = 0;
+        for (name, store) in systems {
+            let mut trial = Trial::prepare(&program, name, store)?;
+            if self.part.contains(&Part::Correct) {
+                trial.hunt_correct_system()?;
+            }
+            if self.part.contains(&Part::Pace) {
+                trial.compare_paces()?;
+            }
+            if let Some(store) = store
+                && self.part.contains(&Part::Found)
+            {
+                let red = trial.find()?;
+                trial.replay(&red)?;
+                let shrunk = trial.shrink(&red)?;
+                trial.rebuild(store, &shrunk)?;
+            }
+            failures += trial.failures;
+        }
+        Ok(failures == 0)
+    }
+}
+
+impl<'a> Trial<'a> {
+    /// Builds a copy of the store, or else writes a scenario for the target `name`.
+    fn prepare(program: &'a Path, name: &'a str, store: Option<&'a Store>) -> Result<Self> {
+        let folder_name = name.replace(|letter: char| !letter.is_alphanumeric(), "");
+        // Inside the repository, the virtual lab would take all of that for the project.
+        let folder = std::env::temp_dir()
+            .join("testimony-races")
+            .join(folder_name);
+        let _ = fs::remove_dir_all(&folder);
+        fs::create_dir_all(&folder)?;
+        let trial = Trial {
+            program,
+            name,
+            folder,
+            scenario: store.map_or("scenario.toml", |store| store.scenario),
+            failures: 0,
+        };
+        match store {
+            Some(store) => {
+                let example = format!("examples/races/{}/.", store.folder);
+                toolbox::stdout_of("cp", &["-R", &example, &trial.path("")])?;
+                trial.make()?;
+            }
+            None => fs::write(trial.path(trial.scenario), format!("target = '{name}'\n"))?,
+        }
+        Ok(trial)
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.folder.join(name).display().to_string()
+    }
+
+    fn make(&self) -> Result<()> {
+        toolbox::stdout_of("make", &["--silent", "-C", &self.path("")]).map(drop)
+    }
+
+    /// Runs a command of Testimony in the system's folder.
+    fn testimony(&self, words: &[&str]) -> Result<Ended> {
+        toolbox::say(&format!("{}: testimony {}", self.name, words.join(" ")));
+        let folder = self.path("");
+        let program = self.program.display().to_string();
+        let words = [&["-C", &folder, &program], words, &["--json"]].concat();
+        #[expect(clippy::disallowed_methods, reason = "the time is a result")]
+        let begun = Instant::now();
+        let (answer, processor_seconds) = toolbox::timed_output(Path::new("env"), &words, &[])?;
+        Ok(Ended {
+            code: answer.code,
+            json: serde_json::from_str(&answer.stdout).unwrap_or_default(),
+            seconds: begun.elapsed().as_secs_f64(),
+            processor_seconds,
+        })
+    }
+
+    fn note(&mut self, column: &str, cell: &str, holds: bool) -> Result<()> {
+        let remark = if holds { "" } else { " (WRONG)" };
+        toolbox::print(&format!("{}, {column}: {cell}{remark}", self.name));
+        self.failures += usize::from(!holds);
+        region::set_cell(FILE, self.name, column, cell)
+    }
+
+    /// Hunts the race three times, and returns the folder of a red run.
+    fn find(&mut self) -> Result<String> {
+        let mut times = Vec::new();
+        let mut reds = Vec::new();
+        for seed in FIRST_SEEDS {
+            let out = format!("hunt-{seed}");
+            let options = [
+                "--set",
+                "MISTAKE=1",
+                "--for",
+                "2m",
+                "--seed",
+                seed,
+                "--out",
+                &out,
+            ];
+            let hunt = self.testimony(&[&HUNT[..], &[self.scenario], &options].concat())?;
+            if hunt.code == Some(1) && hunt.seconds <= 120.0 {
+                times.push(format!("{:.0} s", hunt.seconds));
+                reds.push(format!("{out}/latest"));
+            } else {
+                times.push("missed".to_owned());
+            }
+        }
+        self.note(
+            "found after",
+            &times.join(", "),
+            reds.len() == FIRST_SEEDS.len(),
+        )?;
+        reds.into_iter()
+            .next()
+            .context("no hunt has found the race")
+    }
+
+    /// Replays a red run, in turn from its folder and from its pack.
+    fn replay(&mut self, red: &str) -> Result<()> {
+        self.testimony(&["pack", red, "--output", "red.tar.gz"])?;
+        let recorded = self.bytes_of(red)?;
+        let mut equal = 0;
+        for source in [red, "red.tar.gz"].into_iter().cycle().take(REPLAYS) {
+            let replay = self.testimony(&["replay", source, "--out", "replays"])?;
+            equal +=
+                usize::from(replay.code == Some(1) && self.bytes_of("replays/latest")? == recorded);
+        }
+        self.note(
+            "equal replays",
+            &format!("{equal} of {REPLAYS}"),
+            equal == REPLAYS,
+        )
+    }
+
+    /// A run's history, its holds, and its plan with the digest of all its system calls.
+    fn bytes_of(&self, run: &str) -> Result<Vec<Vec<u8>>> {
+        let read = |name| {
+            let path = self.path(&format!("{run}/{name}"));
+            fs::read(&path).context(path)
+        };
+        ["history.jsonl", "holds.jsonl", "plan.toml"]
+            .into_iter()
+            .map(read)
+            .collect()
+    }
+
+    fn breakpoints_of(&self, run: &str) -> Result<usize> {
+        let plan: Value =
+            toml::from_str(&fs::read_to_string(self.path(&format!("{run}/plan.toml")))?)?;
+        Ok(plan["virtual"]["breakpoints"]
+            .as_array()
+            .map_or(0, Vec::len))
+    }
+
+    /// Shrinks a red run, and returns the folder of the result.
+    fn shrink(&mut self, red: &str) -> Result<String> {
+        self.testimony(&["shrink", red, "--within", "2m", "--out", "shrunk"])?;
+        let shrunk = "shrunk/latest";
+        let before = self.breakpoints_of(red)?;
+        let after = self.breakpoints_of(shrunk)?;
+        self.note("breakpoints", &format!("{before} to {after}"), after == 1)?;
+        let holds = fs::read_to_string(self.path(&format!("{shrunk}/holds.jsonl")))?;
+        let holds = holds.lines().flat_map(serde_json::from_str::<Value>);
+        let frame = holds
+            .filter_map(|hold| Some(hold["frames"][0].as_str()?.to_owned()))
+            .next();
+        self.note(
+            "held in",
+            &format!("`{}`", frame.as_deref().unwrap_or("?")),
+            frame.is_some(),
+        )?;
+        Ok(shrunk.to_owned())
+    }
+
+    /// Measures the race's rate, and tests a rebuilt program with and without the mistake.
+    fn rebuild(&mut self, store: &Store, red: &str) -> Result<()> {
+        let confirmed = self.testimony(&["confirm", red])?;
+        let rate = &confirmed.json["rate"];
+        let cell = format!("{} of {}", rate["hits"], rate["runs"]);
+        self.note("rate", &cell, confirmed.code == Some(1))?;
+        let source = fs::read_to_string(self.path(store.source))?;
+        let [old, new] = store.unrelated_change;
+        ensure!(source.contains(old), "{} has no line {old:?}", store.source);
+        fs::write(self.path(store.source), source.replacen(old, new, 1))?;
+        self.make()?;
+        for (column, mistake, expected) in [
+            ("rebuilt", "MISTAKE=1", "not-fixed"),
+            ("mended", "MISTAKE=0", "fixed"),
+        ] {
+            let tested = self.testimony(&["confirm", red, "--fixed", "--set", mistake])?;
+            let result = tested.json["result"].as_str().unwrap_or("no result");
+            let cell = format!("{result} after {} runs", tested.json["made"]);
+            self.note(column, &cell, result == expected)?;
+        }
+        Ok(())
+    }
+
+    fn hunt_correct_system(&mut self) -> Result<()> {
+        let options = [
+            self.scenario,
+            "--for",
+            "10m",
+            "--seed",
+            "0",
+            "--out",
+            "correct",
+        ];
+        let hunt = self.testimony(&[&HUNT[..], &options].concat())?;
+        let outcome = hunt.json["outcome"].as_str().unwrap_or("no result");
+        let cell = format!("{outcome}, {} runs", hunt.json["runs"]);
+        self.note("ten minutes", &cell, hunt.code == Some(0))
+    }
+
+    /// Compares the processor time of the same seeds with breakpoints and without.
+    fn compare_paces(&mut self) -> Result<()> {
+        let scenario = fs::read_to_string(self.path(self.scenario))?;
+        fs::write(
+            self.path("without.toml"),
+            format!("virtual.breakpoints = []\n{scenario}"),
+        )?;
+        let seconds_of = |scenario, out| -> Result<f64> {
+            let options = [
+                scenario,
+                "--runs",
+                COMPARED_RUNS,
+                "--seed",
+                "0",
+                "--out",
+                out,
+            ];
+            let hunt = self.testimony(&[&HUNT[..], &options].concat())?;
+            ensure!(
+                hunt.code == Some(0),
+                "the hunt of {scenario} has not passed"
+            );
+            Ok(hunt.processor_seconds)
+        };
+        let pace = seconds_of("without.toml", "without")? / seconds_of(self.scenario, "with")?;
+        self.note("pace", &format!("{pace:.2}"), pace >= PACE_MIN)
+    }
+}

@@ -1,0 +1,2 @@
+node: node.go
+	go build -o node node.go
