@@ -15,6 +15,7 @@ use crate::systems::claim::ClaimArgs;
 use crate::systems::matrix::Matrix;
 
 mod measure;
+mod region;
 mod rules;
 mod soak;
 mod systems;

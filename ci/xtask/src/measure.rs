@@ -9,6 +9,5 @@ pub(crate) mod json_reference;
 pub(crate) mod known_bugs;
 pub(crate) mod races;
 pub(crate) mod readme;
-pub(crate) mod region;
 pub(crate) mod shrinking;
 pub(crate) mod speed;

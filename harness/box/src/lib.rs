@@ -2,7 +2,8 @@
 //!
 //! A supervisor stops the programs at their system calls (seccomp and ptrace) and lets one thread
 //! run at a time. It answers all that has to do with time, chance and the machine, decides every
-//! wait, and leaves the rest to the kernel. Between two calls it holds a thread only at a breakpoint.
+//! wait, and leaves the rest to the kernel. Between two calls it holds a thread only at a
+//! breakpoint.
 //!
 //! [`run`] carries an [`Order`] out and returns an [`Account`]. It starts a program that must call
 //! [`supervise`]. Programs in the box can use [`inside`]. [`run_to`] stops a run for a debugger.
@@ -37,8 +38,6 @@ mod processes;
 mod races;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod sandbox;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-mod scheduler;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod supervisor;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

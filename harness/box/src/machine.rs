@@ -5,6 +5,7 @@ pub(crate) mod descriptor;
 pub(crate) mod journal;
 mod life;
 pub(crate) mod mappings;
+pub(crate) mod scheduler;
 pub(crate) mod signals;
 pub(crate) mod stepping;
 pub(crate) mod thread;
@@ -21,11 +22,11 @@ use testimony_engine::plan::virtual_lab::Revision;
 
 use crate::clocks::{Clock, NEVER, START};
 use crate::kernel::tracee::{Stop, Tracee};
-use crate::scheduler::{Place, Scheduler};
 use crate::terms::Order;
 use call::{Call, Cause};
 use descriptor::Descriptor;
 use journal::Journal;
+use scheduler::{Place, Scheduler};
 use thread::{Process, Thread};
 
 /// A system call returns an error as a number from this to -1: the kernel's `-MAX_ERRNO`.

@@ -173,8 +173,8 @@ impl Network {
         let own = socket.local.map(|local| local.ip());
         let own = own.filter(|ip| !ip.is_unspecified());
         match own {
-            // A wildcard stands for the socket's own IPv4 address; see `ip_route_output_key_hash_rcu`
-            // and `tcp_v6_connect`.
+            // A wildcard stands for the socket's own IPv4 address; see
+            // `ip_route_output_key_hash_rcu` and `tcp_v6_connect`.
             Some(own @ IpAddr::V4(_)) if asked.ip() == Ipv4Addr::UNSPECIFIED => asked.set_ip(own),
             Some(IpAddr::V4(_)) if asked.ip().is_unspecified() => {
                 asked.set_ip(Ipv4Addr::LOCALHOST.into());

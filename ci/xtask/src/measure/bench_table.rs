@@ -4,7 +4,7 @@ use std::fs;
 
 use anyhow::{Context, Result, ensure};
 
-use super::region;
+use crate::region;
 use crate::toolbox;
 
 const PAGE: &str = "checker/docs/benchmarks.md";

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-use super::region;
+use crate::region;
 use crate::toolbox;
 
 const FILE: &str = "targets/consensus/docs/costs.md";

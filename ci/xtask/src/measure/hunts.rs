@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use super::campaigns::{targets, text};
 use super::known_bugs::KnownBugs;
-use super::region;
+use crate::region;
 use crate::toolbox;
 
 const FILE: &str = "targets/consensus/docs/bugs.md";

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail, ensure};
 use syn::punctuated::Punctuated;
 use syn::{Attribute, Expr, Field, GenericArgument, Item, Lit, Meta, PathArguments, Token, Type};
 
-use super::region;
+use crate::region;
 use crate::toolbox;
 
 const PAGE: &str = "docs/appendix/json.md";

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum};
 use serde_json::Value;
 
-use super::region;
+use crate::region;
 use crate::toolbox;
 
 const FILE: &str = "harness/docs/virtual-results.md";
@@ -75,7 +75,7 @@ const STORES: [Store; 4] = [
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Part {
+enum RaceClaim {
     /// Each race is found, replayed, shrunk, and not called fixed after a rebuild
     Found,
     /// No correct system is accused
@@ -89,14 +89,14 @@ enum Part {
 pub(crate) struct Races {
     /// Only these parts.
     #[arg(long, value_delimiter = ',', default_values = ["found", "correct", "pace"])]
-    part: Vec<Part>,
+    part: Vec<RaceClaim>,
     /// Only the systems that have this text in their name.
     #[arg(default_value = "")]
     name: String,
 }
 
 /// A system in a folder of its own, and the claims about it that have failed.
-struct Trial<'a> {
+struct RaceTrial<'a> {
     program: &'a Path,
     name: &'a str,
     folder: PathBuf,
@@ -105,7 +105,7 @@ struct Trial<'a> {
 }
 
 /// The exit code, the JSON and the times of a command.
-struct Ended {
+struct TimedAnswer {
     code: Option<i32>,
     json: Value,
     seconds: f64,
@@ -126,15 +126,15 @@ impl Races {
         );
         let mut failures = 0;
         for (name, store) in systems {
-            let mut trial = Trial::prepare(&program, name, store)?;
-            if self.part.contains(&Part::Correct) {
+            let mut trial = RaceTrial::prepare(&program, name, store)?;
+            if self.part.contains(&RaceClaim::Correct) {
                 trial.hunt_correct_system()?;
             }
-            if self.part.contains(&Part::Pace) {
+            if self.part.contains(&RaceClaim::Pace) {
                 trial.compare_paces()?;
             }
             if let Some(store) = store
-                && self.part.contains(&Part::Found)
+                && self.part.contains(&RaceClaim::Found)
             {
                 let red = trial.find()?;
                 trial.replay(&red)?;
@@ -147,7 +147,7 @@ impl Races {
     }
 }
 
-impl<'a> Trial<'a> {
+impl<'a> RaceTrial<'a> {
     /// Builds a copy of the store, or else writes a scenario for the target `name`.
     fn prepare(program: &'a Path, name: &'a str, store: Option<&'a Store>) -> Result<Self> {
         let folder_name = name.replace(|letter: char| !letter.is_alphanumeric(), "");
@@ -157,7 +157,7 @@ impl<'a> Trial<'a> {
             .join(folder_name);
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder)?;
-        let trial = Trial {
+        let trial = RaceTrial {
             program,
             name,
             folder,
@@ -184,7 +184,7 @@ impl<'a> Trial<'a> {
     }
 
     /// Runs a command of Testimony in the system's folder.
-    fn testimony(&self, words: &[&str]) -> Result<Ended> {
+    fn testimony(&self, words: &[&str]) -> Result<TimedAnswer> {
         toolbox::say(&format!("{}: testimony {}", self.name, words.join(" ")));
         let folder = self.path("");
         let program = self.program.display().to_string();
@@ -192,7 +192,7 @@ impl<'a> Trial<'a> {
         #[expect(clippy::disallowed_methods, reason = "the time is a result")]
         let begun = Instant::now();
         let (answer, processor_seconds) = toolbox::timed_output(Path::new("env"), &words, &[])?;
-        Ok(Ended {
+        Ok(TimedAnswer {
             code: answer.code,
             json: serde_json::from_str(&answer.stdout).unwrap_or_default(),
             seconds: begun.elapsed().as_secs_f64(),

@@ -5,7 +5,7 @@ use std::fs;
 
 use anyhow::{Context, Result, ensure};
 
-use super::region;
+use crate::region;
 use crate::toolbox;
 
 /// The arguments of the example run. It is simulated, so its output is the same on every machine.

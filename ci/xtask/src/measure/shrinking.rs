@@ -9,7 +9,7 @@ use clap::Args;
 use serde_json::Value;
 
 use super::campaigns::{targets, text};
-use super::region;
+use crate::region;
 use crate::toolbox;
 
 const FILE: &str = "targets/consensus/docs/bugs.md";

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 
-use super::region;
+use crate::region;
 use crate::toolbox;
 use clients::Generated;
 

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use super::matrix::outcome;
 use super::recording::Recording;
 use super::runner::Runner;
-use crate::measure::region;
+use crate::region;
 use crate::toolbox;
 
 const FILE: &str = "harness/docs/virtual-results.md";

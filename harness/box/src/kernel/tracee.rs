@@ -47,7 +47,7 @@ pub(crate) enum Stop {
 pub(crate) enum Trap {
     /// The thread has executed a single step.
     Step,
-    /// The thread is about to execute the instruction at this address, which a debug register names.
+    /// The thread is about to execute the instruction at this address of a debug register.
     Breakpoint(u64),
     /// The program has raised the signal itself.
     OfTheProgram,

@@ -14,7 +14,7 @@ use super::mappings::Mappings;
 use crate::clocks::NEVER;
 use crate::clocks::day::Day;
 use crate::kernel::tracee::Tracee;
-use crate::scheduler::Place;
+use crate::machine::scheduler::Place;
 use crate::terms::requests::{Host, Interception};
 
 /// How much of a command line a message shows.

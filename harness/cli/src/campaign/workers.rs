@@ -206,7 +206,7 @@ impl<'a> Workers<'a> {
         command.arg(folder.path()).envs(secrets.values());
         command.stderr(File::create(folder.path().join(STDERR))?);
         let mut warnings = Warnings::in_file(folder.path().join(STDERR));
-        let _watch = activity::Watch::on(&folder.path().join(ACTIVITY));
+        let _watch = activity::WatchedFile::on(&folder.path().join(ACTIVITY));
         let status = wait_for(command.spawn()?, stop_request, &mut || {
             self.tell(&mut warnings);
         })?;

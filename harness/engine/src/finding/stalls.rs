@@ -151,7 +151,8 @@ pub(super) struct Progress {
     pub(super) majority: Vec<NodeName>,
     wait: Wait,
     /// When the last message that a healed fault has delayed can arrive, or else when the wait
-    /// began. Such a message may renew the lease of a deposed leader, so the limit counts from here.
+    /// began. Such a message may renew the lease of a deposed leader, so the limit counts from
+    /// here.
     undisturbed_from: Nanos,
     attempts: u64,
     /// When the latest failed update was invoked.

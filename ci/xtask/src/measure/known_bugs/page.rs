@@ -7,7 +7,7 @@ use anyhow::Result;
 use super::results::Results;
 use super::score::{NEWEST_LIMIT, Score, Sighting};
 use super::table::{Bug, System};
-use crate::measure::region;
+use crate::region;
 
 const FILE: &str = "targets/known-bugs/docs/known-bugs.md";
 

@@ -1,5 +1,5 @@
-//! Lists the listeners in `/proc/net/tcp`, where scripts look with `ss` or `netstat` to learn that a
-//! server is up; see proc_net_tcp in the kernel's documentation.
+//! Lists the listeners in `/proc/net/tcp`, where scripts look with `ss` or `netstat` to learn that
+//! a server is up; see proc_net_tcp in the kernel's documentation.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;

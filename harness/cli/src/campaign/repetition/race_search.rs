@@ -32,8 +32,8 @@ struct Progress {
 }
 
 impl RaceSearch {
-    /// Makes the run with this number. If its plan has breakpoints, it gets others, and a sample may
-    /// be taken first. A sample that does not pass takes the place of the run.
+    /// Makes the run with this number. If its plan has breakpoints, it gets others, and a sample
+    /// may be taken first. A sample that does not pass takes the place of the run.
     pub(super) fn perform(
         &self,
         plan: RunSpec,

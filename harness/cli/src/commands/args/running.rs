@@ -261,7 +261,8 @@ pub(crate) struct ReplayArguments {
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, conflicts_with = "until_violation")]
     pub(crate) interleavings: Option<std::ops::Range<u64>>,
     /// Stop a virtual or simulated run to look inside: at `finding`, `hold`, a time such as 1.5s,
-    /// op:N or injection:N as the report numbers them, or the first line with log:TEXT or NODE:TEXT.
+    /// op:N or injection:N as the report numbers them, or the first line with log:TEXT or
+    /// NODE:TEXT.
     #[arg(long, value_name = "WHEN")]
     #[arg(conflicts_with_all = ["until_violation", "interleavings", "require_recovery", "open", "json"])]
     pub(crate) stop_at: Option<When>,

@@ -20,7 +20,8 @@ use crate::shell::failure::Failure;
 /// How many runs a regression gets if its failure rate is unknown. It is also the maximum in real
 /// time.
 const FEW_RUNS: u64 = 5;
-/// How often a plan with breakpoints is repeated without a rate. About one run in 15 finds its race.
+/// How often a plan with breakpoints is repeated without a rate. About one run in 15 finds its
+/// race.
 const RACE_RUNS: u64 = 60;
 /// The most runs that a regression gets in virtual time.
 const RUNS_MAX: u64 = 200;

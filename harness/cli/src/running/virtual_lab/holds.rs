@@ -78,13 +78,13 @@ impl VirtualRun {
 }
 
 /// A frame of gdb's backtrace, such as `#1  put (key=..., value=...) at src/store.c:40`.
-struct Frame<'a> {
+struct StackFrame<'a> {
     function: &'a str,
     /// The file and the line.
     source: Option<&'a str>,
 }
 
-impl<'a> Frame<'a> {
+impl<'a> StackFrame<'a> {
     /// `None` for a frame without a symbol.
     fn parse(line: &'a str) -> Option<Self> {
         let (_, rest) = line.split_once(' ')?;
@@ -92,7 +92,7 @@ impl<'a> Frame<'a> {
         // Rust's names end in the types of their generic arguments.
         let (function, _) = function.split_once('<').unwrap_or((function, ""));
         let source = rest.rsplit_once(") at ").map(|(_, source)| source);
-        (function != "??").then_some(Frame { function, source })
+        (function != "??").then_some(StackFrame { function, source })
     }
 
     fn is_of_a_runtime(&self) -> bool {
@@ -113,14 +113,14 @@ impl<'a> Frame<'a> {
 
 /// The innermost frames of the user's own code, or else the innermost of all.
 fn own_frames(backtrace: &[String]) -> Vec<String> {
-    let mut frames = Vec::from_iter(backtrace.iter().filter_map(|line| Frame::parse(line)));
-    if !frames.iter().all(Frame::is_of_a_runtime) {
+    let mut frames = Vec::from_iter(backtrace.iter().filter_map(|line| StackFrame::parse(line)));
+    if !frames.iter().all(StackFrame::is_of_a_runtime) {
         frames.retain(|frame| !frame.is_of_a_runtime());
     }
     frames
         .iter()
         .take(FRAMES_MAX)
-        .map(Frame::in_words)
+        .map(StackFrame::in_words)
         .collect()
 }
 

@@ -29,8 +29,8 @@ impl Runtime {
         }
     }
 
-    /// The command that prints the stacks of the runtime's own code, without the options that attach
-    /// it.
+    /// The command that prints the stacks of the runtime's own code, without the options that
+    /// attach it.
     pub(crate) fn stack_command(self, thread: i32) -> Option<String> {
         match self {
             Runtime::Native => None,

@@ -38,9 +38,12 @@ impl CostMeter {
 
     /// Prints the cost of the only run that was made since the start.
     pub(super) fn tell(&self, setup: &HuntSetup<'_>, run: &RunResult) {
-        let Some(plan) = run.plan.as_ref().filter(|_| run.has_answered()) else {
+        let Some(plan) = &run.plan else {
             return;
         };
+        if !run.has_answered() {
+            return;
+        }
         let planned = (plan.warm_up + plan.time).as_secs_f64();
         let taken = self.watch.seconds();
         let mut line = format!("a run with {planned:.0} s of calls took {taken:.1} s");

@@ -106,7 +106,9 @@ impl Hunted {
         let Some(run) = self.make_first_run(setup, runs, &draft, FirstRun::Sample)? else {
             return Ok(());
         };
-        if let Some(sample) = run.sample.as_ref().filter(|_| run.has_answered()) {
+        if let Some(sample) = &run.sample
+            && run.has_answered()
+        {
             let facts = RaceFacts {
                 instructions: sample.candidates.len() as u64,
                 has_generated_code: sample.has_generated_code,

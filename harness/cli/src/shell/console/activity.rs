@@ -53,16 +53,16 @@ pub(crate) fn note(phase: Phase, elapsed: Duration) {
 }
 
 /// Makes [`of_oldest_run`] read a worker's file, until this is dropped.
-pub(crate) struct Watch(PathBuf);
+pub(crate) struct WatchedFile(PathBuf);
 
-impl Watch {
+impl WatchedFile {
     pub(crate) fn on(file: &Path) -> Self {
         activities().watched.push(file.to_owned());
-        Watch(file.to_owned())
+        WatchedFile(file.to_owned())
     }
 }
 
-impl Drop for Watch {
+impl Drop for WatchedFile {
     fn drop(&mut self) {
         activities().watched.retain(|file| *file != self.0);
     }

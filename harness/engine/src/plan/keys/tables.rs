@@ -323,7 +323,7 @@ pub(super) const VIRTUAL: &[KeyRow] = keys! {
     "virtual.lean" = "false", default "true, unless the file has a `version`" {}
     /// which [answers](../appendix/virtual-rules.md#differences-from-linux) system calls get
     "virtual.revision" = "2", default "2, or 1 if the file has a `version`" {}
-    /// the instructions at which [threads are held](../reproduce/virtual.md#races-between-two-instructions);
+    /// the instructions at which [threads are held](../appendix/virtual-rules.md#breakpoints);
     /// `[]` keeps a hunt from drawing any
     "virtual.breakpoints" = r#"["/box/work/server+0x1a2b"]"#, default "none" {}
     /// which hit of a breakpoint holds its thread, counted from 1 on each node; `shrink` sets it
