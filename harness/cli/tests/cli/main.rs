@@ -38,6 +38,7 @@ mod manual;
 mod model_program;
 mod namespaces;
 mod own;
+mod pace;
 mod pipelines;
 mod power;
 mod program;

@@ -47,6 +47,7 @@ impl Hunt {
         run.draft.nemesis = Some(NemesisDraft::only([]));
         run.draft.injections = None;
         run.keys.updates_until = None;
+        self.fit_to_pace(&mut run.draft);
         Some(run.into())
     }
 
@@ -60,6 +61,7 @@ impl Hunt {
         let mut run = self.deposing_runs(seed).into_iter().next()?;
         run.draft.workload.get_or_insert_default().name = Some(WorkloadKind::Txn);
         run.draft.rate = self.scenario.draft.rate;
+        self.fit_to_pace(&mut run.draft);
         Some(run.into())
     }
 
@@ -69,6 +71,7 @@ impl Hunt {
         let mut runs = failover::runs(&scenario, &self.usual, &self.bounds, &faults);
         for run in &mut runs {
             self.keep_simulated_gaps(run);
+            self.fit_to_pace(&mut run.draft);
         }
         runs
     }

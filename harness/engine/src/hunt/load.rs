@@ -1,6 +1,7 @@
 //! Draws what the clients of one seed do: how many there are, how fast, and which operations.
 
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use testimony_history::{Function, Model};
 
@@ -8,6 +9,7 @@ use super::recipe::{CallMix, RunRecipe};
 use crate::chance::Chance;
 use crate::plan::draft::{Draft, WorkloadDraft};
 use crate::plan::{RunSpec, Scenario, TargetInfo};
+use crate::recording::summary::RunSummary;
 use crate::workload::{Mix, WorkloadKind, WorkloadParams};
 
 /// Fewer operations in a second would leave a run with too few to mean anything.
@@ -27,6 +29,27 @@ const READ_PERCENTS: &[u64] = &[30, 60, 80];
 /// The `txn` workload shows more anomalies than the other transactional ones, which weigh 1.
 const TXN_WEIGHT: usize = 3;
 
+/// A system is slow if it completes fewer operations than this in a second. Faults may take three
+/// quarters of a run's time, and ten operations a second suffice for any run.
+const SLOW_BELOW: u64 = 40;
+/// A run of a slow system lasts until its pace allows for this many operations.
+const SLOW_OPERATIONS: u32 = 100;
+
+/// The rate that suits a slow system, judged by its run without faults. `None` if the system has
+/// kept up with half of that run's rate, is not slow, or has completed nothing.
+///
+/// That rate is three quarters of what the system has completed, so that it can work off a queue
+/// after a fault. It is rounded down to a power of two, so that most hunts make the same runs.
+pub fn pace_in(summary: &RunSummary) -> Option<u32> {
+    let completed = summary.completed();
+    let completed = completed.saturating_sub(summary.final_reads.completed);
+    let millis = u64::try_from(summary.worked.as_millis()).ok()?;
+    let pace = completed.saturating_mul(1_000).checked_div(millis)?;
+    let is_behind = completed < summary.operations_planned / 2;
+    let is_slow = completed > 0 && is_behind && pace < SLOW_BELOW;
+    is_slow.then(|| 1 << (pace * 3 / 4).max(1).ilog2())
+}
+
 /// The parts of a scenario's load that a hunt may vary.
 #[derive(Clone, Debug)]
 pub(super) struct Load {
@@ -41,6 +64,8 @@ pub(super) struct Load {
     may_watch: bool,
     /// Whether the conductor draws the calls, so that a trigger can wait for updates.
     pub(super) is_drawn: bool,
+    /// The highest rate of any run, if the system is slow.
+    pub(super) pace: Option<u32>,
 }
 
 impl Load {
@@ -64,6 +89,7 @@ impl Load {
         Load {
             usual: usual.workload.clone(),
             usual_rate: usual.rate,
+            pace: None,
             is_drawn: draft.script.is_none() && usual.workload_program().is_none(),
             has_fixed_clients: profile.clients.is_some() || draft.script.is_some(),
             has_fixed_keys: named.keys.or(profile.workload.keys).is_some(),
@@ -72,6 +98,12 @@ impl Load {
             // promise has no variants that a scenario must choose from.
             may_watch: usual.workload.name == WorkloadKind::Watch || is_taken(&WorkloadKind::Watch),
         }
+    }
+
+    /// The least time of a run, so that a slow system completes enough.
+    pub(super) fn time_needed(&self) -> Duration {
+        let seconds = self.pace.map_or(0, |pace| SLOW_OPERATIONS.div_ceil(pace));
+        Duration::from_secs(seconds.into())
     }
 
     /// Keeps the hunt from drawing workloads of this model in place of the usual one.
@@ -105,13 +137,13 @@ impl Load {
                 draft.workload.get_or_insert_default().name = Some(WorkloadKind::Watch);
             }
             _ => {
-                self.draw_pace(draft, recipe.is_dense, chance);
+                self.draw_rate_and_clients(draft, recipe.is_dense, chance);
                 self.draw_workload(draft.workload.get_or_insert_default(), recipe, chance);
             }
         }
     }
 
-    fn draw_pace(&self, draft: &mut Draft, is_dense: bool, chance: &mut Chance) {
+    fn draw_rate_and_clients(&self, draft: &mut Draft, is_dense: bool, chance: &mut Chance) {
         let seconds = draft
             .time
             .and_then(|time| u32::try_from(time.as_secs()).ok());

@@ -38,6 +38,7 @@ use run::Run;
 pub use crate::recording::log_kinds::LogKinds;
 pub use crate::recording::served::Served;
 pub use failover::failover_in;
+pub use load::pace_in;
 pub use settings::Promises;
 pub use style::Style;
 
@@ -173,6 +174,20 @@ impl Hunt {
         self.keys.failover = Some(failover);
     }
 
+    /// The most operations in a second that a run asks of a slow system. `None` if the system is
+    /// not known to be slow.
+    pub fn pace(&self) -> Option<u32> {
+        self.load.pace
+    }
+
+    /// Sizes all later runs for a slow system, whose pace a [first run](pace_in) has shown. A
+    /// scenario that sets its rate or makes its own calls keeps them.
+    pub fn set_pace(&mut self, pace: u32) {
+        if self.load.is_drawn && self.scenario.draft.rate.is_none() {
+            self.load.pace = Some(pace.max(1));
+        }
+    }
+
     /// The findings that the scenario knows already, and asks to look past.
     pub fn known_findings(&self) -> &[KnownFinding] {
         &self.keys.known
@@ -199,8 +214,7 @@ impl Hunt {
             let kinds = BTreeSet::from_iter(listed.iter().map(|injection| injection.kind));
             return Vec::from_iter(kinds);
         }
-        self.repertoire
-            .kinds(self.sizes().into_iter().max().unwrap_or(1))
+        self.repertoire.kinds(self.largest_size())
     }
 
     /// A rough classification of the run that the seed gives.
@@ -231,6 +245,20 @@ impl Hunt {
                 self.usual.nodes,
             ],
             ref declared => declared.to_vec(),
+        }
+    }
+
+    fn largest_size(&self) -> u32 {
+        self.sizes().into_iter().max().unwrap_or(1)
+    }
+
+    /// Lowers the rate of a run to the pace of a slow system, and lengthens the run to match.
+    fn fit_to_pace(&self, draft: &mut Draft) {
+        let Some(pace) = self.load.pace else { return };
+        draft.rate = Some(draft.rate.unwrap_or(self.usual.rate).min(pace));
+        if self.scenario.draft.time.is_none() {
+            let time = draft.time.unwrap_or(self.usual.time);
+            draft.time = Some(time.max(self.load.time_needed()));
         }
     }
 

@@ -115,8 +115,21 @@ impl RunRecipe {
         let mut nearest = self.moment.nearest_first().iter().copied();
         let moment = nearest.find(|moment| row.strikes.contains(moment) && is_possible(*moment));
         self.moment = moment.unwrap_or(StrikeAt::Never);
-        self.calls = row.calls.unwrap_or(self.calls);
+        if !row.calls.contains(&self.calls) {
+            self.calls = row.calls[0];
+        }
     }
+}
+
+impl CallMix {
+    pub(super) const ALL: &[CallMix] = &[
+        CallMix::Appends,
+        CallMix::Mixed,
+        CallMix::Transactions,
+        CallMix::Watches,
+        CallMix::Other,
+        CallMix::Usual,
+    ];
 }
 
 impl StrikeAt {

@@ -15,6 +15,7 @@ use crate::units::span::SpanRange;
 const SHORT_WARM_UP: Duration = Duration::from_secs(1);
 
 /// The inputs for drawing the parts of one run.
+#[derive(Clone, Copy)]
 pub(super) struct Run<'a> {
     pub(super) hunt: &'a Hunt,
     pub(super) seed: u64,
@@ -30,7 +31,9 @@ impl<'a> Run<'a> {
     pub(super) fn new(hunt: &'a Hunt, seed: u64) -> Self {
         let recipe = RunRecipe::dealt(hunt.dealer(seed));
         let drawn_time = recipe.length.time(hunt.failover());
-        let drawn_time = drawn_time.max(hunt.bounds.time_needed());
+        let drawn_time = drawn_time
+            .max(hunt.bounds.time_needed())
+            .max(hunt.load.time_needed());
         let sizes = recipe.opening.row().sizes;
         let mut run = Run {
             hunt,
@@ -39,8 +42,10 @@ impl<'a> Run<'a> {
             nodes: nodes(hunt, sizes, &mut Chance::new(seed, "hunt nodes")),
             time: hunt.scenario.draft.time.unwrap_or(drawn_time),
         };
+        let opening = run.fitting_opening();
+        run = run.sized_for(opening);
         let mut fitted = RunRecipe {
-            opening: run.fitting_opening(),
+            opening,
             calls: hunt.load.nearest(recipe.calls),
             ..recipe
         };
@@ -63,14 +68,23 @@ impl<'a> Run<'a> {
         };
         for &other in OPENINGS {
             if let Some(takeover) = &other.row().takes_over
-                && takeover.from == opening
+                && takeover.from.contains(&opening)
                 && (takeover.is_wanted)(self)
-                && (other.row().fits)(self)
+                && (other.row().fits)(&self.sized_for(other))
             {
                 return other;
             }
         }
         opening
+    }
+
+    /// This run on the largest cluster, if the opening needs that one.
+    fn sized_for(&self, opening: Opening) -> Self {
+        let mut run = *self;
+        if opening.row().sizes == Sizes::Largest {
+            run.nodes = self.hunt.largest_size();
+        }
+        run
     }
 
     /// Whether the run gets a schedule of faults in place of its triggers. A planned fault ends the
@@ -123,6 +137,7 @@ impl<'a> Run<'a> {
             self.hunt.load.draw(draft, self.recipe, chance);
         }
         (row.draw)(self, &mut scenario);
+        self.hunt.fit_to_pace(&mut scenario.draft);
         self.fit_schedule(&mut scenario)?;
         if row.is_varied {
             self.draw_settings(&mut scenario);
@@ -175,7 +190,7 @@ impl<'a> Run<'a> {
 
 fn nodes(hunt: &Hunt, wanted: Sizes, chance: &mut Chance) -> u32 {
     let mut sizes = hunt.sizes();
-    let largest = sizes.iter().copied().max().unwrap_or(1);
+    let largest = hunt.largest_size();
     match wanted {
         Sizes::Largest => return largest,
         Sizes::WithMajority => {

@@ -9,7 +9,7 @@ use testimony_engine::hunt::{Hunt, Promises, Style};
 use testimony_engine::plan::Choices;
 use testimony_engine::trigger::{EventPattern, Strike, Trigger};
 use testimony_engine::{Draft, FaultKind, Plan, RunSpec, WorkloadKind};
-use testimony_history::Function;
+use testimony_history::{Function, Model};
 
 use crate::fixture::target;
 use crate::lab::{self, Options, Real};
@@ -66,7 +66,7 @@ fn stages_use_only_the_faults_that_the_scenario_allows() {
 #[test]
 fn every_stage_takes_place_and_a_quiet_end_has_only_reads() {
     let mut quiet = 0;
-    for plan in plans("rate = 20\nrequire_progress = '5s'", Style::Staged, 48) {
+    for plan in plans("rate = 20\nrequire_progress = '5s'", Style::Staged, 60) {
         assert_eq!(Plan::from_toml(&plan.to_toml()).unwrap(), plan);
         let real = Some(Real::default());
         let usual = lab::options(plan.seed);
@@ -221,6 +221,63 @@ fn a_round_begins_with_short_runs_that_have_every_kind_of_fault_and_none() {
     assert!(first.iter().any(|plan| plan.fault_kinds().next().is_none()));
     assert!(first.iter().all(|plan| plan.time.as_secs() < 10));
     assert!((20..Hunt::ROUND).any(|seed| plan(&hunt, seed).time.as_secs() >= 30));
+}
+
+/// How many seeds from `first` on it takes until a plan has listed each pair of a workload and a
+/// kind of fault.
+fn seeds_until_all_pairs(hunt: &Hunt, first: u64) -> Option<u64> {
+    let mut missing = BTreeSet::new();
+    for workload in hunt.workloads() {
+        let kinds = hunt.fault_kinds().into_iter();
+        missing.extend(kinds.map(|kind| (workload.to_string(), kind)));
+    }
+    (1..=2_000).find(|count| {
+        let plan = plan(hunt, first + count - 1);
+        for injection in &plan.injections {
+            missing.remove(&(plan.workload.name.to_string(), injection.kind));
+        }
+        missing.is_empty()
+    })
+}
+
+#[test]
+fn each_workload_soon_meets_each_kind_of_fault() {
+    for (scenario, seeds_for_five_workloads) in
+        [("", 40), ("time = '8s'", 120), ("lab = 'sim'", 100)]
+    {
+        let mut target = target();
+        target.labs.push("sim".into());
+        target.models.extend([Model::Txn, Model::Watch]);
+        let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
+        let others = hunt.workloads().len() as u64 - 1;
+        assert!(others >= 5);
+        let seeds = seeds_until_all_pairs(&hunt, 7 * Hunt::ROUND);
+        let most = others.div_ceil(5) * seeds_for_five_workloads;
+        assert!(
+            seeds.is_some_and(|seeds| seeds <= most),
+            "{scenario}: {seeds:?}"
+        );
+    }
+}
+
+#[test]
+fn the_runs_of_a_slow_system_have_its_pace_unless_the_scenario_sets_a_rate() {
+    let mut slow = hunt("");
+    slow.set_pace(4);
+    let first = slow.first_runs(0).into_iter().chain(slow.control_run(0));
+    for draft in first.chain((0..Hunt::ROUND).map(|seed| slow.draft(seed).unwrap())) {
+        let plan = RunSpec::of(&Plan::resolve(draft, slow.target()).unwrap());
+        assert!(plan.rate <= 4 && plan.time.as_secs() >= 25, "{}", plan.seed);
+        assert!(
+            plan.keys()
+                .triggers
+                .iter()
+                .all(|trigger| trigger.until.is_none())
+        );
+    }
+    let mut fixed = hunt("rate = 50");
+    fixed.set_pace(4);
+    assert_eq!(plan(&fixed, 0).rate, 50);
 }
 
 #[test]

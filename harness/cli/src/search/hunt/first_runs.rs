@@ -1,9 +1,10 @@
-//! Makes the runs that come before the seeds: one without faults, those that measure the failover,
-//! and one in real time if the hunt is in virtual time.
+//! Makes the runs that come before the seeds: one without faults, which measures the pace, those
+//! that measure the failover, and one in real time if the hunt is in virtual time.
 
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use testimony_engine::hunt::pace_in;
 use testimony_engine::{Draft, span};
 use testimony_report::RunOutcome;
 
@@ -26,9 +27,7 @@ impl Hunted {
         setup: &mut HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
     ) -> Result<(), Failure> {
-        if let Some(draft) = setup.hunt.first_run_without_faults(FIRST_RUNS_SEED)
-            && let Some(run) = self.make_first_run(setup, runs, &draft, FirstRun::WithoutFaults)?
-        {
+        if let Some(run) = self.measure_pace(setup, runs)? {
             runs.control.get_or_init(|| run.proofs.clone());
             self.count(setup, run);
         }
@@ -37,6 +36,39 @@ impl Hunted {
             self.try_real_time(setup, runs)?;
         }
         Ok(())
+    }
+
+    /// Makes the run without faults. If the system is too slow for it to test enough, a second run
+    /// at the system's pace takes its place.
+    fn measure_pace(
+        &self,
+        setup: &mut HuntSetup<'_>,
+        runs: &HuntRuns<'_, '_>,
+    ) -> Result<Option<RunResult>, Failure> {
+        let make =
+            |setup: &HuntSetup<'_>| match setup.hunt.first_run_without_faults(FIRST_RUNS_SEED) {
+                Some(draft) => self.make_first_run(setup, runs, &draft, FirstRun::WithoutFaults),
+                None => Ok(None),
+            };
+        let Some(run) = make(setup)? else {
+            return Ok(None);
+        };
+        let has_ended = !run.is_interrupted && !run.is_unfinished;
+        if has_ended && let Some(pace) = pace_in(&run.summary) {
+            setup.hunt.set_pace(pace);
+        }
+        let Some(pace) = setup.hunt.pace() else {
+            return Ok(Some(run));
+        };
+        console::tell(&format!(
+            "the system is slow, so the hunt lowers its rate to {pace} and makes longer runs; set \
+             `rate` to choose another"
+        ));
+        let is_thin = run.outcome == RunOutcome::Broken && run.proofs.open.is_none();
+        if is_thin && let Some(paced) = make(setup)? {
+            return Ok(Some(paced));
+        }
+        Ok(Some(run))
     }
 
     fn measure_failover(
@@ -96,7 +128,7 @@ impl Hunted {
         if self.is_decided(setup.options) {
             return Ok(());
         }
-        for lab in runs.real_time.all(setup.hunt.failover()) {
+        for lab in runs.real_time.all(&setup.hunt) {
             let Some(draft) = lab.setup.hunt.control_run(FIRST_RUNS_SEED) else {
                 continue;
             };
@@ -130,6 +162,9 @@ impl Hunted {
             return Ok(None);
         }
         let what = match name {
+            FirstRun::WithoutFaults if setup.hunt.pace().is_some() => {
+                "trying that rate without faults".to_owned()
+            }
             FirstRun::WithoutFaults => "trying the full rate without faults".to_owned(),
             FirstRun::RealTime => format!("trying real time, in the {} lab", setup.lab),
             FirstRun::Failover | FirstRun::LongFailover => {

@@ -2,7 +2,8 @@
 //! its sandbox cannot, and repeat runs in which the box differed from Linux.
 
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::Duration;
+
+use testimony_engine::hunt::Hunt;
 
 use super::setup::HuntSetup;
 use crate::judge::judged_run::proofs::Proofs;
@@ -35,10 +36,13 @@ impl<'a, 'b> RealTimeLabs<'a, 'b> {
         }
     }
 
-    /// The labs, with their faults timed for this failover.
-    pub(super) fn all(&self, failover: Duration) -> &[RealTimeLab<'a>] {
+    /// The labs, with their runs sized by the failover and the pace that this hunt has measured.
+    pub(super) fn all(&self, measured: &Hunt) -> &[RealTimeLab<'a>] {
         let lab = |mut setup: HuntSetup<'a>| {
-            setup.hunt.set_failover(failover);
+            setup.hunt.set_failover(measured.failover());
+            if let Some(pace) = measured.pace() {
+                setup.hunt.set_pace(pace);
+            }
             RealTimeLab {
                 setup,
                 control: OnceLock::new(),

@@ -74,7 +74,7 @@ impl HuntRuns<'_, '_> {
             let plan = first.plan.clone().map(|plan| plan_of_repeat(plan, repeat));
             return plan.map(|plan| self.run(setup, first.id, plan)).transpose();
         }
-        let labs = self.real_time.all(setup.hunt.failover());
+        let labs = self.real_time.all(&setup.hunt);
         let same_plan = |lab: &RealTimeLab<'_>| {
             let mut draft = draft.clone();
             draft.lab = Some(lab.setup.lab.name().to_owned());

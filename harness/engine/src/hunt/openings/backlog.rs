@@ -32,11 +32,12 @@ const AT_DISK_CALLS: DiskCallPercents = DiskCallPercents {
     renames: 15,
 };
 
-/// A backlog has its own time and rate, so a scenario that sets those has to ask for one.
+/// A backlog has its own time and rate, so a scenario that sets those has to ask for one. So does
+/// that of a slow system.
 pub(super) fn fits(run: &Run<'_>) -> bool {
     let hunt = run.hunt;
     let draft = &hunt.scenario.draft;
-    let is_open = draft.time.is_none() && draft.rate.is_none();
+    let is_open = draft.time.is_none() && draft.rate.is_none() && hunt.pace().is_none();
     let is_wanted = hunt.keys.backlog.map_or(is_open, |updates| updates > 0);
     is_wanted && hunt.may_add_triggers() && hunt.load.is_drawn && strike(run).is_some()
 }

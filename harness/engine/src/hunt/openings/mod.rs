@@ -5,6 +5,7 @@
 mod backlog;
 mod cut;
 mod nothing;
+mod pairs;
 mod planned;
 mod request;
 mod stages;

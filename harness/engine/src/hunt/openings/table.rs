@@ -2,7 +2,7 @@
 //!
 //! Seeds depend on the order of the rows, and on their cards.
 
-use super::{backlog, cut, nothing, planned, request, stages, tour, usual};
+use super::{backlog, cut, nothing, pairs, planned, request, stages, tour, usual};
 use crate::hunt::deck::Cards;
 use crate::hunt::recipe::{CallMix, StrikeAt};
 use crate::hunt::run::Run;
@@ -26,8 +26,8 @@ pub(in crate::hunt) struct OpeningRow {
     pub(in crate::hunt) timing: Timing,
     /// The events at which further faults may strike.
     pub(in crate::hunt) strikes: &'static [StrikeAt],
-    /// The only load that the opening allows, if it does not allow all.
-    pub(in crate::hunt) calls: Option<CallMix>,
+    /// The loads that the opening allows. The first takes the place of all others.
+    pub(in crate::hunt) calls: &'static [CallMix],
     /// The percentage of reads among the calls, if it is not drawn.
     pub(in crate::hunt) read_percent: Option<u64>,
     pub(in crate::hunt) allows_large_values: bool,
@@ -37,14 +37,14 @@ pub(in crate::hunt) struct OpeningRow {
     pub(in crate::hunt) draw: fn(&Run<'_>, &mut Scenario),
 }
 
-/// Some runs of the opening `from`, which another opening takes.
+/// Some runs of the openings `from`, which another opening takes.
 pub(in crate::hunt) struct Takeover {
-    pub(in crate::hunt) from: Opening,
+    pub(in crate::hunt) from: &'static [Opening],
     pub(in crate::hunt) is_wanted: fn(&Run<'_>) -> bool,
 }
 
 /// The sizes of cluster from which an opening draws.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::hunt) enum Sizes {
     /// Any size, and mostly a small one.
     Any,
@@ -77,7 +77,7 @@ const PLAIN: OpeningRow = OpeningRow {
     sizes: Sizes::Any,
     timing: Timing::Triggers,
     strikes: StrikeAt::ALL,
-    calls: None,
+    calls: CallMix::ALL,
     read_percent: None,
     allows_large_values: true,
     is_varied: true,
@@ -136,8 +136,8 @@ openings! {
         strikes: &[StrikeAt::Never],
         draw: stages::draw,
     }
-    /// One fault of each allowed kind in turn. A longer run would add nothing to that, and the many
-    /// schedules of a simulation cover every kind anyway.
+    /// One fault of each allowed kind in turn, under the usual workload. A longer run would add
+    /// nothing to that, and the many schedules of a simulation cover every kind anyway.
     Tour = "faults in turn" {
         cards: Cards::new(tour::PARTS, 0),
         in_longer_runs: Some(Opening::Stages),
@@ -146,16 +146,27 @@ openings! {
         sizes: Sizes::Largest,
         timing: Timing::Own,
         strikes: &[StrikeAt::Never],
+        calls: &[CallMix::Mixed, CallMix::Appends],
         draw: tour::draw,
+    }
+    /// One fault of each allowed kind in turn, under each of the other workloads in turn.
+    Pairs = "another workload under faults in turn" {
+        fits: pairs::fits,
+        takes_over: Some(Takeover { from: OPENINGS, is_wanted: pairs::is_due }),
+        sizes: Sizes::Largest,
+        timing: Timing::Own,
+        strikes: &[StrikeAt::Never],
+        calls: &[CallMix::Usual],
+        draw: pairs::draw,
     }
     /// A node is away until it has missed thousands of updates.
     Backlog = "a backlog" {
         cards: Cards::new(1, 1),
         fits: backlog::fits,
-        takes_over: Some(Takeover { from: Opening::Cut, is_wanted: backlog::is_asked_for }),
+        takes_over: Some(Takeover { from: &[Opening::Cut], is_wanted: backlog::is_asked_for }),
         sizes: Sizes::WithMajority,
         strikes: &[StrikeAt::Rare, StrikeAt::DiskCall],
-        calls: Some(CallMix::Mixed),
+        calls: &[CallMix::Mixed],
         read_percent: Some(backlog::READ_PERCENT),
         allows_large_values: false,
         draw: backlog::draw,
@@ -165,7 +176,7 @@ openings! {
         cards: Cards::new(1, 1),
         timing: Timing::Own,
         strikes: &[StrikeAt::Never],
-        calls: Some(CallMix::Usual),
+        calls: &[CallMix::Usual],
         is_varied: false,
         draw: usual::draw,
     }
@@ -175,7 +186,7 @@ openings! {
         fits: nothing::fits,
         timing: Timing::Own,
         strikes: &[StrikeAt::Never],
-        calls: Some(CallMix::Usual),
+        calls: &[CallMix::Usual],
         draw: nothing::draw,
     }
 }

@@ -23,18 +23,34 @@ const SERIES_TIME: Duration = Duration::from_millis(1_500);
 /// The longest time for a tour, if its scenario asks for long faults or gaps.
 const TIME_MAX: Duration = Duration::from_secs(180);
 
+/// The kinds of faults that one run goes through.
+#[derive(Clone, Copy)]
+pub(super) enum Share {
+    All,
+    /// One of the [`PARTS`], from 0.
+    Part(usize),
+}
+
 pub(super) fn fits(run: &Run<'_>) -> bool {
+    has_room_for(run, Share::Part(run.recipe.opening_card))
+}
+
+pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
+    draw_share(run, Share::Part(run.recipe.opening_card), scenario);
+}
+
+pub(super) fn has_room_for(run: &Run<'_>, share: Share) -> bool {
     let draft = &run.hunt.scenario.draft;
     if draft.injections.is_some() {
         return false;
     }
-    let tour = injections(run);
+    let tour = injections(run, share);
     !tour.is_empty() && draft.time.is_none_or(|time| end_of(&tour) < time)
 }
 
-pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
+pub(super) fn draw_share(run: &Run<'_>, share: Share, scenario: &mut Scenario) {
     let failover = run.hunt.failover();
-    let tour = injections(run);
+    let tour = injections(run, share);
     let needed = (end_of(&tour) + failover).max(Length::Short.time(failover));
     let draft = &mut scenario.draft;
     draft.time = run.hunt.scenario.draft.time.or(Some(needed));
@@ -42,12 +58,15 @@ pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     draft.injections = Some(tour);
 }
 
-/// Plans one fault of each kind in this run's share, in a random order.
-fn injections(run: &Run<'_>) -> Vec<PlannedInjection> {
+/// Plans one fault of each kind in the share, in a random order.
+fn injections(run: &Run<'_>, share: Share) -> Vec<PlannedInjection> {
     let kinds = run.hunt.repertoire.kinds(run.nodes).into_iter();
     // A lost node or an upgrade would change the cluster for all later faults of the tour.
     let kinds = kinds.filter(|kind| !kind.is_for_good() && *kind != FaultKind::RollingUpgrade);
-    let mut kinds = Vec::from_iter(kinds.skip(run.recipe.opening_card).step_by(PARTS));
+    let mut kinds = match share {
+        Share::All => Vec::from_iter(kinds),
+        Share::Part(part) => Vec::from_iter(kinds.skip(part).step_by(PARTS)),
+    };
     run.chance("hunt tour").shuffle(&mut kinds);
     let mut tour = Vec::new();
     for kind in kinds {
