@@ -7,6 +7,8 @@ mod cluster;
 #[cfg(test)]
 mod etcd;
 #[cfg(test)]
+mod forms;
+#[cfg(test)]
 mod nats;
 #[cfg(test)]
 mod postgres;
