@@ -10,6 +10,7 @@ use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open}
 
 use super::call::{Call, Wait};
 use super::descriptor::Descriptor;
+use super::mappings::Mappings;
 use crate::clocks::NEVER;
 use crate::clocks::day::Day;
 use crate::kernel::tracee::Tracee;
@@ -43,6 +44,8 @@ pub(crate) struct Thread {
     pub(crate) was_preempted: bool,
     /// The thread's processor time before the present turn.
     pub(crate) busy: u64,
+    /// The addresses in the thread's debug registers.
+    pub(super) breakpoints: Vec<u64>,
 }
 
 impl Thread {
@@ -60,6 +63,7 @@ impl Thread {
             yields: 0,
             was_preempted: false,
             busy: 0,
+            breakpoints: Vec::new(),
         }
     }
 }
@@ -82,11 +86,18 @@ pub(crate) struct Process {
     pub(crate) busy: u64,
     /// The process's last stop or continuation, until its parent has waited for that.
     pub(crate) change: Option<Change>,
-    /// Whether the process has set `SA_NOCLDSTOP`, and so gets no `SIGCHLD` when a child stops or
-    /// continues.
-    pub(crate) ignores_stops: bool,
+    /// The flags of the process's action for `SIGCHLD`, such as `SA_NOCLDSTOP`.
+    pub(crate) child_signal_flags: i32,
     pub(crate) interceptor: Option<Rc<Interceptor>>,
+    /// A cache of the process's mapped files. It is dropped whenever the process opens a file,
+    /// which may be a library.
+    pub(crate) mappings: Option<Mappings>,
+    /// The state in which a thread of the process was last seen to spin.
+    pub(crate) spin: Option<SpinState>,
 }
+
+/// The registers of a thread in a spin loop. The first is the address of its next instruction.
+pub(crate) type SpinState = [u64; 18];
 
 /// An emulated signalfd.
 #[derive(Clone)]
@@ -123,8 +134,10 @@ impl Process {
             timers: BTreeMap::new(),
             busy: 0,
             change: None,
-            ignores_stops: false,
+            child_signal_flags: 0,
             interceptor: None,
+            mappings: None,
+            spin: None,
         })
     }
 
@@ -137,7 +150,7 @@ impl Process {
             unchanging: self.unchanging.clone(),
             signal_files: self.signal_files.clone(),
             timers,
-            ignores_stops: self.ignores_stops,
+            child_signal_flags: self.child_signal_flags,
             interceptor: self.interceptor.clone(),
             ..Process::new(child)?
         })
@@ -154,7 +167,9 @@ impl Process {
         }
         self.timers
             .retain(|timer_id, _| !matches!(timer_id, TimerId::Posix(_)));
-        self.ignores_stops = false;
+        self.child_signal_flags = 0;
+        self.mappings = None;
+        self.spin = None;
     }
 
     /// The process's timer and signal descriptors, which are eventfds to the kernel.
@@ -211,6 +226,8 @@ pub(crate) struct Timer {
     pub(crate) due: u64,
     /// The period in nanoseconds, or 0 if the timer expires once.
     pub(crate) every: u64,
+    /// Whether the timer has expired since it was set.
+    pub(crate) has_expired: bool,
     /// The notification that a POSIX timer sends.
     pub(crate) notice: Option<Notice>,
 }

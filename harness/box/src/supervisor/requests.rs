@@ -35,11 +35,12 @@ impl Supervisor {
                 let process = Tracee(process.cast_signed());
                 return inquiries::skew(machine, process, jump_ms, drift_ppm);
             }
+            Request::AllowHolds(are_allowed) => self.races.allow(are_allowed, machine.moment),
             Request::MoveTo(host) => {
                 machine.thread(call.thread)?.host = host;
                 self.survey.note_logs(call.process);
             }
-            Request::SetLinks(links) => network.set_links(links),
+            Request::SetLinks(links) => network.set_links(links)?,
             Request::Reset(links) => return Reply::count(network.reset(&links)),
             Request::Count(what, links) => return Reply::count(network.links.count(what, &links)),
             Request::WatchLinks { socket } => {

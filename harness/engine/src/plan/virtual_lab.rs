@@ -1,6 +1,7 @@
 //! A plan's `[virtual]`: what a run in the virtual lab depends on besides its seed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -42,12 +43,126 @@ pub struct Virtual {
     /// covers the lab's own calls.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ending: bool,
+    /// How the lab answers system calls. A new plan gets the latest revision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub revision: Option<Revision>,
+    /// The instructions before which threads of the nodes may be held, to show races. A hunt
+    /// draws them, unless the scenario has this key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub breakpoints: Option<Vec<CodeAddress>>,
+    /// How many instructions of the nodes the run single-steps, to find places for breakpoints.
+    /// That does not change the run, so its folder's plan lacks this key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sample: Option<u64>,
+    /// One instruction of each loop in which a thread waits for another and counts its rounds. The
+    /// first run finds them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub loops: Vec<CodeAddress>,
     /// The environment of the programs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,
     /// The fingerprint of this plan's run, once it is over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ran: Option<Fingerprint>,
+}
+
+impl Virtual {
+    /// The breakpoints of the plan, if it has any.
+    pub fn breakpoints(&self) -> &[CodeAddress] {
+        self.breakpoints.as_deref().unwrap_or_default()
+    }
+}
+
+/// An instruction of a program, written as `/box/work/server+0x1a2b`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+#[non_exhaustive]
+pub struct CodeAddress {
+    /// The path of the program or library in the virtual lab. It is empty for code that is compiled
+    /// at run time.
+    pub file: String,
+    /// The instruction's offset in that file, or else its address in memory.
+    pub offset: u64,
+}
+
+impl CodeAddress {
+    /// The instruction at this offset of a file.
+    pub fn new(file: &str, offset: u64) -> Self {
+        CodeAddress {
+            file: file.to_owned(),
+            offset,
+        }
+    }
+}
+
+impl fmt::Display for CodeAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}+{:#x}", self.file, self.offset)
+    }
+}
+
+impl From<CodeAddress> for String {
+    fn from(address: CodeAddress) -> String {
+        address.to_string()
+    }
+}
+
+impl TryFrom<String> for CodeAddress {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        let parsed = text.rsplit_once("+0x").and_then(|(file, digits)| {
+            let offset = u64::from_str_radix(digits, 16).ok()?;
+            Some(CodeAddress::new(file, offset))
+        });
+        parsed.ok_or_else(|| {
+            format!(
+                "`{text}` is no instruction; write a file and an offset, as in /bin/server+0x1a2b"
+            )
+        })
+    }
+}
+
+/// A set of answers that the virtual lab gives to system calls. A better answer changes the runs
+/// of programs that make the call, so it goes into a new revision, and stored plans keep theirs.
+/// Later releases may add revisions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "u32", into = "u32")]
+#[non_exhaustive]
+pub enum Revision {
+    /// The revision of a plan that names none. Every `connect` succeeds or fails at once.
+    #[default]
+    First = 1,
+    /// Sockets, timers and signal descriptors give the answers of Linux, and threads can be held at
+    /// breakpoints.
+    Second = 2,
+}
+
+impl Revision {
+    /// The revision of new plans.
+    pub const LATEST: Revision = Revision::Second;
+}
+
+impl From<Revision> for u32 {
+    fn from(revision: Revision) -> u32 {
+        revision as u32
+    }
+}
+
+impl TryFrom<u32> for Revision {
+    type Error = String;
+
+    fn try_from(number: u32) -> Result<Self, String> {
+        match number {
+            1 => Ok(Revision::First),
+            2 => Ok(Revision::Second),
+            _ => Err(format!(
+                "this version of Testimony has the revisions 1 to {} of the virtual lab, but not \
+                 {number}",
+                u32::from(Revision::LATEST)
+            )),
+        }
+    }
 }
 
 /// The table `[virtual.ran]`: a hash of a finished run, and the versions and files that it depended
