@@ -62,6 +62,20 @@ pub struct Evidence<'a> {
     pub warnings: &'a [Warning],
     /// Whether the history is one of transactions.
     pub has_transactions: bool,
+    /// What was left out of the verdict on the history, because the scenario excuses it.
+    pub excused: Option<&'a ExcusedAnswers>,
+}
+
+/// Describes a history that passes only without what the scenario excuses.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct ExcusedAnswers {
+    /// A wrong answer of the whole history, in words. `None` if that history is undecided.
+    pub first: Option<String>,
+    /// How many of the completed operations were judged.
+    pub judged: u64,
+    /// How many operations have completed.
+    pub completed: u64,
 }
 
 /// The outcome of a run, and the reasons for it.
@@ -124,6 +138,7 @@ impl<'a> Evidence<'a> {
             completed: None,
             warnings: &[],
             has_transactions: false,
+            excused: None,
         }
     }
 

@@ -19,7 +19,7 @@ mod words;
 pub use blame::{behind, denied, power};
 pub use decision::outcome::RunOutcome;
 pub use decision::{
-    Decision, Evidence, NO_WRITE_READ, ProofState, decide, outcome, own_fault_name,
+    Decision, Evidence, ExcusedAnswers, NO_WRITE_READ, ProofState, decide, outcome, own_fault_name,
 };
 pub use findings::figures::Figures;
 pub use findings::file::{MANY, completes_too_few};

@@ -1,5 +1,7 @@
 //! A history with its verdict, from which every command makes its report and its evidence.
 
+mod excused;
+
 use std::borrow::Cow;
 use std::io::Write;
 use std::path::Path;
@@ -8,7 +10,9 @@ use testimony_checker::Verdict;
 use testimony_checker::promises::losses::{Setting, losses};
 use testimony_checker::promises::one_pass;
 use testimony_history::{Event, Promise, Property};
-use testimony_report::{Abridger, Report, Tally, Timings, evidence, key_history, quotation};
+use testimony_report::{
+    Abridger, ExcusedAnswers, Report, Tally, Timings, evidence, key_history, quotation,
+};
 
 use crate::files::disk::write_to;
 use crate::files::history_file::HistoryFile;
@@ -29,6 +33,8 @@ pub(crate) struct Checked {
     /// The share of the operations that has to complete, in millionths, from `--min-completed`.
     pub(crate) least_completed: Option<u32>,
     tally: Option<Tally>,
+    /// What the verdict leaves out, because the run's scenario excuses it.
+    pub(super) excused: Option<ExcusedAnswers>,
     /// The limits of the check, as command-line options.
     pub(super) limits: Vec<String>,
 }
@@ -112,6 +118,7 @@ impl Checked {
             judged,
             least_completed: None,
             tally,
+            excused: None,
             limits: limits.as_typed(),
         }
     }
@@ -190,6 +197,8 @@ impl Checked {
         let levels = detail.levels.as_ref();
         let witness_file = folder.join("witness.jsonl");
         match (verdict, levels.and_then(|levels| levels.witnessed)) {
+            // No single order explains a history that passes only in stretches.
+            _ if self.excused.is_some() => {}
             (Verdict::Linearizable(witness), Some(level)) => {
                 write_to(&witness_file, |out| {
                     evidence::write_commits(witness, level, out)

@@ -98,12 +98,14 @@ impl JudgedRun {
             ..as_recorded(&artifacts.plan)
         };
         let file = HistoryFile::load(folder.path(), &reading)?;
-        let checked = if has_fixed_bytes(&artifacts.plan) {
-            Checked::of_run(file, &limits.for_fixed_bytes())
+        let limits = if has_fixed_bytes(&artifacts.plan) {
+            &limits.for_fixed_bytes()
         } else {
-            Checked::of_run(file, limits)
+            limits
         };
-        JudgedRun::of_checked(folder, artifacts, checked?)
+        let checked = Checked::of_run(file, limits)?;
+        let checked = checked.without_excused(&artifacts.plan, &artifacts.injections, limits)?;
+        JudgedRun::of_checked(folder, artifacts, checked)
     }
 
     /// Decides a run whose history has been judged already.

@@ -26,6 +26,7 @@ pub(super) fn evidence<'a>(
     evidence.completed = Some(file.completed);
     evidence.warnings = &file.recording.warnings;
     evidence.has_transactions = file.database.is_some();
+    evidence.excused = checked.excused.as_ref();
     evidence
 }
 

@@ -64,9 +64,12 @@ fn history_of(plan: &RunSpec, run: &Simulated) -> Option<HistoryFile> {
 /// The kind of damage, such as a lost write, that this run's report would name. Finding it takes
 /// longer than the verdict.
 pub(crate) fn harm(plan: &RunSpec, run: &Simulated, limits: &Limits) -> Option<HarmKind> {
-    let mut checked = Checked::of_run(history_of(plan, run)?, &limits.for_fixed_bytes()).ok()?;
+    let limits = limits.for_fixed_bytes();
+    let injections = injections(run);
+    let checked = Checked::of_run(history_of(plan, run)?, &limits).ok()?;
+    let mut checked = checked.without_excused(plan, &injections, &limits).ok()?;
     checked.file.recall_all().ok()?;
-    losses::count(&mut checked, &run.summary, &injections(run));
+    losses::count(&mut checked, &run.summary, &injections);
     checked.report().harm()
 }
 
@@ -87,7 +90,10 @@ pub(crate) fn judge(
     let name = format!("seed {}", plan.seed);
     let source = Source::of_bytes(history);
     let file = HistoryFile::of_lines(name, source, &as_recorded(plan));
-    let checked = match file.and_then(|file| check(file, limits)) {
+    let checked = file.and_then(|file| check(file, limits));
+    let checked = match checked
+        .and_then(|checked| checked.without_excused(plan, injections, &as_asked(limits)))
+    {
         Ok(checked) => checked,
         Err(failure) => return Assessed::broken(&failure),
     };
@@ -109,11 +115,7 @@ pub(crate) fn judge(
 /// Explains a violation as the run's report will, unless the limits ask for the verdict only. A
 /// history that passes costs no more than its verdict.
 fn check(file: HistoryFile, limits: &Limits) -> Result<Checked, Failure> {
-    let as_asked = Limits {
-        verdict_only: limits.verdict_only,
-        skips_examination: true,
-        ..limits.for_verdict()
-    };
+    let as_asked = as_asked(limits);
     if limits.verdict_only || file.property() == Property::Linearizable {
         return Checked::of_run(file, &as_asked);
     }
@@ -124,4 +126,12 @@ fn check(file: HistoryFile, limits: &Limits) -> Result<Checked, Failure> {
         return Ok(checked);
     }
     Checked::of_run(checked.file, &as_asked)
+}
+
+fn as_asked(limits: &Limits) -> Limits {
+    Limits {
+        verdict_only: limits.verdict_only,
+        skips_examination: true,
+        ..limits.for_verdict()
+    }
 }

@@ -17,6 +17,7 @@ mod decision;
 mod declarations;
 mod doubts;
 mod example;
+mod excuses;
 mod explain;
 mod external;
 mod fix_commands;

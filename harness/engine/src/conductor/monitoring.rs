@@ -92,6 +92,7 @@ impl Conductor {
                     kind,
                     action,
                 } => {
+                    self.monitor.excusing(self.now, *injection, *kind, action);
                     self.monitor.injecting(self.now, *injection, action);
                     if kind.is_for_good() {
                         self.monitor.never_heals(*injection);

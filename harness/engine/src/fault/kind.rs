@@ -16,6 +16,19 @@ pub struct UnknownFaultKind {
     word: String,
 }
 
+/// Groups of fault kinds that do the same to a node, and differ only in the nodes that they choose.
+/// Flapping and rolling restarts are in none, since their steps are far briefer than a triggered
+/// fault.
+const FAMILIES: [&[FaultKind]; 3] = [
+    &[
+        FaultKind::KillOne,
+        FaultKind::KillLeader,
+        FaultKind::KillMinority,
+    ],
+    &[FaultKind::PauseOne, FaultKind::PauseLeader],
+    &[FaultKind::Halves, FaultKind::IsolateLeader],
+];
+
 impl FaultKind {
     /// Whether the fault takes effect only if the server does something, such as a sync. The lab
     /// waits long for that, and a server that has not done it once may never do it.
@@ -98,6 +111,17 @@ impl FaultKind {
     /// Whether a system that tolerates crashes must survive the fault.
     pub fn is_in_crash_model(self) -> bool {
         self.row().group != Group::Unpromised
+    }
+
+    /// The kinds that may do to a node all that this one does.
+    pub(crate) fn alike(self) -> &'static [FaultKind] {
+        match self {
+            FaultKind::PowerLossOne | FaultKind::PowerLossAll => &[FaultKind::PowerLoss],
+            _ => {
+                let family = FAMILIES.into_iter().find(|family| family.contains(&self));
+                family.unwrap_or_default()
+            }
+        }
     }
 
     /// Whether the fault is one of [`of_power`](Self::of_power).

@@ -93,6 +93,8 @@ pub(super) struct Circumstances<'a> {
     pub(super) shortage: Shortage,
     /// Whether a fault of the scenario says that it ends the node.
     pub(super) is_declared: bool,
+    /// Whether one of `findings.excuses` allows a crash at present.
+    pub(super) is_excused: bool,
 }
 
 impl Ended {
@@ -135,6 +137,8 @@ impl Ended {
             Some(Excuse::ExitingFault)
         } else if self.exit.is_none() {
             None
+        } else if run.is_excused {
+            Some(Excuse::ExcusingFault)
         } else if run.faults.damaged.contains(&self.node) {
             Some(Excuse::DamagedData)
         } else if run.faults.has_failed_disk(&self.node, run.since) {

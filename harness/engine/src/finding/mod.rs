@@ -4,6 +4,7 @@
 //! answers and digests. The monitor turns each symptom into a [`Finding`], and names the
 //! [excuse](crate::proof::Excuse) for it if there is one. It does not decide the run's outcome.
 
+mod excuses;
 mod exits;
 mod faults;
 mod leaders;
@@ -17,6 +18,7 @@ mod replicas;
 mod rules;
 mod stalls;
 
+pub use excuses::{Excusable, FaultExcuse};
 pub use exits::{Exit, Shortage, in_sentences};
 pub use monitor::Monitor;
 pub use output::{Stream, printable, without_numbers};

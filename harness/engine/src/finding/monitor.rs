@@ -6,6 +6,7 @@ mod members;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::excuses::{Excusable, ExcusesInForce};
 use super::exits::{self, Circumstances, Ended, Exit, STOP_SIGNALS, Shortage};
 use super::faults::{Faults, restarted};
 use super::leaders::Leaders;
@@ -19,8 +20,8 @@ use super::stalls::outages::{Downtime, FROZEN_FOR};
 use super::stalls::{Progress, Service};
 use crate::cluster::node::NodeName;
 use crate::cluster::status::{ClusterStatus, NodeStatus};
-use crate::fault::DeclaredFaults;
 use crate::fault::action::Action;
+use crate::fault::{DeclaredFaults, FaultKind};
 use crate::proof::EndRecord;
 use crate::units::nanos::Nanos;
 use members::RemovedNodes;
@@ -40,6 +41,7 @@ pub struct Monitor {
     /// Whether the nodes are real programs, and not simulated.
     is_real: bool,
     faults: Faults,
+    excuses: ExcusesInForce,
     /// The latest known leader. `is_led` says whether any node leads at present.
     leader: Option<NodeName>,
     is_led: bool,
@@ -134,7 +136,9 @@ impl Monitor {
     /// Checks a line of a node's log for the scenario's patterns, for texts that can explain an
     /// exit, and for panics.
     pub fn logged(&mut self, now: Nanos, node: &NodeName, stream: Stream, line: &str) {
-        if let Some(pattern) = self.rules.log.iter().find(|pattern| pattern.is_in(line)) {
+        if let Some(pattern) = self.rules.log.iter().find(|pattern| pattern.is_in(line))
+            && !self.excuses.cover(Excusable::Log, now)
+        {
             let text = format!("{node} logged a line that matches `{pattern}`.");
             let mut finding = Finding::new(FindingKind::Log, now, vec![node.clone()], text);
             finding.lines.push(shortened(line, LINE_MAX));
@@ -151,6 +155,7 @@ impl Monitor {
         let since = now - self.patience.aftermath();
         let is_explained = self.faults.has_failed_disk(node, since)
             || self.faults.damaged.contains(node)
+            || self.excuses.cover(Excusable::Panic, now)
             || self.faults.explains_panic(node, lines, since);
         if is_explained || self.rules.panic == PanicRule::Ignore {
             return;
@@ -187,6 +192,7 @@ impl Monitor {
             .explains_exit(node, &ended.cause(), &logged_texts, since);
         ended.excuse = ended.excuse_in(&Circumstances {
             is_declared,
+            is_excused: self.excuses.cover(Excusable::Crash, now),
             rules: &self.rules,
             nodes: &self.nodes,
             leader: self.leader.as_ref(),
@@ -254,10 +260,16 @@ impl Monitor {
 
     /// Takes a new status answer of a real server that promises one leader in each term.
     pub fn answered(&mut self, now: Nanos, node: &NodeName, status: &NodeStatus) {
-        // A node that has lost its data may vote twice.
-        if self.rules.two_leaders && self.faults.damaged.is_empty() {
+        if self.compares_leaders(now) {
             self.leaders.answered(now, node, status);
         }
+    }
+
+    fn compares_leaders(&self, now: Nanos) -> bool {
+        // A node that has lost its data may vote twice.
+        let is_excused =
+            !self.faults.damaged.is_empty() || self.excuses.cover(Excusable::TwoLeaders, now);
+        self.rules.two_leaders && !is_excused
     }
 
     /// Records whether the [awaited nodes](crate::Conductor::awaited_nodes) were starved of CPU or
@@ -277,6 +289,9 @@ impl Monitor {
 
     /// Compares the states that the nodes have reported at about the same time.
     pub fn compare(&mut self, now: Nanos, mut states: BTreeMap<NodeName, ReplicaState>) {
+        if self.excuses.cover(Excusable::Divergence, now) {
+            return;
+        }
         states.retain(|node, _| !self.faults.damaged.contains(node));
         if let Some(finding) = self.replicas.compare(now, &states, &self.patience) {
             self.report(finding);
@@ -351,10 +366,25 @@ impl Monitor {
             self.service.disturb();
         }
         self.judge_outage(now, status);
-        if !self.is_real && self.rules.two_leaders && self.faults.damaged.is_empty() {
+        if !self.is_real && self.compares_leaders(now) {
             for (node, status) in &status.nodes {
                 self.leaders.seen_exactly(now, node, status);
             }
+        }
+    }
+
+    /// Lets the excuses of a fault begin, before the monitor is told of [its
+    /// injection](Self::injecting).
+    pub(crate) fn excusing(
+        &mut self,
+        now: Nanos,
+        injection: u64,
+        kind: FaultKind,
+        action: &Action,
+    ) {
+        self.excuses.begin(injection, kind, &self.rules.excuses);
+        if action.is_instant() {
+            self.excuses.end(now, injection);
         }
     }
 
@@ -396,6 +426,7 @@ impl Monitor {
     }
 
     pub(crate) fn healed(&mut self, now: Nanos, injection: u64) {
+        self.excuses.end(now, injection);
         let times = self.faults.healed(now, injection).unwrap_or_default();
         self.patience.measure(times.heal);
         self.patience.measure_fault(times.fault);
@@ -467,10 +498,7 @@ impl Monitor {
             return progress.majority.clone();
         }
         match self.long_outage(now) {
-            Some(_) => self
-                .faults
-                .connected_majority(&self.nodes)
-                .unwrap_or_default(),
+            Some(_) => self.obliged_majority().unwrap_or_default(),
             None => Vec::new(),
         }
     }
@@ -482,10 +510,12 @@ impl Monitor {
     }
 
     /// The current outage, if it is long enough to become a stall. `None` once the run cannot pass,
-    /// or after damage to data, which allows a cluster to refuse service.
+    /// after damage to data, which allows a cluster to refuse service, and under an excuse.
     fn long_outage(&self, now: Nanos) -> Option<&Downtime> {
         let outage = self.outage.as_ref().filter(|outage| outage.is_long(now))?;
-        (self.faults.damaged.is_empty() && !self.is_decided()).then_some(outage)
+        let is_excused =
+            !self.faults.damaged.is_empty() || self.excuses.cover(Excusable::Stall, now);
+        (!is_excused && !self.is_decided()).then_some(outage)
     }
 
     /// Reports a stall if the cluster has completed no update for too long under no fault, or if a
@@ -502,7 +532,7 @@ impl Monitor {
                 None => finding,
             }
         } else {
-            let majority = self.faults.connected_majority(&self.nodes);
+            let majority = self.obliged_majority();
             let limit = self.rules.patience.unwrap_or(FROZEN_FOR);
             let outage = self.outage.as_mut().zip(majority);
             outage.and_then(|(outage, majority)| {
@@ -609,13 +639,23 @@ impl Monitor {
         let is_whole = self.ended.is_empty() && self.recovery.is_none();
         self.progress = None;
         if self.required.progress.is_some() && is_whole {
-            let majority = self.faults.connected_majority(&self.nodes);
+            let majority = self.obliged_majority();
             self.progress = majority.map(|nodes| self.await_progress(nodes, now));
         }
     }
 
+    /// The connected majority, unless a fault that is in effect excuses a stall.
+    fn obliged_majority(&self) -> Option<Vec<NodeName>> {
+        if self.excuses.is_open(Excusable::Stall) {
+            return None;
+        }
+        self.faults.connected_majority(&self.nodes)
+    }
+
     fn await_progress(&self, majority: Vec<NodeName>, now: Nanos) -> Progress {
-        let undisturbed_from = now.max(self.faults.delayed_until);
+        let undisturbed_from = now
+            .max(self.faults.delayed_until)
+            .max(self.excuses.until(Excusable::Stall));
         Progress::new(majority, self.patience.begin(now), undisturbed_from)
     }
 }

@@ -141,6 +141,8 @@ pub enum FindingKind {
     Workload,
     /// The check program after the last heal reported a finding by its exit code.
     Check,
+    /// The history has wrong answers, and the scenario excuses them.
+    History,
 }
 
 /// A finding's effect on the outcome of its run, from the worst to the mildest.
@@ -169,6 +171,7 @@ impl FindingKind {
             FindingKind::Log => "log",
             FindingKind::Workload => "workload",
             FindingKind::Check => "check",
+            FindingKind::History => "history",
         }
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
+use super::excuses::FaultExcuse;
 use crate::proof::Proof;
 use crate::units::pattern::LinePattern;
 use crate::units::span;
@@ -49,6 +50,9 @@ pub struct FindingRules {
     /// The exits that are no crash. The lab restarts the node after each.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "exits")]
     pub expected_exits: Vec<ExpectedExit>,
+    /// The findings that some kinds of faults excuse.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub excuses: Vec<FaultExcuse>,
     /// The required checks that an earlier run of this plan could not complete. If one is
     /// incomplete again, that is a finding. A hunt sets this when it repeats a run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -106,6 +110,7 @@ impl Default for FindingRules {
             log: Vec::new(),
             agree: Vec::new(),
             expected_exits: Vec::new(),
+            excuses: Vec::new(),
             recurred: Vec::new(),
         }
     }

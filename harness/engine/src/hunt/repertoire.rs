@@ -8,19 +8,6 @@ use crate::labs::Capability;
 use crate::plan::{Plan, Scenario, TargetInfo};
 use crate::trigger::Strike;
 
-/// Groups of fault kinds that do the same to a node, and differ only in the nodes that they choose.
-/// Flapping and rolling restarts are in none, since their steps are far briefer than a triggered
-/// fault.
-const FAMILIES: [&[FaultKind]; 3] = [
-    &[
-        FaultKind::KillOne,
-        FaultKind::KillLeader,
-        FaultKind::KillMinority,
-    ],
-    &[FaultKind::PauseOne, FaultKind::PauseLeader],
-    &[FaultKind::Halves, FaultKind::IsolateLeader],
-];
-
 /// The kinds of faults of a hunt.
 #[derive(Clone, Debug)]
 pub(super) struct Repertoire {
@@ -89,14 +76,10 @@ impl Repertoire {
         if self.chosen.contains(&kind) {
             return vec![kind];
         }
-        let alike: &[FaultKind] = match kind {
-            FaultKind::PowerLossOne | FaultKind::PowerLossAll => &[FaultKind::PowerLoss],
-            _ => {
-                let family = FAMILIES.into_iter().find(|family| family.contains(&kind));
-                family.unwrap_or_default()
-            }
-        };
-        let chosen = alike.iter().filter(|other| self.chosen.contains(other));
+        let chosen = kind
+            .alike()
+            .iter()
+            .filter(|other| self.chosen.contains(other));
         chosen.copied().collect()
     }
 

@@ -76,8 +76,28 @@ impl RunSpec {
         }
         self.check_description()?;
         self.check_services()?;
+        self.check_excuses()?;
         self.check_variables()?;
         self.check_external_nodes()
+    }
+
+    /// Refuses an excuse for wrong answers if the rest of the history could not be judged. A hunt
+    /// therefore draws no such workload.
+    fn check_excuses(&self) -> Result<(), PlanError> {
+        use Model::{CasRegister, Counter, Kv, Log, Queue, Register, Set};
+        let excuses = self.keys.findings.excuses.iter();
+        let mut excused = excuses.flat_map(|excuse| &excuse.findings);
+        let is_judged = self.promise().is_none()
+            && matches!(
+                self.model(),
+                Register | CasRegister | Kv | Counter | Set | Queue | Log
+            );
+        if is_judged || !excused.any(|finding| finding.is_of_history()) {
+            return Ok(());
+        }
+        let why = "`findings.excuses` can have `lost-writes` and `stale-reads` only for linearizable \
+                   registers, maps, counters, sets, queues and logs: choose such a workload";
+        Err(PlanError::Own(why.to_owned()))
     }
 
     /// Checks that the tables of `[system]` fit each other, the nodes and the workload.

@@ -20,6 +20,8 @@ pub enum Excuse {
     FailedDisk,
     /// The node exited after a fault had removed it from the members.
     Removed,
+    /// One of `findings.excuses` covers a fault of that time.
+    ExcusingFault,
 
     /// The machine was out of memory.
     OutOfMemory,
@@ -96,7 +98,8 @@ impl Excuse {
             | Excuse::ExitingFault
             | Excuse::DamagedData
             | Excuse::FailedDisk
-            | Excuse::Removed => Blame::Declared,
+            | Excuse::Removed
+            | Excuse::ExcusingFault => Blame::Declared,
             Excuse::OutOfMemory | Excuse::DiskFull | Excuse::Starved => Blame::Machine,
             Excuse::LabDiffered => Blame::Lab,
             Excuse::EndedFromOutside
@@ -144,6 +147,7 @@ impl fmt::Display for Excuse {
             Excuse::DamagedData => "That is no crash, because a fault had damaged its data.",
             Excuse::FailedDisk => "That is no crash, because a fault had made its disk fail.",
             Excuse::Removed => "That is no crash, because a fault had removed it from the members.",
+            Excuse::ExcusingFault => "The scenario excuses that under one of this run's faults.",
             Excuse::OutOfMemory => {
                 "The machine had run out of memory, so the system may not be at fault."
             }

@@ -7,15 +7,16 @@ use testimony_history::{Event, Kind};
 
 use super::{Evidence, Gap, ProofState, Reason};
 use crate::blame::power;
-use crate::words::phrase::counted;
+use crate::words::phrase::{count, counted};
 
 /// The rules in their order. A later one sees the work of the earlier ones.
-const RULES: [fn(&Evidence<'_>, &mut Vec<Finding>); 5] = [
+const RULES: [fn(&Evidence<'_>, &mut Vec<Finding>); 6] = [
     crash_of_a_spinning_node,
     low_availability,
     excuse_if_lab_differed,
     excuse_starved_waits,
     no_start_after_power_loss,
+    excused_answers,
 ];
 const SECOND: u64 = 1_000_000_000;
 
@@ -120,6 +121,24 @@ fn no_start_after_power_loss(evidence: &Evidence<'_>, findings: &mut Vec<Finding
     findings.retain(|finding| !matches!(finding.kind, FindingKind::Crash | FindingKind::Stall));
     let finding = Finding::new(FindingKind::Stall, time, nodes, text);
     findings.insert(0, finding.showing(Symptom::NoStart));
+}
+
+/// Warns that the history passes only without what the scenario excuses.
+fn excused_answers(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
+    let Some(excused) = evidence.excused else {
+        return;
+    };
+    let text = format!(
+        "Only {} of {} were judged, because the whole history {}.",
+        count(excused.judged),
+        counted(excused.completed, "completed operation"),
+        match &excused.first {
+            Some(first) => format!("is not linearizable: {}", first.trim_end_matches('.')),
+            None => "is undecided".to_owned(),
+        }
+    );
+    let finding = Finding::new(FindingKind::History, Nanos::ZERO, Vec::new(), text);
+    findings.push(finding.with_excuse(Excuse::ExcusingFault));
 }
 
 /// Turns the run's first excused symptom into a violation if an earlier run of the plan showed it

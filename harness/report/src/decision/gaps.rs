@@ -13,11 +13,12 @@ use super::{Evidence, Gap, ProofState, Reason, owed};
 type Rule = fn(&Evidence<'_>, &[Finding]) -> Vec<Gap>;
 
 /// The rules in the order in which a report prints their reasons: causes before effects.
-const RULES: [Rule; 7] = [
+const RULES: [Rule; 8] = [
     broken_off,
     unstarted_command,
     recording_differs,
     uninformative_history,
+    mostly_excused,
     ineffective_faults,
     excused_symptoms,
     shortcomings,
@@ -103,6 +104,16 @@ fn uninformative_history(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
         return Vec::new();
     };
     vec![thin(Proof::Calls, reason)]
+}
+
+/// Rules out a pass if the scenario's excuses leave less than a tenth of the history to judge.
+fn mostly_excused(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
+    match evidence.excused {
+        Some(excused) if excused.judged < excused.completed.div_ceil(10) => {
+            vec![thin(Proof::Calls, Reason::MostlyExcused)]
+        }
+        _ => Vec::new(),
+    }
 }
 
 /// Rules out a pass if a user-defined fault was tried and never took effect, since its commands may

@@ -24,6 +24,7 @@ pub(crate) enum Reason {
     NoWriteRead,
     NoUpdate,
     NothingTold,
+    MostlyExcused,
     IneffectiveFault {
         name: String,
         /// Why the first try to inject the fault failed.
@@ -56,6 +57,10 @@ impl fmt::Display for Reason {
             Reason::NothingTold => {
                 f.write_str("The history has no completed reads. Record some, or remove `model`.")
             }
+            Reason::MostlyExcused => f.write_str(
+                "`findings.excuses` left less than a tenth of the operations to judge: shorten its \
+                 `for`, or lengthen `nemesis.gap`.",
+            ),
             Reason::IneffectiveFault { name, note } => {
                 let why = note.as_deref().unwrap_or("the run ended first");
                 let why = why.trim_end_matches([':', ' ']);

@@ -40,6 +40,7 @@ struct Case {
     recorded: Option<u64>,
     warnings: Vec<Warning>,
     has_transactions: bool,
+    excused: Option<ExcusedAnswers>,
 }
 
 fn named<T: DeserializeOwned>(name: &str) -> T {
@@ -108,6 +109,11 @@ impl Case {
             ("recorded", _) => self.recorded = rest.parse().ok(),
             ("warning", "nothing-told") => self.warnings.push(Warning::NothingTold),
             ("warning", "no-update") => self.warnings.push(Warning::NoUpdateCompleted),
+            ("judged", _) => {
+                let excused = self.excused.get_or_insert_default();
+                excused.judged = rest.parse().unwrap();
+                excused.completed = 1_000;
+            }
             ("transactions", "") => self.has_transactions = true,
             _ => panic!("cases.txt has the unknown line `{word} {rest}`"),
         }
@@ -158,6 +164,7 @@ impl Case {
             completed: self.recorded,
             warnings: &self.warnings,
             has_transactions: self.has_transactions,
+            excused: self.excused.as_ref(),
             ..Evidence::new(&plan, self.history.unwrap_or(Standing::Holds), &summary)
         })
     }

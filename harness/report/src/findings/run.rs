@@ -99,6 +99,7 @@ impl Report<'_> {
     pub(super) fn title_of_run(&self, run: &RunFacts<'_>) -> String {
         let system = run.system();
         let seed = run.seed();
+        let is_history = |finding: &Finding| finding.kind == FindingKind::History;
         let what = match (self.outcome(), self.claim()) {
             (RunOutcome::Broken, _) if run.was_only_interrupted() => "was tested in part only",
             (RunOutcome::Broken, _) => "was not tested",
@@ -108,6 +109,9 @@ impl Report<'_> {
                 finding::claim(self.finding())
             }
             (RunOutcome::Pass, _) if !self.has_history() => "passed its workload",
+            (RunOutcome::Pass, _) if run.findings.iter().any(is_history) => {
+                "answered linearizably, apart from what its scenario excuses"
+            }
             (_, Some(claim)) => return format!("{system} {claim} (seed {seed})"),
             (RunOutcome::Violation, None) => "is not linearizable",
             (RunOutcome::Pass, None) => "answered linearizably",

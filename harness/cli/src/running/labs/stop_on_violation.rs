@@ -60,10 +60,14 @@ pub(crate) struct StopOnViolation {
 
 impl StopOnViolation {
     /// Whether the live check can judge this plan. It would stop at a stale read that a weaker
-    /// promise allows, knows no model of the user's, and does not see the calls of a workload
+    /// promise or an excuse allows, knows no model of the user's, and does not see the calls of a workload
     /// program.
     pub(crate) fn can_watch(plan: &RunSpec) -> bool {
-        plan.promise().is_none() && plan.keys().own_test.workload.is_none()
+        let excuses = plan.keys().findings.excuses.iter();
+        let mut excused = excuses.flat_map(|excuse| &excuse.findings);
+        plan.promise().is_none()
+            && plan.keys().own_test.workload.is_none()
+            && !excused.any(|finding| finding.is_of_history())
     }
 
     /// Starts to watch the run in `folder`.

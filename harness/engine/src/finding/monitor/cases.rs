@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::cluster::node::{Link, NodeName};
 use crate::cluster::status::ClusterStatus;
+use crate::fault::FaultKind;
 use crate::fault::action::Action;
 use crate::fault::declared::DeclaredFaults;
 use crate::finding::*;
@@ -38,6 +39,11 @@ fn apply_event(monitor: &mut Monitor, second: u64, event: &str) {
     let (number, what) = rest.split_once(' ').unwrap_or((rest, ""));
     let mut inject = |action: Action| {
         let injection = number.parse().unwrap();
+        let kind = match action {
+            Action::Kill { .. } => FaultKind::KillOne,
+            _ => FaultKind::Halves,
+        };
+        monitor.excusing(now, injection, kind, &action);
         monitor.injecting(now, injection, &action);
         if word != "ask" {
             monitor.injected(now, injection);

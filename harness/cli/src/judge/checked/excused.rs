@@ -1,0 +1,258 @@
+//! Judges what is left of a run's history if its scenario excuses wrong answers under some faults.
+//!
+//! Every history that is judged here asks less than the whole one, so a violation in it is one of
+//! the whole history too.
+
+use std::ops::Range;
+
+use testimony_checker::beginning::check_from_any;
+use testimony_checker::{Exhausted, Reason, Standing, Verdict, Witness};
+use testimony_engine::finding::Excusable;
+use testimony_engine::workload::steps::only_reads;
+use testimony_engine::{InjectionRecord, RunSpec};
+use testimony_history::{Answer, Call, Operation, Outcome, Property, RecordedHistory};
+use testimony_report::ExcusedAnswers;
+
+use super::Checked;
+use crate::files::history_file::HistoryFile;
+use crate::files::keys;
+use crate::judge::judged::Judged;
+use crate::shell::failure::Failure;
+use crate::shell::limits::Limits;
+
+type RecordedCall = Operation<Call, Answer>;
+
+/// What a stretch is told about the updates that were acknowledged before it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum EarlierUpdates {
+    /// Each may have happened, or may be lost.
+    Unknown,
+    /// They are left out, for a check that allows any state at the beginning.
+    Absent,
+}
+
+impl Checked {
+    /// Judges again without what the run's faults excuse, unless the whole history passes.
+    pub(in crate::judge) fn without_excused(
+        self,
+        plan: &RunSpec,
+        faults: &[InjectionRecord],
+        limits: &Limits,
+    ) -> Result<Self, Failure> {
+        let excuses = &plan.keys().findings.excuses;
+        let losses = Excusable::LostWrites.times(excuses, faults);
+        let stale = Excusable::StaleReads.times(excuses, faults);
+        let has_excuse = !losses.is_empty() || !stale.is_empty();
+        let is_plain = self.file.property() == Property::Linearizable;
+        if !has_excuse || !is_plain || self.judged.judgement.verdict.holds() {
+            return Ok(self);
+        }
+        let mut operations = self.file.history.expand().into_operations();
+        operations.retain(|operation| !is_excused_read(operation, &stale));
+        let mut judgement = self.judged.judgement.clone();
+        judgement.verdict = Verdict::Linearizable(Witness::default());
+        judgement.operations = 0;
+        let mut undecided = None;
+        for stretch in between(losses) {
+            let history = seen_in(&operations, &stretch, EarlierUpdates::Unknown);
+            let completed = history
+                .operations()
+                .iter()
+                .filter(|call| call.returned.is_some());
+            let completed = completed.count();
+            if completed == 0 {
+                continue;
+            }
+            judgement.operations += completed;
+            let checked = Checked::of_run(self.file.with_history(&history), limits)?;
+            match checked.judged.judgement.verdict.standing() {
+                Standing::VIOLATED => return Ok(checked),
+                Standing::Undecided => undecided = undecided.or(Some(checked)),
+                Standing::Holds => {}
+            }
+            if stretch.start > 0
+                && let Some(file) = wrong_from_any_state(&self.file, &operations, &stretch, limits)
+            {
+                let mut checked = Checked::of_run(file, limits)?;
+                if checked.judged.judgement.verdict.holds() {
+                    let why = "a key is illegal from every state, but not from the likeliest";
+                    let reason = Reason::EvidenceFailed(why.to_owned());
+                    checked.judged.withdraw(Exhausted::because(reason));
+                }
+                return Ok(checked);
+            }
+        }
+        if let Some(undecided) = undecided {
+            return Ok(undecided);
+        }
+        let mut excused = ExcusedAnswers::default();
+        if self.judged.judgement.verdict.counterexample().is_some() {
+            excused.first = self.report().cause().map(|(_, text)| text);
+        }
+        excused.judged = judgement.operations as u64;
+        excused.completed = self.file.completed;
+        Ok(Checked {
+            judged: Judged::new(judgement, self.judged.check_seconds),
+            excused: Some(excused),
+            ..self
+        })
+    }
+}
+
+/// The history of a key that no state at the beginning of the stretch explains. An earlier update
+/// that may be lost could otherwise take effect at any later time, and so explain a stale read.
+fn wrong_from_any_state(
+    file: &HistoryFile,
+    operations: &[RecordedCall],
+    stretch: &Range<u64>,
+    limits: &Limits,
+) -> Option<HistoryFile> {
+    let history = seen_in(operations, stretch, EarlierUpdates::Absent);
+    let (budget, _deadline) = limits.start();
+    let any = check_from_any(file.model(), &history, &budget);
+    let key = &any.judgement.verdict.counterexample()?.key;
+    let mut part = file.with_history(&history);
+    part.history = keys::only(&part.history, key.as_ref());
+    let beginning = any.beginnings.iter().find(|(other, _)| other == key);
+    part.initial = beginning.map(|(_, value)| value.clone());
+    Some(part)
+}
+
+/// The stretches of a run that lie outside these times.
+fn between(mut times: Vec<Range<u64>>) -> Vec<Range<u64>> {
+    times.sort_by_key(|time| time.start);
+    let mut stretches = Vec::new();
+    let mut start = 0;
+    for time in times {
+        stretches.push(start..time.start);
+        start = start.max(time.end);
+    }
+    stretches.push(start..u64::MAX);
+    stretches.retain(|stretch| !stretch.is_empty());
+    stretches
+}
+
+/// The operations that lie within the stretch, and as unknown ones the updates that may reach into
+/// it.
+fn seen_in(
+    operations: &[RecordedCall],
+    stretch: &Range<u64>,
+    earlier: EarlierUpdates,
+) -> RecordedHistory {
+    let mut seen = Vec::new();
+    for operation in operations {
+        let time = time_of(operation);
+        let is_within = stretch.start <= time.start && time.end < stretch.end;
+        let is_absent = time.end < stretch.start && earlier == EarlierUpdates::Absent;
+        let mut operation = RecordedCall {
+            after: None,
+            ..operation.clone()
+        };
+        if operation.outcome == Outcome::Failed || time.start >= stretch.end || is_absent {
+            continue;
+        }
+        if !is_within {
+            if changes_nothing(&operation) {
+                continue;
+            }
+            operation.outcome = Outcome::Unknown;
+            operation.returned = None;
+            operation.end = None;
+        }
+        seen.push(operation);
+    }
+    RecordedHistory::from_operations(seen)
+}
+
+fn is_excused_read(operation: &RecordedCall, times: &[Range<u64>]) -> bool {
+    let own = time_of(operation);
+    let overlaps = |time: &Range<u64>| time.start <= own.end && own.start < time.end;
+    changes_nothing(operation) && times.iter().any(overlaps)
+}
+
+fn changes_nothing(operation: &RecordedCall) -> bool {
+    let is_mismatch =
+        matches!(&operation.outcome, Outcome::Completed(answer) if answer.swapped == Some(false));
+    is_mismatch || only_reads(&operation.input)
+}
+
+/// From the call to the return. An unknown operation never returns.
+fn time_of(operation: &RecordedCall) -> Range<u64> {
+    let end = operation
+        .returned
+        .and(operation.end)
+        .and_then(|end| end.time);
+    operation.call.time.unwrap_or(0)..end.unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Write;
+
+    use serde_json::json;
+    use testimony_engine::{Draft, Plan};
+
+    use super::*;
+    use crate::files::source::Source;
+    use crate::judge::judged_run::as_recorded;
+
+    /// The verdict on calls such as `w1` and `r1`, one each second. Under a fault, `!` takes that
+    /// second.
+    fn standing(excused: &str, calls: &str) -> Standing {
+        let scenario = format!(
+            "seed = 1\nlab = 'sim'\nworkload.name = 'register'\n\
+             findings.excuses = [{{ faults = ['kill-all'], findings = ['{excused}'], for = '1s' }}]"
+        );
+        let draft = Draft::from_toml(&scenario).unwrap();
+        let plan = Plan::resolve(draft, &testimony_systems::targets()[0]).unwrap();
+        let mut lines = "{\"testimony\":1,\"model\":\"register\"}\n".to_owned();
+        let mut faults = Vec::new();
+        for (second, call) in (1_u64..).zip(calls.split(' ')) {
+            let start = second * 1_000_000_000;
+            let end = start + 500_000_000;
+            let (verb, value) = call.split_at(1);
+            if verb == "!" {
+                let fault = json!({
+                    "injection": second, "kind": "kill-all", "verified": true, "healed": true,
+                    "action": { "do": "kill", "nodes": ["n1"] },
+                    "requested_at": start, "ended_at": end + 100,
+                });
+                faults.push(serde_json::from_value(fault).unwrap());
+                continue;
+            }
+            let f = if verb == "w" { "write" } else { "read" };
+            let value: i64 = value.parse().unwrap();
+            let argument = (verb == "w").then_some(value);
+            for (time, kind, value) in [(start, "invoke", argument), (end, "ok", Some(value))] {
+                let event =
+                    json!({ "time": time, "process": 0, "type": kind, "f": f, "value": value });
+                writeln!(lines, "{event}").unwrap();
+            }
+        }
+        let source = Source::of_bytes(lines.into_bytes());
+        let file = HistoryFile::of_lines(String::new(), source, &as_recorded(&plan)).unwrap();
+        let limits = Limits::default();
+        let checked = Checked::of_run(file, &limits).unwrap();
+        let checked = checked.without_excused(&RunSpec::of(&plan), &faults, &limits);
+        checked.unwrap().judged.judgement.verdict.standing()
+    }
+
+    #[test]
+    fn an_excuse_covers_its_own_time_and_kind_and_nothing_else() {
+        use Standing::Holds;
+        for (excused, calls, expected) in [
+            ("lost-writes", "w1 w2 ! r2 r1 r1", Holds),
+            ("lost-writes", "w1 ! w2 r1", Holds),
+            ("lost-writes", "w1 w2 r1 ! r1 r1", Standing::VIOLATED),
+            ("lost-writes", "w1 w2 ! r2 r7", Standing::VIOLATED),
+            ("lost-writes", "w1 w2 ! r2 r2 r1", Standing::VIOLATED),
+            ("lost-writes", "w1 w2 ! r2 w3 r2", Standing::VIOLATED),
+            ("lost-writes", "w1 w2 ! r2 r1 w3 w4 ! r4 r3", Holds),
+            ("stale-reads", "w1 w2 ! r1 r2", Holds),
+            ("stale-reads", "w1 w2 ! r1 r1", Standing::VIOLATED),
+            ("crash", "w1 w2 ! r1 r2", Standing::VIOLATED),
+        ] {
+            assert_eq!(standing(excused, calls), expected, "{excused}: {calls}");
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! Findings that a kind of fault excuses.
+
+use std::path::Path;
+
+use crate::program::{Answer, file, typed};
+
+/// Both bugs lose writes: one when all nodes are killed, and one when the leader is cut off.
+const UNSYNCED: &str = "write-without-sync";
+const UNREPLICATED: &str = "ack-before-majority";
+const EXCUSE: &str = "findings.excuses = [{ faults = ['kill-all'], findings = ['lost-writes'] }]";
+
+fn run(at: &Path, bug: &str, lines: &str) -> Answer {
+    let scenario = format!(
+        "target = 'raft'\nbug = '{bug}'\nlab = 'sim'\nseed = 1\ntime = '15s'\nrate = 50\n\
+         sim.audit = false\n{lines}"
+    );
+    file(at, "scenario.toml", scenario);
+    typed(at, "run")
+}
+
+#[test]
+fn a_run_passes_without_the_excused_losses_and_still_finds_others() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let at = folder.path();
+    let kills = "nemesis = { kinds = ['kill-all'], gap = '3s' }";
+    run(at, UNSYNCED, kills).exits_with(1);
+    run(at, UNSYNCED, &format!("{kills}\n{EXCUSE}"))
+        .exits_with(0)
+        .says(&["apart from what its scenario excuses", "were judged"]);
+    assert!(!at.join("runs/latest/witness.jsonl").exists());
+    let cuts = "nemesis = { kinds = ['kill-all', 'isolate-leader'], gap = '2s', swarm = false }";
+    run(at, UNREPLICATED, &format!("{cuts}\n{EXCUSE}")).exits_with(1);
+}
+
+#[test]
+fn an_excuse_that_cannot_work_is_refused() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    for (lines, expected) in [
+        (
+            format!("{EXCUSE}\nworkload.name = 'txn'"),
+            "choose such a workload",
+        ),
+        (EXCUSE.replace("'kill-all'", ""), "at least one"),
+        (EXCUSE.replace("lost-writes", "losses"), "lost-writes"),
+    ] {
+        run(folder.path(), UNSYNCED, &lines)
+            .exits_with(2)
+            .complains(&[expected]);
+    }
+}
