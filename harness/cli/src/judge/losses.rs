@@ -12,6 +12,10 @@ use crate::judge::checked::Checked;
 /// wrong answer if they are more. The recording must hold the events of the nemesis, and the last
 /// call.
 pub(super) fn count(checked: &mut Checked, summary: &RunSummary, faults: &[InjectionRecord]) {
+    // The report already says that losses were excused, and a count of none would contradict that.
+    if checked.excused.is_some() {
+        return;
+    }
     let has_final_reads = summary.final_reads.completed > 0;
     if has_final_reads || calls_after_the_last_heal(&checked.file.recording.events) {
         checked.count_losses(has_final_reads);
