@@ -223,6 +223,26 @@ mod slow {
         }
     }
 
+    #[test]
+    fn a_finding_in_real_time_is_repeated_and_shrunk_in_the_virtual_lab() {
+        let folder = tempfile::tempdir().unwrap();
+        let here = folder.path();
+        if !has_lab("virtual") {
+            return;
+        }
+        let scenario = "target = 'raft'\nnodes = 3\nclients = 4\nrate = 60\ntime = '1s'\n\
+                        warm_up = '500ms'\nworkload.keys = 1\nhunt.failover = '250ms'\n\
+                        injections = [{ at = '0s', duration = '900ms', kind = 'halves', fault = \
+                        { do = 'partition', groups = [['follower-1'], ['leader', 'follower-2']] } }]";
+        file(here, "scenario.toml", scenario);
+        let line = "hunt --bug local-reads --lab process --seed 0 --jobs 1 --for 45s --json";
+        let answer = typed(here, line);
+        answer.complains(&["the virtual lab repeats the finding"]);
+        let hunt = json(&answer.exits_with(1).stdout);
+        let shrunk = hunt["findings"][0]["shrunk"].as_str().unwrap();
+        assert!(text_of(here, &format!("{shrunk}/plan.toml")).contains("lab = \"virtual\""));
+    }
+
     /// Seed 7 has no faults, so its run would pass after an hour.
     #[test]
     fn a_finding_does_not_wait_for_a_long_run_beside_it() {
@@ -230,7 +250,8 @@ mod slow {
         let scenario =
             "target = 'raft'\nnodes = 3\ntime = '1h'\nrate = 30\nhunt.failover = '250ms'";
         file(folder.path(), "scenario.toml", scenario);
-        let hunt = "hunt --bug half-quorum --lab process --seeds 7..10 --jobs 3 --for 5m --json";
+        let hunt = "hunt --bug half-quorum --lab process --seeds 7..10 --jobs 3 --for 5m --json \
+                    --no-shrink";
         let answer = typed(folder.path(), hunt);
         let sum = json(&answer.exits_with(1).stdout);
         assert!(sum["seconds"].as_f64().unwrap() < 300.0, "{sum}");

@@ -1,9 +1,11 @@
 //! `testimony hunt`: chooses the lab, hunts, and shrinks the first finding.
 
 mod lab;
+mod virtual_repeat;
 
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::Context;
 use testimony_engine::{LabKind, RunSpec};
@@ -21,6 +23,7 @@ use crate::campaign::views::json::Lists;
 use crate::commands::args::HuntArguments;
 use crate::commands::terminal;
 use crate::running::rendered::Rendered;
+use crate::running::runner::Runner;
 use crate::running::scenario_file;
 use crate::search::hunt::setup::HuntSetup;
 use crate::search::hunt::{FirstFinding, Hunted};
@@ -79,7 +82,7 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
     output.add(case(&review, first.as_ref().map(|first| &first.run)));
     output.close();
     if let Some(first) = &first {
-        tell_and_shrink(arguments, &mut sweep, first);
+        tell_and_shrink(arguments, setup.options.runner(), &mut sweep, first);
     }
     terminal::verdict(&answer(arguments, &sweep));
     if !setup.names_a_system {
@@ -122,19 +125,30 @@ fn case(review: &Review<'_>, finding: Option<&Rendered>) -> Case {
     }
 }
 
-/// Prints the finding and only then shrinks it, since shrinking may take minutes.
-fn tell_and_shrink(arguments: &HuntArguments, sweep: &mut Sweep, first: &FirstFinding) {
+/// Prints the finding and only then shrinks it, since shrinking may take minutes. A finding in real
+/// time is shrunk if the virtual lab repeats it.
+fn tell_and_shrink(
+    arguments: &HuntArguments,
+    runner: Runner<'_>,
+    sweep: &mut Sweep,
+    first: &FirstFinding,
+) {
     let FirstFinding { found, run } = first;
     if arguments.json {
         console::tell(&format!("the finding is recorded in {}", run.folder));
     } else {
         terminal::verdict(&format!("{}\n", run.text));
     }
-    let lab = found.lab.as_ref().unwrap_or(&sweep.results.subject.lab);
-    if !LabKind::of(lab).row().repeatable {
+    if arguments.no_shrink || interrupts::count() > 0 {
         return;
     }
-    let Some(shrunk) = shrink(arguments, sweep, &run.folder) else {
+    let lab = found.lab.as_ref().unwrap_or(&sweep.results.subject.lab);
+    let repeatable = if LabKind::of(lab).row().repeatable {
+        Some(run.folder.clone())
+    } else {
+        virtual_repeat::folder(runner, &sweep.results, &run.folder, time_left(sweep))
+    };
+    let Some(shrunk) = repeatable.and_then(|folder| shrink(arguments, sweep, &folder)) else {
         return;
     };
     let folder = shrunk.folder.display().to_string();
@@ -147,12 +161,14 @@ fn tell_and_shrink(arguments: &HuntArguments, sweep: &mut Sweep, first: &FirstFi
     }
 }
 
+/// What is left of `--for`.
+fn time_left(sweep: &Sweep) -> Option<Duration> {
+    sweep.stop.duration.map(|limit| sweep.watch.left_of(limit))
+}
+
 /// Shrinks a run with the hunt's jobs, and in what is left of its time.
 fn shrink(arguments: &HuntArguments, sweep: &Sweep, folder: &str) -> Option<Shrunk> {
-    if arguments.no_shrink || interrupts::count() > 0 {
-        return None;
-    }
-    let time_left = sweep.stop.duration.map(|limit| sweep.watch.left_of(limit));
+    let time_left = time_left(sweep);
     if time_left.is_some_and(|left| left.is_zero()) {
         console::progress("the time of --for is used up, so the finding is not shrunk");
         return None;

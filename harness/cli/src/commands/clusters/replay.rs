@@ -103,7 +103,8 @@ fn stop(
     }
 }
 
-fn for_the_virtual_lab(earlier: &RunFolder) -> Result<RunSpec, Failure> {
+/// The plan of an earlier run in real time, moved to the virtual lab.
+pub(super) fn for_the_virtual_lab(earlier: &RunFolder) -> Result<RunSpec, Failure> {
     let path = earlier.file("plan.toml");
     let lab = Some(LabKind::Virtual.to_string());
     let draft = scenario_file::over(
