@@ -2,6 +2,7 @@
 
 mod hunter;
 mod page;
+mod plans;
 mod results;
 mod score;
 mod table;

@@ -144,8 +144,7 @@ const APPENDIX: &[(&str, &[Page])] = &[
             "pages/known-bugs/raft-io-stale-read",
             "pages/known-bugs/postgres-commit-race",
             "pages/known-bugs/pysyncobj-snapshot-commit",
-            "pages/known-bugs/pysyncobj-journal-cleared",
-            "pages/known-bugs/rabbitmq-boot-hang"
+            "pages/known-bugs/pysyncobj-journal-cleared"
         ],
     ),
     (
@@ -169,6 +168,7 @@ const ALIASES: &[(&str, &str)] = &[
     ("consistency", "promises"),
     ("exit-codes", "commands"),
     ("external", "labs"),
+    ("rabbitmq-boot-hang", "known-bugs"),
     ("your-model", "recording"),
 ];
 

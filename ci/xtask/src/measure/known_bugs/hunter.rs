@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::path::{self, Path, PathBuf};
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::{env, io};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use serde::Deserialize;
 
+use super::plans;
 use super::results::{Finding, Leg, Results};
 use super::score::{LIMIT, Score};
 use super::table::{Bug, System};
@@ -24,6 +25,8 @@ const ENOUGH_SECONDS: f64 = 200.0;
 /// How often a hunt is launched if no call is answered. It gives up if its first cluster does not
 /// start, which now and then happens with NATS.
 const ATTEMPTS: u32 = 3;
+/// How long the shrinking of a finding without a row may take. It does not count as hunting.
+const SHRINKING: &str = "10m";
 
 /// One attempt ("start") at hunting in one version of a system, with the conditions for ending it.
 pub(super) struct Goal<'a> {
@@ -139,10 +142,49 @@ impl Hunter {
     pub(super) fn pursue(&self, goal: &Goal<'_>) -> Result<()> {
         while let Some((seed, seconds)) = goal.next_leg(&Results::read(goal.system)?) {
             let leg = self.leg(goal, seed, seconds);
-            let leg = leg.with_context(|| goal.title())?;
+            let mut leg = leg.with_context(|| goal.title())?;
+            let results = Results::read(goal.system)?;
+            for finding in &mut leg.findings {
+                if plans::is_due(finding, goal.version, &results) {
+                    // A finding that cannot be shrunk must not cost the result of the hunt.
+                    let kept = self.keep_plan(goal, finding);
+                    let tell = |error: &_| toolbox::say(&format!("{}: {error:#}", goal.title()));
+                    finding.plan = kept.inspect_err(tell).ok();
+                }
+            }
             Results::change(goal.system, |results| results.legs.push(leg))?;
         }
         Ok(())
+    }
+
+    /// Shrinks the run of a finding, and keeps the plan of that.
+    fn keep_plan(&self, goal: &Goal<'_>, finding: &Finding) -> Result<String> {
+        toolbox::say(&format!("{}: shrinking {}", goal.title(), finding.run));
+        let home = home(&self.cache, goal.system, goal.version);
+        let output = self
+            .testimony(goal.system, &home)?
+            .args(["shrink", "--plan", "--json", "--within", SHRINKING])
+            .arg(home.join("red").join(&finding.run))
+            .arg("--out")
+            .arg(home.join("shrunk").join(&finding.run))
+            .output()?;
+        let answer: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        let Some(shrunk) = answer["path"].as_str() else {
+            let log = String::from_utf8_lossy(&output.stderr);
+            bail!("{} was not shrunk: {}\n{log}", finding.run, answer["what"]);
+        };
+        plans::keep(goal.system, goal.version, &finding.kind, shrunk.as_ref())
+    }
+
+    /// The command `testimony`, in the scenario's folder and with the version in `home`.
+    fn testimony(&self, system: &System, home: &Path) -> Result<Command> {
+        let mut command = toolbox::command(&self.program);
+        command
+            .current_dir(system.scenario().parent().unwrap_or(home))
+            .env("PATH", path_with(home.join("bin"))?)
+            .env("PYTHONPATH", toolbox::root().join("clients/python"))
+            .stdin(Stdio::null());
+        Ok(command)
     }
 
     /// Hunts for the goal's bugs from its first seed, and records nothing.
@@ -161,7 +203,8 @@ impl Hunter {
     }
 
     /// Installs the version and calls `testimony hunt` once (a leg), with retries if the system
-    /// answers nothing. Keeps the failed runs, and returns the counts.
+    /// answers nothing. The last of those is in the scenario's lab, and the others are in the
+    /// virtual one. Keeps the failed runs, and returns the counts.
     fn leg(&self, goal: &Goal<'_>, seed: Option<u64>, seconds: f64) -> Result<Leg> {
         let home = home(&self.cache, goal.system, goal.version);
         self.install(goal, &home)?;
@@ -172,13 +215,32 @@ impl Hunter {
         let mut attempts = 0;
         let tally = loop {
             empty(&out)?;
-            let tally = self.hunt(goal, &home, &out, seed, seconds)?;
-            if tally.counts_as_leg(seconds) {
-                break tally;
-            }
             attempts += 1;
-            let why = tally.troubles.first().map_or("", |trouble| &trouble.what);
+            let is_virtual = goal.system.real_time.is_none() && attempts < ATTEMPTS;
+            let mut command = self.testimony(goal.system, &home)?;
+            command
+                .arg("hunt")
+                .args(goal.system.scenario().file_name())
+                .args(seed.map(|seed| format!("--seed={seed}")))
+                .arg(format!("--for={seconds}s"))
+                .args(goal.system.jobs.map(|jobs| format!("--jobs={jobs}")));
+            if is_virtual {
+                command.arg("--lab=virtual");
+            }
+            let why = match hunt(command, &out) {
+                Ok(tally) if tally.interrupted => bail!("the hunt was interrupted"),
+                Ok(tally) if tally.counts_as_leg(seconds) => break tally,
+                Ok(tally) => tally
+                    .troubles
+                    .first()
+                    .map(|trouble| trouble.what.clone())
+                    .unwrap_or_default(),
+                // The virtual lab may refuse the scenario, or this machine.
+                Err(error) if is_virtual => format!("{error:#}"),
+                Err(error) => return Err(error),
+            };
             ensure!(attempts < ATTEMPTS, "no call was answered: {why}");
+            toolbox::say(&format!("{}: no call was answered: {why}", goal.title()));
         };
         let mut findings = Vec::new();
         for cause in tally.findings {
@@ -200,40 +262,6 @@ impl Hunter {
             faults: tally.faults.values().sum(),
             findings,
         })
-    }
-
-    fn hunt(
-        &self,
-        goal: &Goal<'_>,
-        home: &Path,
-        out: &Path,
-        seed: Option<u64>,
-        time: f64,
-    ) -> Result<HuntTally> {
-        let scenario = goal.system.scenario();
-        let log = out.join("log");
-        let output = toolbox::command(&self.program)
-            .current_dir(scenario.parent().unwrap_or(home))
-            .arg("hunt")
-            .args(scenario.file_name())
-            .args(["--json", "--no-shrink"])
-            .args(seed.map(|seed| format!("--seed={seed}")))
-            .arg(format!("--for={time}s"))
-            .args(goal.system.jobs.map(|jobs| format!("--jobs={jobs}")))
-            .arg("--out")
-            .arg(out)
-            .env("PATH", path_with(home.join("bin"))?)
-            .env("PYTHONPATH", toolbox::root().join("clients/python"))
-            .stdin(Stdio::null())
-            .stderr(File::create(&log)?)
-            .output()
-            .with_context(|| format!("{} could not be started", self.program.display()))?;
-        let Ok(tally) = serde_json::from_slice::<HuntTally>(&output.stdout) else {
-            let log = fs::read_to_string(&log).unwrap_or_default();
-            bail!("the hunt ended with {}:\n{log}", output.status);
-        };
-        ensure!(!tally.interrupted, "the hunt was interrupted");
-        Ok(tally)
     }
 
     /// Runs the system's `install` script for this version in an empty folder, unless that has
@@ -264,6 +292,21 @@ impl Hunter {
         ensure!(has_programs, "{} left no folder `bin`", script.display());
         Ok(fs::write(mark, "")?)
     }
+}
+
+/// Runs a command of `testimony hunt`, with its runs and its log in `out`.
+fn hunt(mut command: Command, out: &Path) -> Result<HuntTally> {
+    let log = out.join("log");
+    let output = command
+        .args(["--json", "--no-shrink", "--out"])
+        .arg(out)
+        .stderr(File::create(&log)?)
+        .output()
+        .with_context(|| format!("{} could not be started", command.get_program().display()))?;
+    serde_json::from_slice(&output.stdout).map_err(|_| {
+        let log = fs::read_to_string(&log).unwrap_or_default();
+        anyhow!("the hunt ended with {}:\n{log}", output.status)
+    })
 }
 
 /// Matches the cached failed runs against the current table of bugs again, and updates the results.
@@ -303,6 +346,7 @@ fn keep(system: &System, home: &Path, cause: Cause) -> Result<Finding> {
         what: without_local_paths(what, home),
         seed: cause.seeds.first().copied().unwrap_or_default(),
         run: run.to_string_lossy().into_owned(),
+        plan: None,
     })
 }
 

@@ -22,6 +22,7 @@ fn tables(systems: &[System]) -> Result<String> {
     let mut known = Vec::new();
     let mut obstacles = Vec::new();
     let mut newest = Vec::new();
+    let mut plans = Vec::new();
     let mut counted = 0;
     let mut unmeasured = 0;
     for system in systems {
@@ -37,6 +38,7 @@ fn tables(systems: &[System]) -> Result<String> {
             }
         }
         newest.extend(newest_row(system, &results));
+        plans.extend(plan_rows(system, &results));
     }
     let listed: usize = systems.iter().map(|system| system.bugs.len()).sum();
     let known_head = "bug | buggy → fixed | symptom | lab | runs to find | fixed version | counts";
@@ -45,7 +47,7 @@ fn tables(systems: &[System]) -> Result<String> {
         0 => String::new(),
         _ => format!("; {unmeasured} are unmeasured"),
     };
-    let parts = [
+    let mut parts = vec![
         format!("**{counted} of {listed} listed bugs count**{open}."),
         table(known_head, &known),
         "## What makes the other bugs hard".to_owned(),
@@ -53,7 +55,30 @@ fn tables(systems: &[System]) -> Result<String> {
         "## The newest tested releases".to_owned(),
         table(newest_head, &newest),
     ];
+    if !plans.is_empty() {
+        parts.push("## Findings without a row".to_owned());
+        parts.push("Each plan is shrunk, and begins with the command that replays it.".to_owned());
+        parts.push(table("system | version | finding | plan", &plans));
+    }
     Ok(parts.join("\n\n"))
+}
+
+fn plan_rows(system: &System, results: &Results) -> Vec<String> {
+    let mut rows = Vec::new();
+    for leg in &results.legs {
+        for finding in &leg.findings {
+            if let Some(plan) = finding.kept_plan() {
+                let link = format!("[{}](../{}/{plan})", finding.kind, system.name);
+                rows.push(row(&[
+                    system.title.clone(),
+                    leg.version.clone(),
+                    finding.what.clone(),
+                    link,
+                ]));
+            }
+        }
+    }
+    rows
 }
 
 fn known_row(bug: &Bug, score: &Score, results: &Results) -> String {

@@ -25,6 +25,8 @@ pub(super) struct System {
     pub(super) title: String,
     scenario: Option<PathBuf>,
     pub(super) jobs: Option<u16>,
+    /// Why the system is hunted in the lab of its scenario, and not in the virtual lab.
+    pub(super) real_time: Option<String>,
     pub(super) newest: Option<String>,
     #[serde(default)]
     pub(super) remark: String,
