@@ -68,7 +68,7 @@ impl Repetition {
             ),
             Some(true) => "repeatable: two runs gave the same bytes".to_owned(),
             Some(false) => "not repeatable: a second run, kept in the folder `second`, differs; \
-                            `testimony manual virtual` says how to find the cause"
+                            `testimony manual virtual-rules` says how to find the cause"
                 .to_owned(),
             None if outcome == RunOutcome::Violation => {
                 "run once; `testimony replay` shows whether it is repeatable".to_owned()

@@ -89,7 +89,7 @@ impl VirtualRun {
         let stopped = testimony_box::run_to(breakpoint, supervisor()?, order, &mut watcher);
         self.check_interrupts()?;
         let why = "the run is not repeatable: its second replay ended before the moment; \
-                   `testimony manual virtual` says how to find the cause";
+                   `testimony manual virtual-rules` says how to find the cause";
         let stopped = stopped?.context(why).map_err(Failure::usage)?;
         let is_same = match breakpoint {
             Breakpoint::Point(point) => stopped.standstill.point == point,
