@@ -105,7 +105,7 @@ impl ResolvedFile {
 
 fn refusal(files: &[String], problems: &[String]) -> String {
     format!(
-        "{} cannot run as it is:\n  {}\n`testimony manual compose` shows how a second file \
+        "{} cannot run as it is:\n  {}\n`testimony manual compose-rules` shows how a second file \
          overrides a setting",
         files.join(", "),
         problems.join("\n  ")
