@@ -5,6 +5,7 @@
 //! over such runs still holds for a server that was only rebuilt. For the same reason, a plan with
 //! breakpoints gets new ones in each run.
 
+mod brief_ending;
 mod race_search;
 
 use std::fs;
@@ -130,7 +131,13 @@ impl Repetition<'_> {
         }
         let race_search = RaceSearch::default();
         let make = |id: RunId| {
-            let perform = |plan| workers.perform_until(id, plan, &stop_request);
+            let perform_whole = |plan| workers.perform_until(id, plan, &stop_request);
+            let perform = |plan| match (goal, self.finding) {
+                (Goal::Rate(_), Some(finding)) => {
+                    brief_ending::perform(plan, finding, &perform_whole)
+                }
+                _ => perform_whole(plan),
+            };
             let mut run = race_search.perform(self.plan_of(id.seed)?, id.seed, &perform)?;
             run.settlement = self.settlement(&run);
             run.is_unfinished = run.is_interrupted && !run.is_judged();
