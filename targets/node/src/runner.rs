@@ -279,7 +279,7 @@ mod tests {
         assert!(matches!(error, StorageError::Io { .. }), "{error}");
         assert!(
             reply.blocking_recv().is_err(),
-            "nobody is told what may be lost"
+            "no client is told what may be lost"
         );
         assert_eq!(status.borrow().view.commit, before);
     }

@@ -236,8 +236,7 @@ mod slow {
                         { do = 'partition', groups = [['follower-1'], ['leader', 'follower-2']] } }]";
         file(here, "scenario.toml", scenario);
         let line = "hunt --bug local-reads --lab process --seed 0 --jobs 1 --for 45s --json";
-        let answer = typed(here, line);
-        answer.complains(&["the virtual lab repeats the finding"]);
+        let answer = typed(here, line).complains(&["the virtual lab repeats the finding"]);
         let hunt = json(&answer.exits_with(1).stdout);
         let shrunk = hunt["findings"][0]["shrunk"].as_str().unwrap();
         assert!(text_of(here, &format!("{shrunk}/plan.toml")).contains("lab = \"virtual\""));

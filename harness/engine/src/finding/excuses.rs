@@ -1,14 +1,12 @@
 //! `[[findings.excuses]]`: what a system does not promise under some kinds of faults.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::time::Duration;
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::fault::FaultKind;
-use crate::recording::record::InjectionRecord;
 use crate::units::nanos::Nanos;
 use crate::units::span;
 
@@ -69,26 +67,12 @@ impl Excusable {
     pub fn is_of_history(self) -> bool {
         matches!(self, Excusable::LostWrites | Excusable::StaleReads)
     }
-
-    /// The nanoseconds of a run in which its faults excuse this finding. The spans may overlap.
-    pub fn times(self, excuses: &[FaultExcuse], faults: &[InjectionRecord]) -> Vec<Range<u64>> {
-        let mut times = Vec::new();
-        for excuse in excuses
-            .iter()
-            .filter(|excuse| excuse.findings.contains(&self))
-        {
-            for fault in faults.iter().filter(|fault| excuse.applies_to(fault.kind)) {
-                let end = fault.ended_at.map(|end| end + excuse.aftermath);
-                times.push(fault.requested_at.0..end.map_or(u64::MAX, |end| end.0));
-            }
-        }
-        times
-    }
 }
 
 impl FaultExcuse {
-    /// A hunt records its strikes under related kinds, which the user has not named.
-    fn applies_to(&self, kind: FaultKind) -> bool {
+    /// Whether a fault of this kind brings the excuse into force. Related kinds do too, since a
+    /// hunt records its strikes under kinds that the user has not named.
+    pub fn applies_to(&self, kind: FaultKind) -> bool {
         let is_named = |kind: &FaultKind| self.faults.contains(kind);
         is_named(&kind) || kind.alike().iter().any(is_named)
     }

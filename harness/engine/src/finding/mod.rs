@@ -11,7 +11,6 @@ mod leaders;
 mod monitor;
 mod output;
 pub mod own;
-mod panics;
 mod patience;
 mod record;
 mod replicas;

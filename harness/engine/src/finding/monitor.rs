@@ -2,6 +2,7 @@
 
 mod ending;
 mod members;
+mod panics;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,7 +12,6 @@ use super::exits::{self, Circumstances, Ended, Exit, STOP_SIGNALS, Shortage};
 use super::faults::{Faults, restarted};
 use super::leaders::Leaders;
 use super::output::{LINE_MAX, Stream, Tail, is_unfinished, shortened, without_numbers};
-use super::panics::Panics;
 use super::patience::{Patience, Scheduling, Wait};
 use super::record::{Finding, FindingKind, Severity, Symptom};
 use super::replicas::{ReplicaState, Replicas};
@@ -25,6 +25,7 @@ use crate::fault::{DeclaredFaults, FaultKind};
 use crate::proof::EndRecord;
 use crate::units::nanos::Nanos;
 use members::RemovedNodes;
+use panics::Panics;
 
 /// How long the lab waits before it restarts a node that exits again and again.
 const RESTART_DELAY: Duration = Duration::from_millis(200);

@@ -35,7 +35,7 @@ impl<M: StateMachine> TikvRaft<M> {
                 Err(error) => Reply::Refused(format!("no update: {error}")),
             },
             EntryType::EntryConfChange => self.change_members(entry),
-            EntryType::EntryConfChangeV2 => Reply::Refused("nobody proposes that".to_owned()),
+            EntryType::EntryConfChangeV2 => Reply::Refused("no node proposes that".to_owned()),
         }
     }
 

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use testimony_checker::beginning::check_from_any;
 use testimony_checker::{Exhausted, Reason, Standing, Verdict, Witness};
-use testimony_engine::finding::Excusable;
+use testimony_engine::finding::{Excusable, FaultExcuse};
 use testimony_engine::workload::steps::only_reads;
 use testimony_engine::{InjectionRecord, RunSpec};
 use testimony_history::{Answer, Call, Operation, Outcome, Property, RecordedHistory};
@@ -40,8 +40,8 @@ impl Checked {
         limits: &Limits,
     ) -> Result<Self, Failure> {
         let excuses = &plan.keys().findings.excuses;
-        let losses = Excusable::LostWrites.times(excuses, faults);
-        let stale = Excusable::StaleReads.times(excuses, faults);
+        let losses = excused_times(Excusable::LostWrites, excuses, faults);
+        let stale = excused_times(Excusable::StaleReads, excuses, faults);
         let has_excuse = !losses.is_empty() || !stale.is_empty();
         let is_plain = self.file.property() == Property::Linearizable;
         if !has_excuse || !is_plain || self.judged.judgement.verdict.holds() {
@@ -97,6 +97,25 @@ impl Checked {
             ..self
         })
     }
+}
+
+/// The nanoseconds of a run in which its faults excuse `finding`. The spans may overlap.
+fn excused_times(
+    finding: Excusable,
+    excuses: &[FaultExcuse],
+    faults: &[InjectionRecord],
+) -> Vec<Range<u64>> {
+    let mut times = Vec::new();
+    for excuse in excuses {
+        if !excuse.findings.contains(&finding) {
+            continue;
+        }
+        for fault in faults.iter().filter(|fault| excuse.applies_to(fault.kind)) {
+            let end = fault.ended_at.map(|end| end + excuse.aftermath);
+            times.push(fault.requested_at.0..end.map_or(u64::MAX, |end| end.0));
+        }
+    }
+    times
 }
 
 /// The history of a key that no state at the beginning of the stretch explains. An earlier update

@@ -60,8 +60,8 @@ pub(crate) struct StopOnViolation {
 
 impl StopOnViolation {
     /// Whether the live check can judge this plan. It would stop at a stale read that a weaker
-    /// promise or an excuse allows, knows no model of the user's, and does not see the calls of a workload
-    /// program.
+    /// promise or an excuse allows, knows no model of the user's, and does not see the calls of a
+    /// workload program.
     pub(crate) fn can_watch(plan: &RunSpec) -> bool {
         let excuses = plan.keys().findings.excuses.iter();
         let mut excused = excuses.flat_map(|excuse| &excuse.findings);

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::output::{gist, reason};
-use super::record::{Finding, FindingKind, Severity, Symptom, listed};
-use super::rules::PanicRule;
 use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
+use crate::finding::output::{gist, reason};
+use crate::finding::record::{Finding, FindingKind, Severity, Symptom, listed};
+use crate::finding::rules::PanicRule;
 use crate::units::nanos::Nanos;
 
 /// How many different panics are kept.

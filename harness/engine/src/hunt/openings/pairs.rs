@@ -24,7 +24,7 @@ const IS_DUE: &[(bool, Cards)] = &[
 ];
 
 /// The workload of one run, and the kinds of faults that it meets there.
-struct Turn {
+struct Pairing {
     workload: WorkloadKind,
     share: Share,
 }
@@ -34,29 +34,29 @@ pub(super) fn is_due(run: &Run<'_>) -> bool {
 }
 
 pub(super) fn fits(run: &Run<'_>) -> bool {
-    turn(run).is_some_and(|turn| tour::has_room_for(run, turn.share))
+    pairing(run).is_some_and(|pairing| tour::has_room_for(run, pairing.share))
 }
 
 pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
-    if let Some(turn) = turn(run) {
-        scenario.draft.workload.get_or_insert_default().name = Some(turn.workload);
-        tour::draw_share(run, turn.share, scenario);
+    if let Some(pairing) = pairing(run) {
+        scenario.draft.workload.get_or_insert_default().name = Some(pairing.workload);
+        tour::draw_share(run, pairing.share, scenario);
     }
 }
 
-fn turn(run: &Run<'_>) -> Option<Turn> {
-    let number = number(run)?;
+fn pairing(run: &Run<'_>) -> Option<Pairing> {
+    let number = usize::try_from(number(run)?).ok()?;
     let mut workloads = run.hunt.workloads();
     workloads.retain(|kind| *kind != run.hunt.usual.workload.name);
-    let count = workloads.len() as u64;
-    let workload = workloads[number.checked_rem(count)? as usize];
+    let count = workloads.len();
+    let workload = workloads[number.checked_rem(count)?];
     // A scenario that sets its time may leave room for only a part of the kinds.
     let share = if run.hunt.scenario.draft.time.is_none() || tour::has_room_for(run, Share::All) {
         Share::All
     } else {
-        Share::Part((number / count % tour::PARTS as u64) as usize)
+        Share::Part(number / count % tour::PARTS)
     };
-    Some(Turn { workload, share })
+    Some(Pairing { workload, share })
 }
 
 /// Which of all such runs this is, counted from seed 0. `None` if the seed gets none.
