@@ -22,6 +22,8 @@ from pathlib import Path
 from typing import Any
 from urllib.request import ProxyHandler, build_opener
 
+# A try misses the bug if ext4 commits the rename before the copy.
+TRIES = 8
 PORT = 23790
 MEMBERS = ",".join(f"n{node}=http://127.0.0.1:{PORT + 10 + node}" for node in (1, 2, 3))
 
@@ -103,6 +105,7 @@ def main(cleanup: ExitStack) -> bool:
     return values[0] != values[1]
 
 
-with ExitStack() as stack:
-    has_bug = main(stack)
-sys.exit(has_bug)
+for _ in range(TRIES):
+    with ExitStack() as stack:
+        if main(stack):
+            sys.exit(1)
