@@ -14,6 +14,10 @@ use crate::kernel::tracee::{Registers, Stop, Tracee, Trap};
 pub(crate) const BREAKPOINTS_MAX: usize = 4;
 /// The debug register that switches the others on, with two bits for each.
 const CONTROL_REGISTER: usize = 7;
+/// The bit of the flags that makes the processor stop after each instruction.
+const TRAP_FLAG: u64 = 1 << 8;
+/// The instruction `pushf`, which is one byte long and puts the flags on the stack.
+const PUSH_FLAGS: u8 = 0x9c;
 
 /// What has become of a single step.
 pub(crate) enum Stepped {
@@ -27,10 +31,13 @@ impl Machine {
     /// Lets a thread execute one instruction. No program can tell that it was stepped. Its
     /// breakpoints still fire, so the steps do not change which of them it reaches.
     pub(crate) fn step_instruction(&mut self, thread: Tracee) -> Result<Stepped> {
+        let before = thread.registers()?;
         thread.step_instruction()?;
         match self.await_stop(thread) {
             Stop::Signal(libc::SIGTRAP) if thread.trap()? == Trap::Step => {
-                Ok(Stepped::To(Box::new(thread.registers()?)))
+                let mut after = thread.registers()?;
+                hide_trap_flag(thread, &before, &mut after)?;
+                Ok(Stepped::To(Box::new(after)))
             }
             stop => Ok(Stepped::Stopped(stop)),
         }
@@ -61,16 +68,16 @@ impl Machine {
     pub(crate) fn try_breakpoint(&mut self, thread: Tracee, address: u64) -> Result<Option<Stop>> {
         let before = self.thread(thread)?.breakpoints.clone();
         self.set_breakpoints(thread, &[address])?;
-        thread.step_instruction()?;
-        let stop = self.await_stop(thread);
+        let stepped = self.step_instruction(thread)?;
         self.set_breakpoints(thread, &before)?;
-        match stop {
-            Stop::Signal(libc::SIGTRAP) => Ok(match thread.trap()? {
-                Trap::Breakpoint(_) => None,
-                Trap::Step => Some(Stop::Notice),
-                Trap::OfTheProgram => Some(Stop::Signal(libc::SIGTRAP)),
-            }),
-            stop => Ok(Some(stop)),
+        match stepped {
+            Stepped::To(_) => Ok(Some(Stop::Notice)),
+            Stepped::Stopped(Stop::Signal(libc::SIGTRAP))
+                if matches!(thread.trap()?, Trap::Breakpoint(_)) =>
+            {
+                Ok(None)
+            }
+            Stepped::Stopped(stop) => Ok(Some(stop)),
         }
     }
 
@@ -80,4 +87,21 @@ impl Machine {
         let cached = &mut self.process(process)?.mappings;
         Ok(cached.get_or_insert_with(|| Mappings::parse(&thread.proc("maps"))))
     }
+}
+
+/// Takes the trap flag of a single step out of what the program can keep.
+///
+/// A stepped `pushf` saves the flag, and after a stepped `popf` Linux takes it for the program's
+/// own. Either way the thread would later die of SIGTRAP. The JVM's stubs use both instructions.
+fn hide_trap_flag(thread: Tracee, before: &Registers, after: &mut Registers) -> Result<()> {
+    let has_pushed = after.rip == before.rip + 1 && after.rsp == before.rsp.wrapping_sub(8);
+    if has_pushed && thread.read(before.rip, 1)? == [PUSH_FLAGS] {
+        let [flags] = thread.words(after.rsp)?;
+        thread.put(after.rsp, &[flags & !TRAP_FLAG])?;
+    }
+    if after.eflags & TRAP_FLAG != 0 {
+        after.eflags &= !TRAP_FLAG;
+        thread.set_registers(after)?;
+    }
+    Ok(())
 }

@@ -97,9 +97,12 @@ fn replay_elsewhere(run: &Path, below: &str) -> io::Result<(TempDir, Answer)> {
     let built = env!("CARGO_BIN_EXE_testimony");
     fs::hard_link(built, &program).or_else(|_| fs::copy(built, &program).map(drop))?;
     for (name, bytes) in files_of(run) {
-        let path = place.path().join("packed").join(name);
+        let path = place.path().join("packed").join(&name);
         fs::create_dir_all(path.parent().unwrap_or(&path))?;
-        fs::write(path, bytes)?;
+        fs::write(&path, bytes)?;
+        if fs::metadata(run.join(name))?.permissions().mode() & 0o100 != 0 {
+            fs::set_permissions(path, fs::Permissions::from_mode(0o755))?;
+        }
     }
     let core = rustix::thread::sched_getcpu();
     let script = format!(

@@ -62,3 +62,19 @@ fn a_thread_that_counts_while_it_waits_leaves_the_run_repeatable() {
     typed(here, "replay runs/latest").exits_with(0);
     assert_same_bytes(&first, &here.join("runs/latest"));
 }
+
+/// The JVM's stubs save and restore the flags, among which a single step sets the trap flag.
+#[test]
+fn a_program_that_saves_its_flags_survives_single_steps() {
+    let Some(folder) = store() else { return };
+    let here = folder.path();
+    file(here, "flags.c", include_str!("flags.c"));
+    tool(here, "cc", "-c -mno-red-zone flags.c");
+    let options = format!("-finstrument-functions flags.o {COMPILE}");
+    tool(here, "cc", &options);
+    let scenario = text_of(here, "scenario.toml");
+    let stepped = format!("virtual.sample = 20000\n{scenario}");
+    file(here, "scenario.toml", stepped);
+    typed(here, "run --lab virtual --seed 1 --time 1s").exits_with(0);
+    assert!(text_of(here, "runs/latest/sample.json").contains("/box/work/node+"));
+}
