@@ -6,6 +6,7 @@
 use testimony_history::Call;
 
 use super::Conductor;
+use super::final_reads::readers::PastReads;
 use super::signal::Phase;
 use crate::cluster::node::ProcessId;
 
@@ -31,5 +32,13 @@ impl Conductor {
         self.phase == Phase::Faults
             && self.updates_until.is_some_and(is_due)
             && !self.workload.touched().is_empty()
+            && self.can_reads_show_service()
+    }
+
+    /// Whether reads alone can show that each node serves. A real node that has never answered a
+    /// read may refuse all of them on purpose, so its clients go on updating.
+    fn can_reads_show_service(&self) -> bool {
+        let past = self.past_reads.as_ref();
+        self.real_time.is_none() || !past.is_some_and(PastReads::has_refusing_node)
     }
 }

@@ -195,7 +195,10 @@ impl fmt::Display for Excuse {
                 "The lab's kill had failed, so its earlier process may be in the way."
             }
             Excuse::Unhealed => "A fault was not healed, which may be the cause.",
-            Excuse::NoProcess => "A node had no process, because the lab could not start it.",
+            Excuse::NoProcess => {
+                "A node had no process, because each start failed. Its stderr in the run's folder \
+                 may say why."
+            }
             Excuse::OutOfReach => {
                 "No node answered at all, so the network between Testimony and the cluster may be \
                  down."

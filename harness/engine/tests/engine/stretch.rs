@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use testimony_engine::{Command, Draft, Nanos, NodeName, Phase, Plan, Shortcoming, Trouble};
+use testimony_engine::{
+    Command, Draft, Nanos, NodeName, Phase, Plan, Recovery, Shortcoming, Trouble,
+};
 
 use crate::fixture::{resolve, short_plan};
 use crate::lab::{self, Options, Outcome, Real};
@@ -201,6 +203,21 @@ fn a_node_that_has_stopped_answering_reads_is_named_unless_it_never_answered_the
     assert!(reads.missing.iter().all(|key| key.ends_with(" at n2")));
     let reads = reads_if_unreadable(Phase::WarmUp);
     assert_eq!(reads.keys_read, reads.keys);
+}
+
+#[test]
+fn clients_go_on_updating_if_a_node_has_never_answered_a_read() {
+    let plan = listed("updates_until = '1s'\nnemesis.kinds = []", &[]);
+    let recovers_if_unreadable = |from| {
+        let real = Real {
+            unreadable: Some((NodeName::numbered(2), from)),
+            ..Real::default()
+        };
+        let recovery = run(&plan, real).summary.recovery;
+        matches!(recovery, Recovery::Recovered { .. })
+    };
+    assert!(recovers_if_unreadable(Phase::WarmUp));
+    assert!(!recovers_if_unreadable(Phase::Faults));
 }
 
 #[test]

@@ -26,6 +26,16 @@ pub(in crate::conductor) struct PastReads {
     warm_up: WarmUpReads,
     /// For each key, the nodes at which its last read has failed.
     failed: BTreeMap<Value, BTreeSet<NodeName>>,
+    /// The nodes at which a read has completed.
+    answering: BTreeSet<NodeName>,
+}
+
+impl PastReads {
+    /// Whether a node has failed reads and never completed one, as the followers of some systems do.
+    pub(in crate::conductor) fn has_refusing_node(&self) -> bool {
+        let mut failing = self.failed.values().flatten();
+        failing.any(|node| !self.answering.contains(node))
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -74,7 +84,10 @@ impl Conductor {
         if !matches!(ending, Ending::Ok(_)) {
             let nodes = past.failed.entry(key.clone()).or_default();
             nodes.insert(open.node.clone());
-        } else if let Some(nodes) = past.failed.get_mut(key) {
+            return;
+        }
+        past.answering.insert(open.node.clone());
+        if let Some(nodes) = past.failed.get_mut(key) {
             nodes.remove(&open.node);
         }
     }
