@@ -68,7 +68,8 @@ pub(super) fn lines(
 pub(super) fn remarks(folder: &Path, files: &[LogFile], plan: &Plan) -> Vec<Moment> {
     let mut remarks = Vec::new();
     for node in plan.node_names() {
-        let all = lines(folder, files, node.as_str(), 0, u64::MAX);
+        let mut all = lines(folder, files, node.as_str(), 0, u64::MAX);
+        all.retain(|line| !is_stack_frame(&line.text));
         let mut counts: BTreeMap<String, usize> = BTreeMap::new();
         for line in &all {
             *counts.entry(without_numbers(&line.text)).or_default() += 1;
@@ -87,6 +88,16 @@ pub(super) fn remarks(folder: &Path, files: &[LogFile], plan: &Plan) -> Vec<Mome
         remarks.extend(rare.into_iter().rev().take(REMARKS_MAX).rev().map(remark));
     }
     remarks
+}
+
+/// Whether a line belongs to a stack trace of Go, Java, Node or Python. Such lines are rare, but one
+/// of them alone tells nothing.
+fn is_stack_frame(line: &str) -> bool {
+    const BEGINNINGS: [&str; 4] = ["at ", "File \"", "goroutine ", "created by "];
+    let first_word = line.split(' ').next().unwrap_or_default();
+    let is_go_source = first_word.starts_with('/') && first_word.contains(".go:");
+    let is_go_call = first_word.contains('.') && first_word.contains('(') && line.ends_with(')');
+    is_go_source || is_go_call || BEGINNINGS.iter().any(|words| line.starts_with(words))
 }
 
 /// Reads the lines written from the time `from` on. Each line gets the time of the first sample
@@ -123,6 +134,19 @@ fn lines_since(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_panic_is_a_remark_and_its_stack_trace_is_not() {
+        let frames = [
+            "goroutine 7 [running]:",
+            "main.(*Server).persist(0xc0000d4200, {0x7fffd09fb500?})",
+            "/src/store/raft.go:408 +0x1a5",
+            "at Store.write(Store.java:18)",
+        ];
+        assert!(frames.into_iter().all(is_stack_frame));
+        let remarks = ["panic: EOF", "raft.go:12: became leader (term 3)"];
+        assert!(!remarks.into_iter().any(is_stack_frame));
+    }
 
     #[test]
     fn a_line_that_is_written_in_parts_is_quoted_whole_and_once() {
