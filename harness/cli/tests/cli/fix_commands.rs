@@ -122,10 +122,10 @@ script.calls = [
         unchanged.says(&["NOT FIXED"]);
         typed(at, "confirm runs/latest --jobs 1")
             .exits_with(1)
-            .says(&["CONFIRMED 10 in 10"]);
+            .says(&["CONFIRMED 6 in 6"]);
         typed(at, "keep runs/latest").exits_with(0);
         let fixed = typed(at, "confirm runs/latest --fixed --set FORGETS=0").exits_with(0);
-        fixed.says(&["FIXED was 10 in 10", "next: testimony run"]);
+        fixed.says(&["FIXED was 6 in 6", "next: testimony run"]);
         file(
             at,
             "scenario.toml",
@@ -210,10 +210,10 @@ script.calls = [
         let early = typed(at, "confirm runs/latest --fixed").exits_with(2);
         early.complains(&["rate is unknown", "testimony confirm"]);
         let confirmed = typed(at, "confirm runs/latest --jobs 1").exits_with(1);
-        confirmed.says(&["CONFIRMED 10 in", "a fix needs", "next: testimony bisect"]);
+        confirmed.says(&["CONFIRMED 6 in 6", "a fix needs", "next: testimony keep"]);
         assert!(text_of(at, "runs/latest/rate.json").contains("\"interval\""));
         let unchanged = typed(at, "confirm runs/latest --fixed --jobs 1").exits_with(1);
-        unchanged.says(&["VIOLATION", "NOT FIXED was 10 in"]);
+        unchanged.says(&["VIOLATION", "NOT FIXED was 6 in 6"]);
         assert_eq!(fs::read_dir(at.join("runs")).expect("the runs").count(), 3);
     }
 

@@ -74,6 +74,15 @@ impl RunArguments {
         }
     }
 
+    /// Whether no option changes the scenario, so that a hunt of its file tests the same system.
+    pub(crate) fn has_only_scenario(&self) -> bool {
+        let scenario = self.choice().scenario();
+        self.draft().is_ok_and(|draft| draft == Draft::default())
+            && self.overrides.variables.is_empty()
+            && self.overrides.server.is_none()
+            && !scenario.as_deref().is_some_and(scenario_file::is_plan)
+    }
+
     /// A draft of a plan from the command-line options. `--interleavings` selects the virtual lab.
     pub(crate) fn draft(&self) -> Result<Draft, Failure> {
         let mut draft = self.shared.draft()?;

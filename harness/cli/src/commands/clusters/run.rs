@@ -33,8 +33,8 @@ use crate::shell::failure::Failure;
 use crate::shell::{chance, console};
 
 /// The hint that is printed after a single passing run.
-const ONE_SEED: &str = "one pass says little, since rare bugs need more seeds: --seeds 20 \
-                        (`testimony manual ci` says why)";
+const ONE_SEED: &str = "one pass says little, since rare bugs need more runs: `hunt`, or \
+                        --seeds 20 (`testimony manual ci` says why)";
 /// How many seeds are planned, and for how long a run at most, to learn which kinds of faults a
 /// scenario can draw.
 const SEEDS_SAMPLED: u64 = 100;
@@ -55,6 +55,11 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     if outcome == RunOutcome::Pass && arguments.seeds.is_none() && arguments.interleavings.is_none()
     {
         console::progress(ONE_SEED);
+        if let Some(scenario) = &scenario
+            && arguments.has_only_scenario()
+        {
+            console::progress(&NextStep::on("hunt", scenario).to_string());
+        }
     }
     if !is_named {
         output.warn(scenario_file::BUNDLED);

@@ -152,18 +152,18 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
         remarks +=
             "  this rate holds only with these options; `keep` writes the plan without them\n";
     }
-    let text = format!(
-        "CONFIRMED  {rate}: {signature}\n  {in_full}\n  a fix needs {passes} passes in a \
-         row; after your change, add --fixed to this command\n{remarks}next: testimony bisect \
-         {as_measured} GOOD..BAD --build CMD, or testimony keep {run}\n"
-    );
-    // Suggest `keep`, unless it would drop `--set` or `--program`. `bisect` is never suggested,
-    // since only the user knows its commits.
+    // Suggest `keep`, unless it would drop `--set` or `--program`. `bisect` is never the next
+    // step, since only the user knows its commits.
     let next = if as_measured == run {
         NextStep::new(format!("keep {run}"))
     } else {
         red.test_of_fix(&plan).after("fix the bug")
     };
+    let text = format!(
+        "CONFIRMED  {rate}: {signature}\n  {in_full}\n  a fix needs {passes} passes in a \
+         row; after your change, add --fixed to this command\n  to find its commit: testimony \
+         bisect {as_measured} GOOD..BAD --build CMD\n{remarks}{next}\n"
+    );
     let fields = ConfirmJson::new(Confirmation::Confirmed, &red, rate, &repeated);
     Ok(fields.conclude(arguments, &text, Some(next)))
 }
