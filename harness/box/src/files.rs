@@ -17,12 +17,15 @@ use std::path::{Component, Path, PathBuf};
 use libc::{AT_FDCWD, SYS_creat, SYS_open, SYS_openat};
 use rustix::fs::FileType;
 use rustix::io::{Errno, Result};
+use testimony_engine::plan::virtual_lab::Revision;
 
 use crate::kernel::page::SCRATCH;
 use crate::kernel::tracee::Tracee;
 use crate::kernel::{int, register};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
+use crate::machine::thread::OpenFile;
+use crate::processes::random_device;
 use crate::sandbox::facts::FILES;
 use crate::sandbox::mounts::{OWN_FOLDERS, SUPERVISOR_FOLDER};
 use crate::terms::{Order, paths};
@@ -119,6 +122,10 @@ impl Files {
         {
             self.note(machine, &path);
             machine.process(call.process)?.mappings = None;
+            if machine.revision >= Revision::Second && random_device::is_library(&path) {
+                let path = path.clone();
+                machine.process(call.process)?.cpp_library = Some(OpenFile { number, path });
+            }
         }
         if opens_to_write(call) {
             self.inodes.create(&file.stat, machine.clock.now());

@@ -4,6 +4,8 @@
 //! as it is, so a wrong address does no harm. A thread reaches an address for the nth time at the
 //! same point of every replay, so a breakpoint is as exact as a system call.
 
+mod trap_flag;
+
 use rustix::io::Result;
 
 use super::Machine;
@@ -14,10 +16,6 @@ use crate::kernel::tracee::{Registers, Stop, Tracee, Trap};
 pub(crate) const BREAKPOINTS_MAX: usize = 4;
 /// The debug register that switches the others on, with two bits for each.
 const CONTROL_REGISTER: usize = 7;
-/// The bit of the flags that makes the processor stop after each instruction.
-const TRAP_FLAG: u64 = 1 << 8;
-/// The instruction `pushf`, which is one byte long and puts the flags on the stack.
-const PUSH_FLAGS: u8 = 0x9c;
 
 /// What has become of a single step.
 pub(crate) enum Stepped {
@@ -32,11 +30,14 @@ impl Machine {
     /// breakpoints still fire, so the steps do not change which of them it reaches.
     pub(crate) fn step_instruction(&mut self, thread: Tracee) -> Result<Stepped> {
         let before = thread.registers()?;
+        if let Some(after) = trap_flag::emulate_pop(thread, &before)? {
+            return Ok(Stepped::To(Box::new(after)));
+        }
         thread.step_instruction()?;
         match self.await_stop(thread) {
             Stop::Signal(libc::SIGTRAP) if thread.trap()? == Trap::Step => {
                 let mut after = thread.registers()?;
-                hide_trap_flag(thread, &before, &mut after)?;
+                trap_flag::hide(thread, &before, &mut after)?;
                 Ok(Stepped::To(Box::new(after)))
             }
             stop => Ok(Stepped::Stopped(stop)),
@@ -87,21 +88,4 @@ impl Machine {
         let cached = &mut self.process(process)?.mappings;
         Ok(cached.get_or_insert_with(|| Mappings::parse(&thread.proc("maps"))))
     }
-}
-
-/// Takes the trap flag of a single step out of what the program can keep.
-///
-/// A stepped `pushf` saves the flag, and after a stepped `popf` Linux takes it for the program's
-/// own. Either way the thread would later die of SIGTRAP. The JVM's stubs use both instructions.
-fn hide_trap_flag(thread: Tracee, before: &Registers, after: &mut Registers) -> Result<()> {
-    let has_pushed = after.rip == before.rip + 1 && after.rsp == before.rsp.wrapping_sub(8);
-    if has_pushed && thread.read(before.rip, 1)? == [PUSH_FLAGS] {
-        let [flags] = thread.words(after.rsp)?;
-        thread.put(after.rsp, &[flags & !TRAP_FLAG])?;
-    }
-    if after.eflags & TRAP_FLAG != 0 {
-        after.eflags &= !TRAP_FLAG;
-        thread.set_registers(after)?;
-    }
-    Ok(())
 }

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::OwnedFd;
+use std::path::PathBuf;
 use std::rc::Rc;
 
 use rustix::io::{Errno, Result};
@@ -92,6 +93,8 @@ pub(crate) struct Process {
     /// A cache of the process's mapped files. It is dropped whenever the process opens a file,
     /// which may be a library.
     pub(crate) mappings: Option<Mappings>,
+    /// The file of libstdc++, while the loader has it open.
+    pub(crate) cpp_library: Option<OpenFile>,
     /// The state in which a thread of the process was last seen to spin.
     pub(crate) spin: Option<SpinState>,
 }
@@ -137,6 +140,7 @@ impl Process {
             child_signal_flags: 0,
             interceptor: None,
             mappings: None,
+            cpp_library: None,
             spin: None,
         })
     }
@@ -169,6 +173,7 @@ impl Process {
             .retain(|timer_id, _| !matches!(timer_id, TimerId::Posix(_)));
         self.child_signal_flags = 0;
         self.mappings = None;
+        self.cpp_library = None;
         self.spin = None;
     }
 
@@ -207,6 +212,12 @@ impl Process {
             TimerId::Alarm | TimerId::Posix(_) => true,
         });
     }
+}
+
+/// A file that a process has open under this descriptor.
+pub(crate) struct OpenFile {
+    pub(crate) number: i32,
+    pub(crate) path: PathBuf,
 }
 
 /// Identifies a timer within its process.

@@ -5,3 +5,4 @@ pub(crate) mod duplicates;
 pub(crate) mod exec;
 pub(crate) mod inquiries;
 pub(crate) mod kills;
+pub(crate) mod random_device;

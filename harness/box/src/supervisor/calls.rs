@@ -11,7 +11,7 @@ use crate::files;
 use crate::kernel::names;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
-use crate::processes::{children, duplicates, inquiries, kills};
+use crate::processes::{children, duplicates, inquiries, kills, random_device};
 use crate::terms::{CLOCK_CALL, REQUEST_CALL};
 use crate::waiting::{futex, interceptions, locks, polls, signalfd, sleeps, streams, timers};
 
@@ -218,6 +218,9 @@ impl Supervisor {
 
     fn decide_the_rest(&mut self, call: &Call) -> Answer {
         let machine = &mut self.machine;
+        if call.number == SYS_close {
+            random_device::replace_at_close(machine, call)?;
+        }
         let mut close = |first, last| {
             machine.process(call.process)?.close(&(first..=last));
             Ok(Reply::Kernel)

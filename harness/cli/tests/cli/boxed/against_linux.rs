@@ -113,3 +113,24 @@ fn ordinary_servers_and_clients_talk_as_on_linux() {
     assert_eq!(inside, outside);
     assert!(account.unknown_calls.is_empty() && account.preempted.is_empty());
 }
+
+#[test]
+fn the_random_device_of_cpp_gives_the_same_numbers_in_each_run() {
+    let Some(project) = workplace() else {
+        return;
+    };
+    let project = project.path();
+    if !has(project, "g++") {
+        return;
+    }
+    let source = "#include <cstdio>\n#include <random>\nint main() { std::random_device device;\n\
+                  for (int i = 0; i < 2; i++) printf(\"%u\\n\", device()); }";
+    file(project, "draw.cc", source);
+    let build = ["g++", "draw.cc", "-o", "draw"];
+    Answer::of(command_in(project, &build).output().unwrap()).exits_with(0);
+    let (_, first) = run_boxed(project, &["./draw"], |_| {});
+    let (_, second) = run_boxed(project, &["./draw"], |_| {});
+    assert_eq!(first, second);
+    let numbers = Vec::from_iter(first.lines());
+    assert_ne!(numbers[0], numbers[1]);
+}

@@ -32,6 +32,8 @@ fn an_unlocked_addition_is_found_named_replayed_and_searched_for_after_a_rebuild
         .says(&["1 breakpoint,", "was held for", "in add (node.c:"]);
     let red = here.join("runs/latest").canonicalize().unwrap();
     assert_eq!(text_of(&red, "holds.jsonl").lines().count(), 1);
+    // Only the original is marked as the result of shrinking.
+    std::fs::remove_file(red.join(".shrunk")).unwrap();
     let (there, replayed) = replay_elsewhere(&red, "").unwrap();
     replayed.exits_with(1);
     assert_same_bytes(&red, &there.path().join("runs/latest"));
