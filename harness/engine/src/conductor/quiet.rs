@@ -6,7 +6,6 @@
 use testimony_history::Call;
 
 use super::Conductor;
-use super::final_reads::readers::PastReads;
 use super::signal::Phase;
 use crate::cluster::node::ProcessId;
 
@@ -38,7 +37,9 @@ impl Conductor {
     /// Whether reads alone can show that each node serves. A real node that has never answered a
     /// read may refuse all of them on purpose, so its clients go on updating.
     fn can_reads_show_service(&self) -> bool {
-        let past = self.past_reads.as_ref();
-        self.real_time.is_none() || !past.is_some_and(PastReads::has_refusing_node)
+        match (&self.real_time, &self.past_reads) {
+            (Some(_), Some(past)) => self.nodes.iter().all(|node| past.has_answered(node)),
+            _ => true,
+        }
     }
 }

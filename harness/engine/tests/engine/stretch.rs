@@ -207,7 +207,7 @@ fn a_node_that_has_stopped_answering_reads_is_named_unless_it_never_answered_the
 
 #[test]
 fn clients_go_on_updating_if_a_node_has_never_answered_a_read() {
-    let plan = listed("updates_until = '1s'\nnemesis.kinds = []", &[]);
+    let plan = listed("updates_until = '4s'\nnemesis.kinds = []", &[]);
     let recovers_if_unreadable = |from| {
         let real = Real {
             unreadable: Some((NodeName::numbered(2), from)),

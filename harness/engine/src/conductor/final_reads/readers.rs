@@ -31,10 +31,8 @@ pub(in crate::conductor) struct PastReads {
 }
 
 impl PastReads {
-    /// Whether a node has failed reads and never completed one, as the followers of some systems do.
-    pub(in crate::conductor) fn has_refusing_node(&self) -> bool {
-        let mut failing = self.failed.values().flatten();
-        failing.any(|node| !self.answering.contains(node))
+    pub(in crate::conductor) fn has_answered(&self, node: &NodeName) -> bool {
+        self.answering.contains(node)
     }
 }
 
@@ -78,16 +76,16 @@ impl Conductor {
         if self.phase == Phase::WarmUp {
             past.warm_up.note(open, ending, self.now);
         }
+        if matches!(ending, Ending::Ok(_)) {
+            past.answering.insert(open.node.clone());
+        }
         let Some(key) = &open.call.key else {
             return;
         };
         if !matches!(ending, Ending::Ok(_)) {
             let nodes = past.failed.entry(key.clone()).or_default();
             nodes.insert(open.node.clone());
-            return;
-        }
-        past.answering.insert(open.node.clone());
-        if let Some(nodes) = past.failed.get_mut(key) {
+        } else if let Some(nodes) = past.failed.get_mut(key) {
             nodes.remove(&open.node);
         }
     }
