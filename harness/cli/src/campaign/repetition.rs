@@ -65,7 +65,7 @@ pub(crate) struct Repetition<'a> {
     pub(crate) grace: Duration,
     pub(crate) limits: &'a Limits,
     pub(crate) simulator: Simulator,
-    /// Where the run that ends the repetition is kept.
+    /// Where a run with a violation is kept.
     pub(crate) out: &'a Path,
 }
 
@@ -93,7 +93,8 @@ pub(crate) struct Repeated {
     pub(crate) others: u64,
     /// The description of the first finding other than the one that is looked for.
     pub(crate) other_finding: Option<String>,
-    /// The run with a violation that ended the repetition.
+    /// The first run with a violation that is not merely counted. It has ended the repetition,
+    /// unless that measures a rate: then it is a run with another finding.
     pub(crate) red: Option<JudgedRun>,
     pub(crate) is_interrupted: bool,
     /// Whether a run had a symptom that nothing explains. No number of passes outweighs that.
@@ -144,9 +145,11 @@ impl Repetition<'_> {
             Ok(run)
         };
         let mut red = None;
+        let ends_at_red = !matches!(goal, Goal::Rate(_));
+        let has_ended = |red: &Option<JudgedRun>| ends_at_red && red.is_some();
         let mut repeated = self.read(&sweep.results, goal);
         // Runs that test nothing are made up for in a further round.
-        while red.is_none() && !repeated.is_over(goal) && !sweep.is_late() {
+        while !has_ended(&red) && !repeated.is_over(goal) && !sweep.is_late() {
             if let Some(passes) = repeated.passes_wanted(goal) {
                 sweep.end_after(passes - repeated.rate.runs);
             }
@@ -159,12 +162,12 @@ impl Repetition<'_> {
                 if let Err(error) = self.keep_or_remove(&run, goal, &mut red) {
                     failure.get_or_insert(error);
                 }
-                failure.is_none() && red.is_none() && !so_far.is_over(goal)
+                failure.is_none() && !has_ended(&red) && !so_far.is_over(goal)
             })?;
             failure.map_or(Ok(()), Err)?;
             repeated = self.read(&sweep.results, goal);
         }
-        if repeated.is_hopeless() && red.is_none() && !repeated.is_interrupted {
+        if repeated.is_hopeless() && !has_ended(&red) && !repeated.is_interrupted {
             return Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim())));
         }
         repeated.red = red;
@@ -244,8 +247,8 @@ impl Repetition<'_> {
         self.finding.is_none() || self.finding == signature
     }
 
-    /// Keeps the first run whose violation ends the repetition, and stores it in `red`. Deletes the
-    /// folder of any other run.
+    /// Keeps the first run whose violation is not merely counted, and stores it in `red`. Deletes
+    /// the folder of any other run.
     fn keep_or_remove(
         &self,
         run: &RunResult,
@@ -255,12 +258,13 @@ impl Repetition<'_> {
         let Some(folder) = run.folder().map(Path::new) else {
             return Ok(());
         };
-        let would_end = match goal {
-            Goal::Rate(_) => false,
-            Goal::Absence(_) => self.is_the_finding(run.signature.as_deref()),
+        let is_the_finding = self.is_the_finding(run.signature.as_deref());
+        let is_wanted = match goal {
+            Goal::Rate(_) => !is_the_finding,
+            Goal::Absence(_) => is_the_finding,
             Goal::Passes(_) | Goal::Fix(_) => true,
         };
-        if run.outcome != RunOutcome::Violation || !would_end || red.is_some() {
+        if run.outcome != RunOutcome::Violation || !is_wanted || red.is_some() {
             return disk::remove(folder);
         }
         let kept = RunFolder::open(folder)?.move_into(self.out)?;

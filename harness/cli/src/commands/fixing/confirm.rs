@@ -52,7 +52,7 @@ struct ConfirmJson<'a> {
     other_findings: u64,
     /// Why runs tested nothing, and a panic that a node survived.
     remarks: Vec<String>,
-    /// With `--fixed`: the folder of the run that failed.
+    /// The folder of a run with another finding. With `--fixed`: of the run that failed.
     path: Option<String>,
 }
 
@@ -132,10 +132,19 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
         let runs = counted(repeated.others, "run");
         remarks += &format!("  {runs} had another finding, such as {first}\n");
     }
+    if let Some(other) = &repeated.red {
+        remarks += &format!("  one of them is kept in {}\n", other.folder().display());
+    }
     let signature = &red.signature;
     let in_full = rate.in_full();
     let Some(passes) = rate.passes_needed() else {
-        let next = NextStep::new(format!("confirm {as_measured} --for 1h"));
+        // Another finding that does come back is a better start, and may hide this one.
+        let next = match &repeated.red {
+            Some(other) => NextStep::after_red_run(&plan, other.folder()),
+            None => None,
+        };
+        let longer = || NextStep::new(format!("confirm {as_measured} --for 1h"));
+        let next = next.unwrap_or_else(longer);
         let text = format!(
             "UNDECIDED  the finding did not come back: {signature}\n  {in_full}\n{remarks}{next}\n"
         );

@@ -227,7 +227,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             }
             if !self.refuses_large_values.swap(true, Ordering::Relaxed) {
                 console::tell(
-                    "this server does not store large texts, so the hunt keeps values small",
+                    "a test with a large text as a value has failed, so the hunt keeps values small",
                 );
             }
         }
