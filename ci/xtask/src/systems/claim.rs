@@ -112,7 +112,10 @@ impl Trial<'_> {
         let mut equal = 0;
         for number in 1..=self.replays {
             let out = self.out.join(number.to_string());
-            if let Some(wrong) = wrong_code(&self.runner.replay(&self.recording.0, &out)?, code) {
+            let replayed = self
+                .runner
+                .replay(&self.recording.0, Path::new("."), &out)?;
+            if let Some(wrong) = wrong_code(&replayed, code) {
                 return Ok(wrong);
             }
             let folders =

@@ -47,7 +47,12 @@ fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
         return Ok(false);
     }
     let recording = Recording::latest_in(&out.join("first"));
-    let second = runner.replay(&recording.0, &out.join("replay"))?;
+    // A run's folder lacks what only the checker needs of a recipe, such as its model program.
+    let folder = match words[..] {
+        ["recipe", recipe, ..] => toolbox::root().join("examples").join(recipe),
+        _ => toolbox::root().to_owned(),
+    };
+    let second = runner.replay(&recording.0, &folder, &out.join("replay"))?;
     let replayed = Recording::latest_in(&out.join("replay"));
     let history = |run: &Path| fs::read(run.join("history.jsonl")).ok();
     let is_equal = second.code == first.code

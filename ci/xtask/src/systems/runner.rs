@@ -49,10 +49,17 @@ impl Runner {
         self.start(&words, out)
     }
 
-    pub(super) fn replay(&self, recording: &Path, out: &Path) -> Result<Ended> {
-        let replay = OsStr::new("replay");
-        let keep = OsStr::new("--keep-data");
-        let words = [self.program.as_ref(), replay, recording.as_ref(), keep];
+    /// Replays a run as a user would who is in `folder`.
+    pub(super) fn replay(&self, recording: &Path, folder: &Path, out: &Path) -> Result<Ended> {
+        let words: [&OsStr; 7] = [
+            "env".as_ref(),
+            "-C".as_ref(),
+            folder.as_ref(),
+            self.program.as_ref(),
+            "replay".as_ref(),
+            recording.as_ref(),
+            "--keep-data".as_ref(),
+        ];
         self.start(&words.map(OsStr::to_owned), out)
     }
 
