@@ -49,12 +49,16 @@ impl Runner {
         self.start(&words, out)
     }
 
-    /// Replays a run as a user would who is in `folder`.
+    /// Replays a run, with `folder` as the current one.
     pub(super) fn replay(&self, recording: &Path, folder: &Path, out: &Path) -> Result<Ended> {
-        let words: [&OsStr; 7] = [
+        // The recipes' programs import the client package, as under `ci/systems/recipe`.
+        let mut python_path = OsString::from("PYTHONPATH=");
+        python_path.push(toolbox::root().join("clients/python"));
+        let words: [&OsStr; 8] = [
             "env".as_ref(),
             "-C".as_ref(),
             folder.as_ref(),
+            &python_path,
             self.program.as_ref(),
             "replay".as_ref(),
             recording.as_ref(),

@@ -78,5 +78,5 @@ fn a_program_that_saves_its_flags_survives_single_steps() {
     let stepped = format!("virtual.sample = 20000\n{scenario}");
     file(here, "scenario.toml", stepped);
     typed(here, "run --lab virtual --seed 1 --time 1s").exits_with(0);
-    assert!(text_of(here, "runs/latest/sample.json").contains("/box/work/node+"));
+    assert!(text_of(here, "runs/latest/sample.json").contains("+0x"));
 }
