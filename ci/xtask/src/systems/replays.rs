@@ -50,7 +50,7 @@ fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
     // A run's folder lacks what only the checker needs of a recipe, such as its model program.
     let folder = match words[..] {
         ["recipe", recipe, ..] => toolbox::root().join("examples").join(recipe),
-        _ => toolbox::root().to_owned(),
+        _ => toolbox::root(),
     };
     let second = runner.replay(&recording.0, &folder, &out.join("replay"))?;
     let replayed = Recording::latest_in(&out.join("replay"));

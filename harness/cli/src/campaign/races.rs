@@ -18,6 +18,10 @@ const BREAKPOINTS_PER_SECOND: u64 = 8;
 /// The fewest and the most breakpoints of a plan. Those of a longer run get several turns.
 const BREAKPOINTS_MIN: u64 = 4;
 const BREAKPOINTS_MAX: u64 = 64;
+/// The fewest clients, and calls in a second, of a shrunk plan whose race is searched for. Another
+/// call has to arrive while a thread is held.
+const SEARCH_CLIENTS: u32 = 8;
+const SEARCH_RATE: u32 = 200;
 
 /// The instructions that samples of one build have listed.
 #[derive(Default)]
@@ -43,6 +47,16 @@ impl Candidates {
         Chance::new(number, "order of breakpoints").shuffle(&mut hand);
         with_breakpoints(plan, hand)
     }
+
+    /// The `count` instructions that lie nearest to `old` in its file. A small change of a program
+    /// moves its instructions only a little.
+    pub(crate) fn nearest_to(&self, old: &CodeAddress, count: usize) -> Vec<CodeAddress> {
+        let in_file = self.0.iter().filter(|candidate| candidate.file == old.file);
+        let mut nearest = Vec::from_iter(in_file.cloned());
+        nearest.sort_by_key(|candidate| candidate.offset.abs_diff(old.offset));
+        nearest.truncate(count);
+        nearest
+    }
 }
 
 fn to_index(number: u64) -> usize {
@@ -67,8 +81,13 @@ pub(crate) fn with_breakpoints(plan: &RunSpec, breakpoints: Vec<CodeAddress>) ->
 /// The plan in a form that suits a search without a hint: with drawn calls, and long enough to give
 /// the most breakpoints their turn. A few listed calls would meet only the first four.
 pub(crate) fn searching(plan: RunSpec) -> Result<RunSpec, PlanError> {
+    let is_shrunk = plan.keys().shrunk;
     let mut plan = plan.into_plan();
     plan.script = None;
+    if is_shrunk {
+        plan.clients = plan.clients.max(SEARCH_CLIENTS);
+        plan.rate = plan.rate.max(SEARCH_RATE);
+    }
     let length = Duration::from_secs(BREAKPOINTS_MAX / BREAKPOINTS_PER_SECOND);
     plan.time = plan.time.max(length.saturating_sub(plan.warm_up));
     plan.try_into()

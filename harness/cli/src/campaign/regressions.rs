@@ -132,7 +132,11 @@ impl Regressions<'_> {
             if repeated.has_open_run && !repeated.is_interrupted {
                 return Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim())));
             }
-            if repeated.is_interrupted {
+            // The end of the time interrupts the runs in progress too.
+            let is_late = self
+                .time_limit
+                .is_some_and(|(watch, limit)| watch.left_of(limit).is_zero());
+            if repeated.is_interrupted && !is_late {
                 return Err(Failure::Broken(anyhow!("interrupted")));
             }
             if repeated.rate.runs < runs {
@@ -142,6 +146,7 @@ impl Regressions<'_> {
                     repeated.rate.runs
                 )));
             }
+            console::progress(&format!("{name} has passed"));
             repeated.remarks().lines().for_each(console::tell);
             return Ok(None);
         };

@@ -130,7 +130,7 @@ impl Repetition<'_> {
         if let Goal::Rate(earlier) = goal {
             sweep.wanted = Some(Wanted::Findings(earlier.hits_missing()));
         }
-        let race_search = RaceSearch::default();
+        let race_search = RaceSearch::new(goal);
         let make = |id: RunId| {
             let perform_whole = |plan| workers.perform_until(id, plan, &stop_request);
             let perform = |plan| match (goal, self.finding) {

@@ -4,24 +4,36 @@
 //! unfixed program would look fixed. The runs therefore get breakpoints from fresh samples, both
 //! when the rate is measured and when a fix is tested. A sample may miss the race's instruction, so
 //! further ones are taken as the runs go on.
+//!
+//! Where one finding settles the matter, a few runs first look near the old address. Their passes
+//! never count, because the race may have moved far.
 
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use anyhow::anyhow;
 use testimony_engine::RunSpec;
+use testimony_engine::plan::virtual_lab::CodeAddress;
 use testimony_report::RunOutcome;
 
+use super::{Goal, interleaved};
 use crate::campaign::races::{self, Candidates, SAMPLE_STEPS};
 use crate::campaign::run_result::RunResult;
 use crate::files::disk;
+use crate::shell::console;
 use crate::shell::failure::Failure;
 
 /// The second sample comes after this many runs, and each further one after twice as many.
 const FIRST_SAMPLE_SERVES: u64 = 16;
+/// How many of the instructions near the old address each of those first runs gets.
+const NEARBY: [usize; 6] = [4, 8, 16, 4, 8, 16];
 
-#[derive(Default)]
-pub(super) struct RaceSearch(Mutex<Progress>);
+type Perform<'a> = &'a dyn Fn(RunSpec) -> Result<RunResult, Failure>;
+
+pub(super) struct RaceSearch {
+    looks_nearby: bool,
+    progress: Mutex<Progress>,
+}
 
 #[derive(Default)]
 struct Progress {
@@ -32,21 +44,30 @@ struct Progress {
 }
 
 impl RaceSearch {
+    pub(super) fn new(goal: Goal) -> Self {
+        RaceSearch {
+            looks_nearby: !matches!(goal, Goal::Rate(_)),
+            progress: Mutex::default(),
+        }
+    }
+
     /// Makes the run with this number. If its plan has breakpoints, it gets others, and a sample
     /// may be taken first. A sample that does not pass takes the place of the run.
     pub(super) fn perform(
         &self,
         plan: RunSpec,
         number: u64,
-        perform: &dyn Fn(RunSpec) -> Result<RunResult, Failure>,
+        perform: Perform<'_>,
     ) -> Result<RunResult, Failure> {
         if plan.virtual_lab().breakpoints().is_empty() {
             return perform(plan);
         }
+        let old = plan.virtual_lab().breakpoints().to_vec();
         let plan = races::searching(plan)?;
         // The other jobs wait for the sample, since they have nothing to deal without it.
-        let mut progress = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
         if progress.runs >= progress.sample_due {
+            console::progress("single-stepping the nodes, to find places for races");
             let run = perform(races::sampling(&plan, SAMPLE_STEPS))?;
             let Some(sample) = &run.sample else {
                 return Ok(run);
@@ -58,17 +79,49 @@ impl RaceSearch {
                 )));
             }
             progress.candidates.add(sample);
+            let is_first = progress.sample_due == 0;
             progress.sample_due = FIRST_SAMPLE_SERVES.max(2 * progress.runs);
             if run.outcome != RunOutcome::Pass {
                 return Ok(run);
             }
-            if let Some(folder) = run.folder() {
-                disk::remove(Path::new(folder))?;
+            discard(&run)?;
+            if is_first
+                && self.looks_nearby
+                && let [old] = &old[..]
+                && let Some(red) = look_nearby(&plan, old, &progress.candidates, perform)?
+            {
+                return Ok(red);
             }
         }
         progress.runs += 1;
         let dealt = progress.candidates.deal(&plan, number);
         drop(progress);
         perform(dealt)
+    }
+}
+
+/// Holds threads near the one breakpoint of a shrunk plan. Returns the first run that has a
+/// violation or was interrupted.
+fn look_nearby(
+    plan: &RunSpec,
+    old: &CodeAddress,
+    candidates: &Candidates,
+    perform: Perform<'_>,
+) -> Result<Option<RunResult>, Failure> {
+    for (number, count) in (0..).zip(NEARBY) {
+        let nearest = candidates.nearest_to(old, count);
+        let run = perform(races::with_breakpoints(&interleaved(plan, number), nearest))?;
+        if run.outcome == RunOutcome::Violation || run.is_interrupted {
+            return Ok(Some(run));
+        }
+        discard(&run)?;
+    }
+    Ok(None)
+}
+
+fn discard(run: &RunResult) -> Result<(), Failure> {
+    match run.folder() {
+        Some(folder) => disk::remove(Path::new(folder)),
+        None => Ok(()),
     }
 }
