@@ -55,7 +55,9 @@ def copy_with_rsync(folder: pathlib.Path) -> None:
     config.write_text(f"use chroot = no\nlog file = /dev/null\n[here]\npath = {os.getcwd()}\n")
     serve(7100, ["rsync", "--daemon", "--no-detach", "--port=7100", f"--config={config}"])
     client = start(2, ["rsync", "rsync://127.0.0.1:7100/here/body", str(folder)])
-    print("rsync", client.wait(), (folder / "body").read_bytes() == open("body", "rb").read())
+    print(
+        "rsync", client.wait(), (folder / "body").read_bytes() == pathlib.Path("body").read_bytes()
+    )
 
 
 if "TESTIMONY_BOX" not in os.environ:

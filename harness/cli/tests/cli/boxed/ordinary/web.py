@@ -4,6 +4,7 @@ import http.server
 import sys
 import urllib.error
 import urllib.request
+from pathlib import Path
 
 
 class Capitals(http.server.BaseHTTPRequestHandler):
@@ -24,7 +25,7 @@ if sys.argv[1] == "serve":
 for url in sys.argv[2:]:
     for _ in range(2):
         try:
-            text = urllib.request.urlopen(url, open("body", "rb").read(), 60).read().decode()
+            text = urllib.request.urlopen(url, Path("body").read_bytes(), 60).read().decode()
             print(len(text), text[:8])
         except urllib.error.URLError:
             print("refused")
