@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use testimony_history::{Ending, Value};
+use testimony_history::{Ending, Function, Value};
 
 use super::FinalReads;
 use crate::cluster::node::NodeName;
@@ -26,7 +26,7 @@ pub(in crate::conductor) struct PastReads {
     warm_up: WarmUpReads,
     /// For each key, the nodes at which its last read has failed.
     failed: BTreeMap<Value, BTreeSet<NodeName>>,
-    /// The nodes at which a read has completed.
+    /// The nodes at which the operation `read` has completed.
     answering: BTreeSet<NodeName>,
 }
 
@@ -76,7 +76,7 @@ impl Conductor {
         if self.phase == Phase::WarmUp {
             past.warm_up.note(open, ending, self.now);
         }
-        if matches!(ending, Ending::Ok(_)) {
+        if open.call.f == Function::Read && matches!(ending, Ending::Ok(_)) {
             past.answering.insert(open.node.clone());
         }
         let Some(key) = &open.call.key else {
