@@ -19,6 +19,9 @@ use results::Results;
 use score::{LIMIT, NEWEST_LIMIT, STARTS};
 use table::{Bug, System};
 
+/// The default of `--cache`, from the top of the repository.
+const CACHE: &str = "target/known-bugs";
+
 /// What to hunt.
 #[derive(Args, Default)]
 pub(crate) struct KnownBugs {
@@ -86,7 +89,7 @@ impl KnownBugs {
             );
         }
         let cache = self.cache.clone();
-        let cache = cache.unwrap_or_else(|| toolbox::root().join("target/known-bugs"));
+        let cache = cache.unwrap_or_else(|| toolbox::root().join(CACHE));
         let cache = path::absolute(cache)?;
         let mut goals = Vec::from_iter(systems.iter().flat_map(|system| self.goals(system)));
         // Run the attempts in order, since the earlier ones decide whether a version's last attempt

@@ -5,14 +5,17 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
+use super::CACHE;
 use super::results::{Finding, Results};
 use super::table::System;
 use crate::toolbox;
 
 /// The folder of the plans, in that of their system.
 const FOLDER: &str = "plans";
-/// The tables of a plan that describe the machine on which it ran.
-const OF_THE_MACHINE: [(&str, &str); 3] = [
+/// The keys of a plan that describe the machine on which it ran. Only a plan without
+/// `virtual.folder` takes the search paths of its caller.
+const OF_THE_MACHINE: [(&str, &str); 4] = [
+    ("virtual", "folder"),
     ("virtual", "ran"),
     ("virtual", "environment"),
     ("server", "ran"),
@@ -60,7 +63,8 @@ fn with_command(system: &System, version: &str, name: &str, plan: &str) -> Resul
     let own = from_the_top(&system.folder());
     let scenario = system.scenario();
     let place = from_the_top(scenario.parent().unwrap_or(&scenario));
-    let installed = format!("target/replayed/{}/{version}", system.name);
+    // A plan's breakpoints name the program by its path in the cache.
+    let installed = format!("{CACHE}/{}/{version}", system.name);
     Ok(format!(
         "# A shrunk finding that no row explains. To replay it, from the top of the repository:\n\
          #   top=$PWD; mkdir -p {installed} && cd {installed}\n\
@@ -81,7 +85,7 @@ mod tests {
         let mut system = System::default();
         system.name = "etcd".to_owned();
         let plan = "lab = 'virtual'\n[virtual]\ninterleaving = 3\nenvironment.PATH = '/home/a'\n\
-                    ran.kernel = '6'\n[server.ran]\npath = '/home/a/etcd'";
+                    folder = '/home/a'\nran.kernel = '6'\n[server.ran]\npath = '/home/a/etcd'";
         let text = with_command(&system, "3.4.7", "plans/3.4.7-crash.toml", plan).unwrap();
         assert!(
             !text.contains("/home/a") && !text.contains("kernel"),
@@ -90,6 +94,7 @@ mod tests {
         assert!(text.contains("interleaving = 3"), "{text}");
         let command = "run \"$top/targets/known-bugs/etcd/plans/3.4.7-crash.toml\" --interleavings";
         assert!(text.contains(command), "{text}");
+        assert!(text.contains("cd target/known-bugs/etcd/3.4.7"), "{text}");
     }
 
     #[test]
