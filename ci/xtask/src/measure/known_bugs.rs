@@ -40,6 +40,9 @@ pub(crate) struct KnownBugs {
     /// Forget the results of the chosen versions first.
     #[arg(long)]
     again: bool,
+    /// Hunt the newest versions for another half hour, and keep their results so far.
+    #[arg(long, conflicts_with_all = ["again", "page", "check"])]
+    more: bool,
     /// Hunt nothing: write the page from the results so far.
     #[arg(long, conflicts_with = "again")]
     page: bool,
@@ -91,7 +94,10 @@ impl KnownBugs {
         let cache = self.cache.clone();
         let cache = cache.unwrap_or_else(|| toolbox::root().join(CACHE));
         let cache = path::absolute(cache)?;
-        let mut goals = Vec::from_iter(systems.iter().flat_map(|system| self.goals(system)));
+        let mut goals = Vec::new();
+        for system in &systems {
+            goals.extend(self.goals(system)?);
+        }
         // Run the attempts in order, since the earlier ones decide whether a version's last attempt
         // is needed.
         goals.sort_by_key(|goal| goal.start);
@@ -124,7 +130,7 @@ impl KnownBugs {
 
     /// The hunts to make for a system. One hunt looks for all bugs of its version. A version's
     /// first attempt also serves to check that a fix works, and to look for new bugs.
-    fn goals<'a>(&self, system: &'a System) -> Vec<Goal<'a>> {
+    fn goals<'a>(&self, system: &'a System) -> Result<Vec<Goal<'a>>> {
         let has_role = |role| self.only.is_empty() || self.only.contains(&role);
         let is_chosen = |bug: &&Bug| self.chooses(&system.name) || self.chooses(&bug.name);
         let mut goals = Vec::new();
@@ -141,9 +147,14 @@ impl KnownBugs {
         }
         let has_newest = has_role(Role::Newest) && self.chooses(&system.name);
         if has_newest && let Some(newest) = &system.newest {
-            Goal::find_or_add(&mut goals, system, newest, 1).least = NEWEST_LIMIT;
+            let start = if self.more {
+                Results::read(system)?.first_start_below(newest, NEWEST_LIMIT)
+            } else {
+                1
+            };
+            Goal::find_or_add(&mut goals, system, newest, start).least = NEWEST_LIMIT;
         }
-        goals
+        Ok(goals)
     }
 
     /// Pursues the goals in parallel. A hunt that fails does not keep the others from running.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 
-use super::results::Results;
+use super::results::{Hunt, Results};
 use super::score::{NEWEST_LIMIT, Score, Sighting};
 use super::table::{Bug, System};
 use crate::region;
@@ -37,7 +37,7 @@ fn tables(systems: &[System]) -> Result<String> {
                 obstacles.push(row(&[link(bug), bug.obstacle.clone()]));
             }
         }
-        newest.extend(newest_row(system, &results));
+        newest.extend(newest_rows(system, &results));
         plans.extend(plan_rows(system, &results));
     }
     let listed: usize = systems.iter().map(|system| system.bugs.len()).sum();
@@ -116,9 +116,24 @@ fn known_row(bug: &Bug, score: &Score, results: &Results) -> String {
     ])
 }
 
-fn newest_row(system: &System, results: &Results) -> Option<String> {
-    let version = system.newest.clone()?;
-    let hunt = results.hunt(&version, 1);
+/// A row for each lab in which the newest version was hunted. The first has the remark.
+fn newest_rows(system: &System, results: &Results) -> Vec<String> {
+    let Some(version) = &system.newest else {
+        return Vec::new();
+    };
+    let mut hunts = results.by_lab(version);
+    if hunts.is_empty() {
+        hunts.push(results.hunt(version, 1));
+    }
+    let mut rows = Vec::new();
+    for hunt in &hunts {
+        let remark = if rows.is_empty() { &system.remark } else { "" };
+        rows.push(newest_row(&system.title, version, hunt, remark));
+    }
+    rows
+}
+
+fn newest_row(title: &str, version: &str, hunt: &Hunt<'_>, remark: &str) -> String {
     let mut kinds = BTreeMap::<&str, u64>::new();
     for finding in hunt.findings() {
         *kinds.entry(&finding.kind).or_default() += 1;
@@ -137,15 +152,15 @@ fn newest_row(system: &System, results: &Results) -> Option<String> {
     } else {
         judged.to_string()
     };
-    Some(row(&[
-        system.title.clone(),
-        version,
+    row(&[
+        title.to_owned(),
+        version.to_owned(),
         hunt.lab().to_owned(),
         judged,
         hunt.sum(|leg| leg.unjudged).to_string(),
         red,
-        system.remark.clone(),
-    ]))
+        remark.to_owned(),
+    ])
 }
 
 fn link(bug: &Bug) -> String {

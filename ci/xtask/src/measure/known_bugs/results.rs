@@ -3,6 +3,7 @@
 //! Each line is one *leg*: a call of `testimony hunt`. A leg ends at a finding, and the next goes
 //! on with the next seed. So every failed run is kept, and a hunt can resume from its last finding.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::ErrorKind;
 
@@ -112,6 +113,24 @@ impl Results {
         self.legs.retain(|leg| leg.version != version);
     }
 
+    /// The first attempt at this version that has not yet taken so many seconds.
+    pub(super) fn first_start_below(&self, version: &str, seconds: f64) -> u64 {
+        let mut start = 1;
+        while self.hunt(version, start).seconds() >= seconds {
+            start += 1;
+        }
+        start
+    }
+
+    /// All attempts at this version, joined into one for each lab.
+    pub(super) fn by_lab(&self, version: &str) -> Vec<Hunt<'_>> {
+        let mut labs = BTreeMap::<&str, Vec<&Leg>>::new();
+        for leg in self.legs.iter().filter(|leg| leg.version == version) {
+            labs.entry(&leg.lab).or_default().push(leg);
+        }
+        labs.into_values().map(|legs| Hunt { legs }).collect()
+    }
+
     pub(super) fn hunt(&self, version: &str, start: u64) -> Hunt<'_> {
         let is_of_it = |leg: &&Leg| leg.version == version && leg.start == start;
         Hunt {
@@ -157,5 +176,33 @@ impl Hunt<'_> {
         let last = legs.position(|leg| leg.findings.iter().any(shows))?;
         let legs = self.legs[..=last].to_vec();
         Some(Hunt { legs })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_further_hunt_follows_the_finished_ones_and_counts_with_its_lab() {
+        let leg = |start, lab: &str, seconds| Leg {
+            version: "1".to_owned(),
+            start,
+            lab: lab.to_owned(),
+            seconds,
+            runs: 5,
+            ..Leg::default()
+        };
+        let legs = vec![
+            leg(1, "netns", 60.0),
+            leg(2, "virtual", 60.0),
+            leg(3, "virtual", 10.0),
+        ];
+        let results = Results { legs };
+        assert_eq!(results.first_start_below("1", 60.0), 3);
+        assert_eq!(results.first_start_below("2", 60.0), 1);
+        let hunts = results.by_lab("1");
+        let runs = Vec::from_iter(hunts.iter().map(|hunt| (hunt.lab(), hunt.judged_runs())));
+        assert_eq!(runs, [("netns", 5), ("virtual", 10)]);
     }
 }
