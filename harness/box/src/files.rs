@@ -25,7 +25,6 @@ use crate::kernel::{int, register};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::thread::OpenFile;
-use crate::processes::random_device;
 use crate::sandbox::facts::FILES;
 use crate::sandbox::mounts::{OWN_FOLDERS, SUPERVISOR_FOLDER};
 use crate::terms::{Order, paths};
@@ -50,6 +49,12 @@ enum Origin {
     Kernel,
     /// The file belongs to the host system, such as a library.
     System,
+}
+
+/// Whether this is the file of libstdc++, in any version.
+fn is_cpp_library(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default();
+    name.as_bytes().starts_with(b"libstdc++.so")
 }
 
 pub(crate) struct Files {
@@ -122,7 +127,7 @@ impl Files {
         {
             self.note(machine, &path);
             machine.process(call.process)?.mappings = None;
-            if machine.revision >= Revision::Second && random_device::is_library(&path) {
+            if machine.revision >= Revision::Second && is_cpp_library(&path) {
                 let path = path.clone();
                 machine.process(call.process)?.cpp_library = Some(OpenFile { number, path });
             }

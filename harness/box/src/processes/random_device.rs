@@ -32,12 +32,6 @@ const REPLACEMENT: [u8; 24] = [
     0xc3,                         // ret
 ];
 
-/// Whether this is the file of libstdc++, in any version.
-pub(crate) fn is_library(path: &Path) -> bool {
-    let name = path.file_name().unwrap_or_default();
-    name.as_encoded_bytes().starts_with(b"libstdc++.so")
-}
-
 /// Replaces the function if this `close` is that of a libstdc++ which the process has mapped.
 pub(crate) fn replace_at_close(machine: &mut Machine, call: &Call) -> Result<()> {
     let process = machine.process(call.process)?;

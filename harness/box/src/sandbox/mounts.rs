@@ -11,6 +11,7 @@ use rustix::mount::{MountFlags, MountPropagationFlags, UnmountFlags};
 use rustix::mount::{
     mount, mount_bind, mount_bind_recursive, mount_change, mount_remount, unmount,
 };
+use testimony_engine::plan::virtual_lab::Revision;
 
 use super::facts::FILES;
 use super::refusal;
@@ -19,6 +20,10 @@ use crate::terms::{Order, Project, paths};
 
 /// The folders that the sandbox creates for each run, in place of the host's.
 pub(crate) const OWN_FOLDERS: [&str; 5] = ["/box", "/dev", "/run", "/tmp", "/var/tmp"];
+/// The folder for the JVMs' performance counters. JVMs that start together lock each other's files
+/// there, and then warn on standard output, which breaks a client program's protocol. With a file
+/// in the folder's place, they silently keep the counters in memory.
+const JVM_COUNTERS: &str = "/tmp/hsperfdata_nobody";
 /// The folder of the supervisor's own files.
 pub(crate) const SUPERVISOR_FOLDER: &str = "/box/.supervisor";
 /// The parent of the folders that are kept in memory.
@@ -54,6 +59,9 @@ pub(super) fn build(order: &Order) -> io::Result<()> {
     }
     for own in ["/dev/shm", "/run", "/tmp", paths::HOME, SUPERVISOR_FOLDER] {
         fs::create_dir_all(own)?;
+    }
+    if order.revision >= Revision::Second {
+        fs::write(JVM_COUNTERS, "")?;
     }
     if Path::new("/var/tmp").is_dir() {
         in_memory(Path::new("/var/tmp"))?;

@@ -90,8 +90,8 @@ pub(super) fn remarks(folder: &Path, files: &[LogFile], plan: &Plan) -> Vec<Mome
     remarks
 }
 
-/// Whether a line belongs to a stack trace of Go, Java, Node or Python. Such lines are rare, but one
-/// of them alone tells nothing.
+/// Whether a line belongs to a stack trace of Go, Java, Node or Python. Such lines are rare, but
+/// one of them alone tells nothing.
 fn is_stack_frame(line: &str) -> bool {
     const BEGINNINGS: [&str; 4] = ["at ", "File \"", "goroutine ", "created by "];
     let first_word = line.split(' ').next().unwrap_or_default();
