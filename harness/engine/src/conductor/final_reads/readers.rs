@@ -31,8 +31,10 @@ pub(in crate::conductor) struct PastReads {
 }
 
 impl PastReads {
+    /// Whether the node is known to answer reads. If a read of the warm-up has failed, it may have
+    /// answered only while it led.
     pub(in crate::conductor) fn has_answered(&self, node: &NodeName) -> bool {
-        self.answering.contains(node)
+        !self.warm_up.has_failed && self.answering.contains(node)
     }
 }
 
