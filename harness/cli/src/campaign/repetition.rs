@@ -371,6 +371,14 @@ impl Repeated {
     }
 }
 
+/// Deletes the folder of a run that does not count.
+fn discard(run: &RunResult) -> Result<(), Failure> {
+    match run.folder() {
+        Some(folder) => disk::remove(Path::new(folder)),
+        None => Ok(()),
+    }
+}
+
 /// The plan in another order of threads, if its lab decides that order.
 pub(crate) fn interleaved(plan: &RunSpec, more: u64) -> RunSpec {
     if plan.lab_kind().row().has_interleavings {

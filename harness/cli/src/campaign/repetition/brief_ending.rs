@@ -4,15 +4,14 @@
 //! done that already. If a further run has the same crash and has not recovered in its plan's time,
 //! more waiting adds no evidence.
 
-use std::path::Path;
 use std::time::Duration;
 
 use testimony_engine::RunSpec;
 use testimony_engine::finding::FindingKind;
 use testimony_report::RunOutcome;
 
+use super::discard;
 use crate::campaign::run_result::RunResult;
-use crate::files::disk;
 use crate::shell::failure::Failure;
 
 const FINAL_READS: Duration = Duration::from_secs(2);
@@ -39,8 +38,6 @@ pub(super) fn perform(
     if is_hit || run.outcome == RunOutcome::Pass || run.is_interrupted {
         return Ok(run);
     }
-    if let Some(folder) = run.folder() {
-        disk::remove(Path::new(folder))?;
-    }
+    discard(&run)?;
     perform(plan)
 }

@@ -8,7 +8,6 @@
 //! Where one finding settles the matter, a few runs first look near the old address. Their passes
 //! never count, because the race may have moved far.
 
-use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use anyhow::anyhow;
@@ -16,10 +15,9 @@ use testimony_engine::RunSpec;
 use testimony_engine::plan::virtual_lab::CodeAddress;
 use testimony_report::RunOutcome;
 
-use super::{Goal, interleaved};
+use super::{Goal, discard, interleaved};
 use crate::campaign::races::{self, Candidates, SAMPLE_STEPS};
 use crate::campaign::run_result::RunResult;
-use crate::files::disk;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
@@ -117,11 +115,4 @@ fn look_nearby(
         discard(&run)?;
     }
     Ok(None)
-}
-
-fn discard(run: &RunResult) -> Result<(), Failure> {
-    match run.folder() {
-        Some(folder) => disk::remove(Path::new(folder)),
-        None => Ok(()),
-    }
 }
