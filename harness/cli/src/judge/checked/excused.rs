@@ -3,6 +3,8 @@
 //! Every history that is judged here asks less than the whole one, so a violation in it is one of
 //! the whole history too.
 
+mod invented;
+
 use std::ops::Range;
 
 use testimony_checker::beginning::check_from_any;
@@ -48,6 +50,12 @@ impl Checked {
             return Ok(self);
         }
         let mut operations = self.file.history.expand().into_operations();
+        for history in invented::suspects(&operations, self.file.model()) {
+            let checked = Checked::of_run(self.file.with_history(&history), limits)?;
+            if !checked.judged.judgement.verdict.holds() {
+                return Ok(checked);
+            }
+        }
         operations.retain(|operation| !is_excused_read(operation, &stale));
         let mut judgement = self.judged.judgement.clone();
         judgement.verdict = Verdict::Linearizable(Witness::default());
@@ -163,24 +171,30 @@ fn seen_in(
         let time = time_of(operation);
         let is_within = stretch.start <= time.start && time.end < stretch.end;
         let is_absent = time.end < stretch.start && earlier == EarlierUpdates::Absent;
-        let mut operation = RecordedCall {
-            after: None,
-            ..operation.clone()
-        };
         if operation.outcome == Outcome::Failed || time.start >= stretch.end || is_absent {
             continue;
         }
-        if !is_within {
-            if changes_nothing(&operation) {
-                continue;
-            }
-            operation.outcome = Outcome::Unknown;
-            operation.returned = None;
-            operation.end = None;
+        if is_within {
+            seen.push(RecordedCall {
+                after: None,
+                ..operation.clone()
+            });
+        } else if !changes_nothing(operation) {
+            seen.push(as_unknown(operation));
         }
-        seen.push(operation);
     }
     RecordedHistory::from_operations(seen)
+}
+
+/// The update as one that may have happened, or may be lost.
+fn as_unknown(update: &RecordedCall) -> RecordedCall {
+    RecordedCall {
+        outcome: Outcome::Unknown,
+        returned: None,
+        after: None,
+        end: None,
+        ..update.clone()
+    }
 }
 
 fn is_excused_read(operation: &RecordedCall, times: &[Range<u64>]) -> bool {
@@ -269,6 +283,9 @@ mod tests {
             ("lost-writes", "w1 w2 ! r2 r1 w3 w4 ! r4 r3", Holds),
             ("stale-reads", "w1 w2 ! r1 r2", Holds),
             ("stale-reads", "w1 w2 ! r1 r1", Standing::VIOLATED),
+            ("lost-writes", "w1 ! r7 w2 r2", Standing::VIOLATED),
+            ("lost-writes", "w1 ! r2 w2 r2", Standing::VIOLATED),
+            ("stale-reads", "w1 ! r7 r1", Standing::VIOLATED),
             ("crash", "w1 w2 ! r1 r2", Standing::VIOLATED),
         ] {
             assert_eq!(standing(excused, calls), expected, "{excused}: {calls}");
