@@ -185,6 +185,7 @@ impl RunResult {
         let mut activity = Activity {
             operations: self.summary.completed(),
             strikes: self.strikes.injections.len() as u64 + self.unlogged_strikes,
+            excused_runs: self.proofs.has_excused_finding.into(),
             failovers: self.summary.leader_changes,
             rare_events: self.strikes.rare.clone(),
             ..Activity::default()

@@ -22,6 +22,8 @@ pub(crate) struct Activity {
     pub(crate) runs_with_faults: u64,
     /// How many runs of a hunt in virtual time were in real time.
     pub(crate) real_time_runs: u64,
+    /// How many runs had a wrong answer or a crash that `findings.excuses` covers.
+    pub(crate) excused_runs: u64,
     pub(crate) strikes: u64,
     pub(crate) failovers: u64,
     pub(crate) rare_events: BTreeMap<String, RareCounts>,
@@ -49,6 +51,7 @@ impl Activity {
         }
         self.runs_with_faults = self.runs_with_faults.saturating_add(other.runs_with_faults);
         self.real_time_runs = self.real_time_runs.saturating_add(other.real_time_runs);
+        self.excused_runs = self.excused_runs.saturating_add(other.excused_runs);
         self.strikes = self.strikes.saturating_add(other.strikes);
         self.failovers = self.failovers.saturating_add(other.failovers);
         for (event, counts) in &other.rare_events {

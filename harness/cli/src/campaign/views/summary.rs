@@ -321,6 +321,13 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     if let Some(percent) = activity.served_percent() {
         rows.push(row("availability", format!("{percent}% of the time")));
     }
+    if activity.excused_runs > 0 {
+        let runs = counted(activity.excused_runs, "run");
+        rows.push(row(
+            "excused",
+            format!("{runs} had a wrong answer or a crash that the scenario excuses"),
+        ));
+    }
     if activity.backlog > 0 {
         let updates = counted(activity.backlog, "update");
         rows.push(row(
