@@ -48,6 +48,7 @@ use injections::Injections;
 use pace::Pace;
 use processes::{Caller, Processes, Purpose};
 use real_time::RealTime;
+use recovery::overload::Overload;
 use signal::{Command, Phase, Signal};
 
 /// The delay before retrying work that is due but blocked, for example because all clients are
@@ -71,6 +72,7 @@ pub struct Conductor {
     workload: Workload,
     processes: Processes,
     pace: Pace,
+    overload: Overload,
     /// The calls that the plan lists. `None` if the workload draws them at random.
     calls: Option<Calls>,
     /// Whether a program of the user's makes all calls, so that the conductor makes none.
@@ -129,6 +131,7 @@ impl Conductor {
             has_program: spec.workload_program().is_some(),
             processes: Processes::new(plan),
             pace: Pace::new(plan),
+            overload: Overload::new(spec),
             calls: Calls::new(spec),
             injections: Injections::new(spec),
             status: None,
@@ -335,6 +338,8 @@ impl Conductor {
         let open = self.processes.end(process)?;
         tally::ended(&mut self.summary, &open.call, ending);
         self.monitor_call(process, &open, ending);
+        let took = self.now.since(open.invoked_at);
+        self.overload.note_call(ending, took);
         if self.phase == Phase::Faults && matches!(ending, Ending::Ok(_)) {
             self.summary.completed_during_faults += 1;
         }
@@ -479,7 +484,8 @@ impl Conductor {
             .injections
             .backlog()
             .and_then(|(backlog, _)| backlog.rate);
-        self.pace.set_rate(own_rate.unwrap_or(self.plan.rate));
+        let rate = own_rate.or(self.overload.rate());
+        self.pace.set_rate(rate.unwrap_or(self.plan.rate));
         while self.pace.due() <= self.now
             && let Some(caller) = self.pick()
         {

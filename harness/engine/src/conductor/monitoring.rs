@@ -137,6 +137,7 @@ impl Conductor {
             unanswering: unanswering.cloned().collect(),
             recovery: self.plan.recovery,
             is_interrupted: self.summary.interrupted,
+            may_be_overload: self.overload.rate().is_some(),
         };
         self.monitor.not_recovered(self.now, &silence)
     }

@@ -1,5 +1,7 @@
 //! The healing phase: every fault is undone, and then every node that is left has to serve again.
 
+pub(super) mod overload;
+
 use std::time::Duration;
 
 use testimony_history::Call;
@@ -75,6 +77,9 @@ impl Conductor {
             }
             Some(calls) if !calls.probes => return self.end_healing(Recovery::NotAsked),
             _ => {}
+        }
+        if self.real_time.is_some() {
+            self.overload.note_waiting(is_late);
         }
         let mut silent = self.silent();
         if silent.is_empty() {

@@ -70,8 +70,9 @@ impl RunSpec {
         &self.virtual_lab
     }
 
-    /// Whether the run writes `ending.json` and repeats failed final reads at their node. Only a
-    /// virtual plan from before 0.1.4 does not; see [`Virtual::ending`].
+    /// Whether the run writes `ending.json`, lowers its load on an overloaded cluster, and repeats
+    /// failed final reads at their node. Only a virtual plan from before 0.1.4 does not; see
+    /// [`Virtual::ending`].
     pub fn has_whole_ending(&self) -> bool {
         self.virtual_lab.ending || !self.lab_kind().row().has_interleavings
     }

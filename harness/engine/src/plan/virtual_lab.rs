@@ -38,9 +38,9 @@ pub struct Virtual {
     /// plan without it still replays exactly.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lean: Option<bool>,
-    /// Whether the lab writes `ending.json`, and asks a node again whose final read has failed. A
-    /// plan that was stored without this would make another run with it, since the fingerprint
-    /// covers the lab's own calls.
+    /// Whether the lab writes `ending.json`, lowers its load on an overloaded cluster, and asks a
+    /// node again whose final read has failed. A plan that was stored without this would make
+    /// another run with it, since the fingerprint covers the lab's own calls.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ending: bool,
     /// How the lab answers system calls. A new plan gets the latest revision.

@@ -127,6 +127,7 @@ fn stay_silent(monitor: &mut Monitor, mut now: Nanos, node: &NodeName, how: Sche
         unanswering: Vec::new(),
         recovery: SECOND,
         is_interrupted: false,
+        may_be_overload: false,
     };
     monitor.await_recovery(now);
     loop {

@@ -277,9 +277,11 @@ impl Monitor {
             nodes.retain(|node| self.excuse_of(node, silence).is_none());
             excuse = None;
         }
-        // Wait for the whole time limit only if the silence can become a violation.
+        // Wait for the whole time limit only if the silence can become a violation, or can end
+        // under a lower load.
         let is_repeat = self.rules.recurred.contains(&Proof::Service);
-        if excuse.is_some_and(|excuse| !(is_repeat && excuse.is_of_a_wait())) {
+        let may_change = is_repeat || silence.may_be_overload;
+        if excuse.is_some_and(|excuse| !(may_change && excuse.is_of_a_wait())) {
             self.report_silence(now, nodes, silence.recovery, excuse, silence);
             return None;
         }

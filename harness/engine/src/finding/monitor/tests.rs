@@ -160,6 +160,7 @@ fn wait_for_n2(monitor: &mut Monitor, answers: bool, how: impl Fn(u64) -> Schedu
         unanswering: Vec::from_iter((!answers).then(|| n(2))),
         recovery: SECOND,
         is_interrupted: false,
+        may_be_overload: false,
     };
     monitor.await_recovery(at(100));
     let is_over = |second: &u64| {
@@ -231,6 +232,7 @@ fn a_simulated_node_that_is_still_removed_stalls_only_with_all_others() {
             unanswering: Vec::new(),
             recovery: SECOND,
             is_interrupted: false,
+            may_be_overload: false,
         };
         assert_eq!(monitor.not_recovered(at(200), &silence), Some(SECOND));
         assert_eq!(monitor.take_member_requests(at(200)), [n(2)]);
@@ -409,6 +411,7 @@ fn a_panic_after_which_a_node_never_serves_is_a_crash_however_busy_the_machine_i
             unanswering: Vec::new(),
             recovery: 15 * SECOND,
             is_interrupted: false,
+            may_be_overload: false,
         };
         assert!(monitor.not_recovered(at(30), &silence).is_some());
         assert_eq!(monitor.not_recovered(at(210), &silence), None);

@@ -1,0 +1,80 @@
+//! Lowers the load on a real cluster that is overdue after the last heal, and lets all calls time
+//! out.
+//!
+//! A slow server may still work on the calls that their clients have given up. Each time-out then
+//! adds another call to its queue, and it would never serve again although nothing is wrong with
+//! it. A server that hangs stays silent under any load.
+
+use std::time::Duration;
+
+use testimony_history::Ending;
+
+use crate::plan::RunSpec;
+
+/// The calls in a second to which the rate falls. A server that needs longer for a call cannot
+/// answer within the usual `call_timeout`.
+const LOW_RATE: u32 = 1;
+
+#[derive(Clone, Debug)]
+pub(in crate::conductor) struct Overload {
+    /// Whether the rate of this plan may be lowered.
+    may_lower: bool,
+    has_faults: bool,
+    call_timeout: Duration,
+    clients: u32,
+    planned_rate: u32,
+    /// How many calls have timed out since the last one completed.
+    time_outs: u32,
+    /// Whether the nodes should have served by now.
+    is_overdue: bool,
+    lowered_rate: Option<u32>,
+}
+
+impl Overload {
+    pub(in crate::conductor) fn new(spec: &RunSpec) -> Self {
+        // `require_recovery` is a demand under the scenario's own load. An older virtual plan has
+        // to replay as it was recorded.
+        let may_lower = spec.keys().require_recovery.is_none() && spec.has_whole_ending();
+        Overload {
+            may_lower,
+            has_faults: spec.fault_kinds().next().is_some(),
+            call_timeout: spec.call_timeout,
+            clients: spec.clients,
+            planned_rate: spec.rate,
+            time_outs: 0,
+            is_overdue: false,
+            lowered_rate: None,
+        }
+    }
+
+    pub(in crate::conductor) fn note_call(&mut self, ending: &Ending, took: Duration) {
+        if matches!(ending, Ending::Ok(_)) {
+            self.time_outs = 0;
+            // The rate rises step by step, since the whole load would fill the queue again at once.
+            if let Some(rate) = &mut self.lowered_rate {
+                *rate = rate.saturating_add(1).min(self.planned_rate);
+            }
+        } else if took >= self.call_timeout {
+            self.time_outs = self.time_outs.saturating_add(1);
+            self.lower_if_overloaded();
+        }
+    }
+
+    /// Notes that the run waits for its nodes to serve. `is_late` says that the plan's `recovery`
+    /// is over. Without faults there is nothing to recover from, and the queue would only grow.
+    pub(in crate::conductor) fn note_waiting(&mut self, is_late: bool) {
+        self.is_overdue |= is_late || !self.has_faults;
+        self.lower_if_overloaded();
+    }
+
+    fn lower_if_overloaded(&mut self) {
+        if self.may_lower && self.is_overdue && self.time_outs >= self.clients {
+            self.lowered_rate = Some(LOW_RATE);
+        }
+    }
+
+    /// The rate that replaces the plan's, once it has been lowered.
+    pub(in crate::conductor) fn rate(&self) -> Option<u32> {
+        self.lowered_rate
+    }
+}
