@@ -15,6 +15,7 @@ use super::{
 use crate::cluster::damage::Damage;
 use crate::cluster::node::NodeName;
 use crate::labs::{LabKind, NodeSource};
+use crate::workload::WorkloadKind;
 
 /// All that a scenario says about a system. [`OwnSystem`] is the part that programs can fill in.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,6 +76,27 @@ impl Description {
     /// Whether clients call the node.
     pub fn serves_clients(&self, node: &NodeName) -> bool {
         self.role(node).and_then(|(_, role)| role.clients) != Some(false)
+    }
+
+    /// The workloads whose update has an HTTP request here. The first is the default.
+    pub fn workloads(&self) -> Vec<WorkloadKind> {
+        let by_update = [
+            ("watch", WorkloadKind::Watch),
+            ("write", WorkloadKind::Kv),
+            ("add", WorkloadKind::Counter),
+            ("enqueue", WorkloadKind::Queue),
+            ("txn", WorkloadKind::Txn),
+            ("acquire", WorkloadKind::Lock),
+            ("send", WorkloadKind::Stream),
+            ("generate", WorkloadKind::UniqueIds),
+        ];
+        let mut workloads = Vec::new();
+        for (update, workload) in by_update {
+            if self.http.get(update).is_some() {
+                workloads.push(workload);
+            }
+        }
+        workloads
     }
 
     /// Whether nodes report that they lead.

@@ -105,19 +105,10 @@ fn faults(
 /// smallest workload.
 fn usual_workload(system: &Description) -> WorkloadDraft {
     let has = |name: &str| system.client.is_some() || system.http.get(name).is_some();
-    let by_update = [
-        ("watch", WorkloadKind::Watch),
-        ("write", WorkloadKind::Kv),
-        ("add", WorkloadKind::Counter),
-        ("enqueue", WorkloadKind::Queue),
-        ("txn", WorkloadKind::Txn),
-        ("acquire", WorkloadKind::Lock),
-        ("send", WorkloadKind::Stream),
-        ("generate", WorkloadKind::UniqueIds),
-    ];
-    let name = match by_update.into_iter().find(|(update, _)| has(update)) {
-        _ if system.client.is_some() => WorkloadKind::Register,
-        found => found.map(|(_, name)| name).unwrap_or_default(),
+    let name = if system.client.is_some() {
+        WorkloadKind::Register
+    } else {
+        system.workloads().first().copied().unwrap_or_default()
     };
     let mix = name.default_mix();
     let weight = |f: Function, weight: u32| {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use testimony_engine::hunt::Hunt;
 use testimony_engine::plan::Choices;
-use testimony_engine::{Draft, LabKind, NodeSource, PlanError, RunSpec, TargetInfo};
+use testimony_engine::{Draft, LabKind, NodeSource, PlanError, RunSpec, TargetInfo, WorkloadKind};
 use testimony_sim::Simulator;
 
 use crate::campaign::races::{self, SAMPLE_STEPS};
@@ -123,6 +123,12 @@ impl<'a> HuntSetup<'a> {
         for sentence in &self.unused_keys {
             console::tell(&format!("warning: {sentence}"));
         }
+        for workload in self.left_out_workloads() {
+            console::tell(&format!(
+                "warning: the scenario also describes the workload {workload}, which needs a hunt \
+                 of its own: --workload {workload}"
+            ));
+        }
         let file = self.scenario.as_ref();
         let file = file.map_or_else(String::new, |path| format!(" of {}", path.display()));
         let name = self.usual.system_name();
@@ -141,8 +147,8 @@ impl<'a> HuntSetup<'a> {
         !lab.repeatable && lab.nodes == NodeSource::Started && is_apart
     }
 
-    /// How many instructions the hunt single-steps, to find places for breakpoints. That may take
-    /// about a twentieth of its time. It is 0 if the hunt is too short for a useful sample.
+    /// How many instructions the hunt single-steps, to find places for breakpoints. That takes
+    /// about a tenth of a `--for`. It is 0 if the hunt is too short for a useful sample.
     pub(super) fn sample_steps(&self) -> u64 {
         let options = self.options;
         let by_time = options
@@ -170,6 +176,18 @@ impl<'a> HuntSetup<'a> {
         ];
         keys.into_iter()
             .filter_map(|(key, is_set)| is_set.then_some(key))
+    }
+
+    /// The workloads that the scenario describes besides the one that the hunt runs. There are none
+    /// if the user has chosen that one.
+    pub(super) fn left_out_workloads(&self) -> Vec<WorkloadKind> {
+        let chosen = self.draft.workload.as_ref().and_then(|draft| draft.name);
+        let (Some(system), None) = (self.usual.description(), chosen) else {
+            return Vec::new();
+        };
+        let mut workloads = system.workloads();
+        workloads.retain(|workload| *workload != self.usual.workload.name);
+        workloads
     }
 
     /// The draft of the plan for one seed.
