@@ -62,7 +62,7 @@ impl VirtualRun {
         if !account.preempted.is_empty() || !backtrace::is_installed("gdb") {
             return;
         }
-        console::progress("a race: running it again, to see where the thread was held");
+        console::progress("running it again, to see where a thread was held");
         let frames = self
             .stopped_at(hold.point, account)
             .and_then(|run| self.native_frames(&run));

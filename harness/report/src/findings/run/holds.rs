@@ -50,7 +50,8 @@ impl Report<'_> {
         let mut text = overtaking.in_words();
         let holds = self.holds_before_finding().len();
         if holds > 1 {
-            text += &format!(" (the likeliest cause among {holds} holds)");
+            // Shrinking has singled out no hold, so it may have been cut short.
+            text += &format!(" (the likeliest of {holds} holds, but the finding may need none)");
         }
         Some(Step::new(hold.from.0, node, &text))
     }
