@@ -350,7 +350,10 @@ impl<'a> Shrinker<'a> {
         };
         loop {
             let without_idle_end = timeline::ending(&self.best, Duration::from_millis(100));
-            if !self.attempt("time", &without_idle_end) && !self.halved("time", halve_time) {
+            // A longer plan and its half would follow each other for ever.
+            let is_shorter = without_idle_end.time < self.best.time;
+            let has_cut_end = is_shorter && self.attempt("time", &without_idle_end);
+            if !has_cut_end && !self.halved("time", halve_time) {
                 break;
             }
         }

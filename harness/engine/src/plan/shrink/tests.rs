@@ -100,6 +100,23 @@ fn a_good_guess_is_taken() {
 }
 
 #[test]
+fn the_time_of_drawn_calls_is_never_lengthened() {
+    let least = Duration::from_millis(40);
+    let mut tries = 0;
+    let mut judge = |plan: &Plan, _: &'static str| {
+        tries += 1;
+        (plan.time >= least && tries < 1_000).then(|| plan.clone())
+    };
+    let drawn = Plan {
+        script: None,
+        ..plan()
+    };
+    let small = Shrinker::new(drawn, &mut judge).shrink(&[]);
+    assert!(small.time < 2 * least, "{:?}", small.time);
+    assert!(tries < 100, "{tries}");
+}
+
+#[test]
 fn a_judge_that_gives_up_ends_it() {
     let whole = plan();
     let mut judge = |_: &Plan, _: &'static str| None;
