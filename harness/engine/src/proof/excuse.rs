@@ -158,7 +158,7 @@ impl fmt::Display for Excuse {
             }
             Excuse::LabDiffered => {
                 "The virtual lab differed from Linux in this run, which may be the cause: repeat \
-                 it with --lab process."
+                 it with --lab process or --lab netns."
             }
             Excuse::EndedFromOutside => {
                 "Another process may have ended it or removed its program, so the system may not \

@@ -2,6 +2,7 @@
 //!
 //! Serde reports its own errors only as text, so they are told apart by their first words.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
 
@@ -82,21 +83,28 @@ fn example_at(path: &[&str]) -> Option<String> {
 /// keys lacks the newer ones, so it is replaced.
 fn about_unknown(message: &str, path: &[&str]) -> Option<String> {
     let (key, tables) = path.split_last()?;
-    let homes = Vec::from_iter(rows().filter(|row| row.key() == *key));
     if !tables.is_empty() {
-        let is_top_level = homes.iter().any(|row| row.is_top_level());
+        let is_top_level = rows().any(|row| row.is_top_level() && row.key() == *key);
         return is_top_level.then(|| {
             format!("{message}. If you mean the scenario's `{key}`, write it above the first table")
         });
     }
+    let mut homes = BTreeSet::new();
+    for row in rows() {
+        let mut parts = row.name.split('.');
+        if let (Some(table), Some(inner)) = (parts.next(), parts.next())
+            && inner == *key
+        {
+            homes.insert(format!("`{table}.{key}`"));
+        }
+    }
+    if !homes.is_empty() {
+        let homes = Vec::from_iter(homes).join(" or ");
+        return Some(format!("unknown field `{key}`: write {homes}"));
+    }
     let known = rows().filter(|row| row.is_top_level());
     let known = Vec::from_iter(known.map(|row| format!("`{}`", row.name))).join(", ");
-    Some(match homes[..] {
-        [home] if home.name.matches('.').count() == 1 => {
-            format!("unknown field `{key}`: write `{}`", home.name)
-        }
-        _ => format!("unknown field `{key}`, expected one of {known}"),
-    })
+    Some(format!("unknown field `{key}`, expected one of {known}"))
 }
 
 fn in_plain_words(message: &str) -> String {

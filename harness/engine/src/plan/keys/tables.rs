@@ -47,8 +47,10 @@ pub(super) const FINDINGS: &[KeyRow] = keys! {
             !spec.starts_programs() && !spec.keys.findings.expected_exits.is_empty()
         },
     }
-    /// a list of [findings that faults excuse](../appendix/findings.md#what-a-fault-excuses)
-    "findings.excuses" = r#"[{ faults = ["kill-all"], findings = ["crash"] }]"#, default "none" {
+    /// a list of [findings that faults excuse](../appendix/findings.md#what-a-fault-excuses),
+    /// each with `faults`, `findings` and `for`
+    "findings.excuses" = r#"[{ faults = ["kill-all"], findings = ["crash"], for = "1s" }]"#,
+        default "none" {
         overlay: replace!(findings.excuses),
     }
     /// whether programs get a file for [their assertions](../test/your-test.md). The compose lab

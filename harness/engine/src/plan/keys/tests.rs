@@ -158,6 +158,7 @@ fn a_mistaken_key_is_told_where_it_belongs() {
             r#"add one like `path = "/health"`"#,
         ),
         ("failover = '1s'", "write `hunt.failover`"),
+        ("[services.store]", "or `system.services`"),
         ("[workload]\ntime = '1s'", "write it above the first table"),
         ("value_sise = 100", "`value_size`"),
     ] {

@@ -376,7 +376,7 @@ impl fmt::Display for Shortcoming {
             Shortcoming::FewFaultsTookEffect { planned, verified } => write!(
                 f,
                 "only {verified} of {planned} planned faults were verified, at least half are \
-                 needed: check the reasons in injections.jsonl, or choose other faults with \
+                 needed: check the reasons in summary.json, or choose other faults with \
                  `nemesis`"
             ),
             Shortcoming::FaultsOutOfTime { count, reason } => {
