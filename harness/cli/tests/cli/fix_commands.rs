@@ -89,6 +89,7 @@ mod slow {
     use std::process::Command;
 
     use prerequisites::skip_without;
+    use serde_json::Value;
 
     use super::*;
     use crate::example::{example, workplace};
@@ -133,6 +134,25 @@ script.calls = [
         );
         typed(at, "run").exits_with(1).complains(&["is red again"]);
         typed(at, "run --set FORGETS=0").exits_with(0);
+    }
+
+    #[test]
+    fn confirm_keeps_a_run_that_has_another_finding() {
+        let Some(folder) = workplace() else { return };
+        let at = folder.path();
+        let server = include_str!("boxed/server.py");
+        let forgetful = server.replace("fresh.replace(file)", "pass");
+        file(at, "server.py", forgetful);
+        file(at, "scenario.toml", include_str!("boxed/scenario.toml"));
+        typed(at, "run --lab virtual --seed 1 --time 200ms").exits_with(1);
+        let crashing = server.replace("fresh.replace(file)", "os._exit(3)");
+        file(at, "server.py", crashing);
+        let line = "confirm runs/latest --for 1s --jobs 1 --json";
+        let answer = typed(at, line).exits_with(3);
+        let json: Value = serde_json::from_str(&answer.stdout).expect("JSON");
+        let kept = json["path"].as_str().expect("the folder of a run");
+        let explained = testimony(at, &["explain", kept]).exits_with(1);
+        explained.says(&["exit code 3"]);
     }
 
     /// Commits all files of the folder, after the server got this text.

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::harness::{Harness, processes_in};
-use crate::program::{testimony, typed, wait_for};
+use crate::program::{file, testimony, typed, wait_for};
 use serde_json::Value;
 
 fn folder() -> tempfile::TempDir {
@@ -110,6 +110,21 @@ fn a_run_stopped_by_a_violation_that_is_none_is_undecided_never_green() {
     fs::write(&path, closing.to_string()).unwrap();
     let answer = testimony(folder.path(), &["report", "runs/latest"]).exits_with(3);
     answer.says(&["a bug in Testimony"]);
+}
+
+#[test]
+fn a_pass_leads_to_a_hunt_unless_an_option_has_changed_the_scenario() {
+    let folder = folder();
+    let at = folder.path();
+    file(
+        at,
+        "calm.toml",
+        "lab = 'sim'\ntime = '1s'\nnemesis = 'none'",
+    );
+    let plain = typed(at, "run calm.toml").exits_with(0);
+    plain.complains(&["next: testimony hunt calm.toml"]);
+    let changed = typed(at, "run calm.toml --nodes 3").exits_with(0);
+    assert!(!changed.stderr.contains("next:"), "{}", changed.stderr);
 }
 
 #[test]
