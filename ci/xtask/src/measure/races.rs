@@ -1,11 +1,11 @@
 //! Measures what the virtual lab does about races between two instructions, and writes the results
 //! into the documentation.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
+use std::{fs, thread};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use clap::{Args, ValueEnum};
 use serde_json::Value;
 
@@ -16,8 +16,8 @@ const FILE: &str = "harness/docs/virtual-results.md";
 const HUNT: [&str; 4] = ["hunt", "--lab", "virtual", "--no-shrink"];
 const FIRST_SEEDS: [&str; 3] = ["0", "1000", "2000"];
 const REPLAYS: usize = 20;
-/// The two hunts whose costs are compared make this many runs.
-const COMPARED_RUNS: &str = "60";
+/// The time in which a hunt has to find a race. The pace is measured in a hunt of this length too.
+const HUNT_TIME: &str = "2m";
 /// The least share of its runs that a hunt keeps when it has breakpoints.
 const PACE_MIN: f64 = 0.8;
 
@@ -104,12 +104,11 @@ struct RaceTrial<'a> {
     failures: usize,
 }
 
-/// The exit code, the JSON and the times of a command.
+/// The exit code, the JSON and the time of a command.
 struct TimedAnswer {
     code: Option<i32>,
     json: Value,
     seconds: f64,
-    processor_seconds: f64,
 }
 
 impl Races {
@@ -191,12 +190,11 @@ impl<'a> RaceTrial<'a> {
         let words = [&["-C", &folder, &program], words, &["--json"]].concat();
         #[expect(clippy::disallowed_methods, reason = "the time is a result")]
         let begun = Instant::now();
-        let (answer, processor_seconds) = toolbox::timed_output(Path::new("env"), &words, &[])?;
+        let answer = toolbox::output(Path::new("env"), &words)?;
         Ok(TimedAnswer {
             code: answer.code,
             json: serde_json::from_str(&answer.stdout).unwrap_or_default(),
             seconds: begun.elapsed().as_secs_f64(),
-            processor_seconds,
         })
     }
 
@@ -217,7 +215,7 @@ impl<'a> RaceTrial<'a> {
                 "--set",
                 "MISTAKE=1",
                 "--for",
-                "2m",
+                HUNT_TIME,
                 "--seed",
                 seed,
                 "--out",
@@ -337,31 +335,37 @@ impl<'a> RaceTrial<'a> {
         self.note("ten minutes", &cell, hunt.code == Some(0))
     }
 
-    /// Compares the processor time of the same seeds with breakpoints and without.
+    /// Compares how many seeds a hunt runs with breakpoints and without. Both hunts go on at the
+    /// same time, so that whatever else the machine does slows both alike.
     fn compare_paces(&mut self) -> Result<()> {
         let scenario = fs::read_to_string(self.path(self.scenario))?;
         fs::write(
             self.path("without.toml"),
             format!("virtual.breakpoints = []\n{scenario}"),
         )?;
-        let seconds_of = |scenario, out| -> Result<f64> {
-            let options = [
-                scenario,
-                "--runs",
-                COMPARED_RUNS,
-                "--seed",
-                "0",
-                "--out",
-                out,
-            ];
-            let hunt = self.testimony(&[&HUNT[..], &options].concat())?;
-            ensure!(
-                hunt.code == Some(0),
-                "the hunt of {scenario} has not passed"
-            );
-            Ok(hunt.processor_seconds)
-        };
-        let pace = seconds_of("without.toml", "without")? / seconds_of(self.scenario, "with")?;
-        self.note("pace", &format!("{pace:.2}"), pace >= PACE_MIN)
+        let (with, without) = thread::scope(|scope| {
+            let with = scope.spawn(|| self.count_seeds(self.scenario, "with"));
+            let without = self.count_seeds("without.toml", "without");
+            (with.join(), without)
+        });
+        let with = with.map_err(|_| anyhow!("the thread of a hunt panicked"))??;
+        let without = without?;
+        let pace = with / without;
+        let cell = format!("{with} to {without}: {pace:.2}");
+        self.note("pace", &cell, pace >= PACE_MIN)
+    }
+
+    /// How many seeds a hunt with one job runs in its time.
+    fn count_seeds(&self, scenario: &str, out: &str) -> Result<f64> {
+        let options = [
+            scenario, "--for", HUNT_TIME, "--jobs", "1", "--seed", "0", "--out", out,
+        ];
+        let hunt = self.testimony(&[&HUNT[..], &options].concat())?;
+        ensure!(
+            hunt.code == Some(0),
+            "the hunt of {scenario} has not passed"
+        );
+        let seeds = hunt.json["seeds"].as_f64();
+        seeds.with_context(|| format!("the hunt of {scenario} has not counted its seeds"))
     }
 }

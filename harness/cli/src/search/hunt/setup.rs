@@ -20,7 +20,8 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
-/// How many steps of a sample each second and each run of a hunt pays for.
+/// How many steps of a sample each second and each run of a hunt pays for. With 1,400 for each
+/// second, a hunt of two minutes may miss the race of `examples/races/tokio-lock`.
 const STEPS_PER_SECOND: u64 = 2_500;
 const STEPS_PER_RUN: u64 = 7_500;
 /// A smaller sample would not cover one request of each kind.
@@ -148,7 +149,7 @@ impl<'a> HuntSetup<'a> {
     }
 
     /// How many instructions the hunt single-steps, to find places for breakpoints. That takes
-    /// about a tenth of a `--for`. It is 0 if the hunt is too short for a useful sample.
+    /// up to a seventh of a `--for`. It is 0 if the hunt is too short for a useful sample.
     pub(super) fn sample_steps(&self) -> u64 {
         let options = self.options;
         let by_time = options
