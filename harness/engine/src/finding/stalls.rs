@@ -29,7 +29,7 @@ pub(crate) struct Silence {
     /// The time that the plan gives nodes to serve again after the last heal.
     pub(crate) recovery: Duration,
     pub(crate) is_interrupted: bool,
-    /// Whether the clients have lowered their rate, because their own calls may keep the nodes busy.
+    /// Whether the clients have lowered their rate, since their calls may keep the nodes busy.
     pub(crate) may_be_overload: bool,
 }
 
