@@ -1,8 +1,10 @@
 //! What all chores use: the workspace's folder, cargo and other programs, and the terminal.
 
 use std::ffi::{OsStr, OsString};
+use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
+use std::thread;
 
 use anyhow::{Context, Result, ensure};
 
@@ -116,6 +118,20 @@ pub(crate) fn stdout_of(tool: &str, arguments: &[&str]) -> Result<String> {
         .with_context(|| format!("{tool} could not be started"))?;
     ensure!(output.status.success(), "{tool} failed: {}", output.status);
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Does `work` on both inputs at the same time, so that whatever else the machine does slows both
+/// alike.
+pub(crate) fn side_by_side<Input: Send, Output: Send>(
+    [first, second]: [Input; 2],
+    work: impl Fn(Input) -> Result<Output> + Sync,
+) -> Result<[Output; 2]> {
+    thread::scope(|scope| {
+        let first = scope.spawn(|| work(first));
+        let second = work(second);
+        let first = first.join().unwrap_or_else(|panic| resume_unwind(panic));
+        Ok([first?, second?])
+    })
 }
 
 /// Adds up the last line of a shell's `times`, which is about its children: `5m1.20s 0m18.30s`.

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Instant;
-use std::{fmt, fs, thread};
+use std::{fmt, fs};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use serde::{Deserialize, Serialize};
@@ -68,22 +68,13 @@ pub(crate) fn compare(commit: &str) -> Result<()> {
             ));
         }
     };
-    judge(BUILD, builds(old, new)?, BUILD_RATIO_MAX);
+    let builds = toolbox::side_by_side([old, new], |sources| cost_of(sources, BUILD))?;
+    judge(BUILD, builds, BUILD_RATIO_MAX);
     // Tests that start clusters would disturb each other, so these run one after the other.
     let tests = [tests_of_commit(old, &hash)?, cost_of(new, TEST)?];
     judge(TEST, tests, TEST_RATIO_MAX);
     ensure!(problems.is_empty(), "{}", problems.join("; "));
     Ok(())
-}
-
-/// Builds both at the same time, so that whatever else the machine does slows both alike.
-fn builds(old: &Path, new: &Path) -> Result<[Cost; 2]> {
-    let (then, now) = thread::scope(|scope| {
-        let then = scope.spawn(|| cost_of(old, BUILD));
-        let now = cost_of(new, BUILD);
-        (then.join(), now)
-    });
-    Ok([then.map_err(|_| anyhow!("the build panicked"))??, now?])
 }
 
 fn hash_of(commit: &str) -> Result<String> {

@@ -1,11 +1,11 @@
 //! Measures what the virtual lab does about races between two instructions, and writes the results
 //! into the documentation.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
-use std::{fs, thread};
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum};
 use serde_json::Value;
 
@@ -343,22 +343,19 @@ impl<'a> RaceTrial<'a> {
             self.path("without.toml"),
             format!("virtual.breakpoints = []\n{scenario}"),
         )?;
-        let (with, without) = thread::scope(|scope| {
-            let with = scope.spawn(|| self.count_seeds(self.scenario, "with"));
-            let without = self.count_seeds("without.toml", "without");
-            (with.join(), without)
-        });
-        let with = with.map_err(|_| anyhow!("the thread of a hunt panicked"))??;
-        let without = without?;
+        let scenarios = [self.scenario, "without.toml"];
+        let [with, without] =
+            toolbox::side_by_side(scenarios, |scenario| self.count_seeds(scenario))?;
         let pace = with / without;
         let cell = format!("{with} to {without}: {pace:.2}");
         self.note("pace", &cell, pace >= PACE_MIN)
     }
 
     /// How many seeds a hunt with one job runs in its time.
-    fn count_seeds(&self, scenario: &str, out: &str) -> Result<f64> {
+    fn count_seeds(&self, scenario: &str) -> Result<f64> {
+        let out = format!("runs-of-{scenario}");
         let options = [
-            scenario, "--for", HUNT_TIME, "--jobs", "1", "--seed", "0", "--out", out,
+            scenario, "--for", HUNT_TIME, "--jobs", "1", "--seed", "0", "--out", &out,
         ];
         let hunt = self.testimony(&[&HUNT[..], &options].concat())?;
         ensure!(
