@@ -17,6 +17,15 @@ const SUSPECTS: usize = 8;
 /// The most hits that are tried as the only hold.
 const HITS_MAX: u64 = 40;
 
+/// The candidate plan without any breakpoint, if the run has some. A hunt gives them to all its
+/// runs, and most findings need none.
+pub(super) fn without_any(run: &JudgedRun) -> Option<(&'static str, Plan)> {
+    if run.plan().virtual_lab().breakpoints().is_empty() {
+        return None;
+    }
+    Some(with_only(run, Vec::new()))
+}
+
 /// Candidate plans without any breakpoint, with one that was hit shortly before the finding, and
 /// with a part of them.
 pub(super) fn cuts(run: &JudgedRun) -> Vec<(&'static str, Plan)> {
@@ -39,15 +48,17 @@ pub(super) fn cuts(run: &JudgedRun) -> Vec<(&'static str, Plan)> {
     parts.push(used);
     let mut cuts = Vec::new();
     for part in parts.into_iter().filter(|part| part.len() < all.len()) {
-        let cut = (
-            "breakpoints",
-            with_breakpoints(run.plan(), part).into_plan(),
-        );
+        let cut = with_only(run, part);
         if !cuts.contains(&cut) {
             cuts.push(cut);
         }
     }
     cuts
+}
+
+fn with_only(run: &JudgedRun, breakpoints: Vec<CodeAddress>) -> (&'static str, Plan) {
+    let plan = with_breakpoints(run.plan(), breakpoints);
+    ("breakpoints", plan.into_plan())
 }
 
 /// The breakpoints of the last holds, the latest first.

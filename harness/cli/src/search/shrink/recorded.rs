@@ -16,7 +16,6 @@ use super::{
     Allowance, ShrinkOptions, Shrunk, Size, TryResult, breakpoints, conclude, guesses, held_calls,
     smallest, with_story, with_strikes,
 };
-use crate::campaign::races::with_breakpoints;
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
@@ -29,7 +28,8 @@ const WITHIN: Duration = Duration::from_secs(600);
 /// minutes.
 const VIRTUAL_ROUNDS: [u64; 4] = [1, 2, 4, 8];
 const REAL_ROUNDS: [u64; 2] = [1, 2];
-/// How often a plan is tried without its breakpoints, before any of them is tried alone.
+/// How often a plan is tried without its breakpoints, before any of them is tried alone. A finding
+/// that needs none would as soon recur with any one of them, which would then get the blame.
 const TRIES_WITHOUT_BREAKPOINTS: u64 = 4;
 /// The finding's rate is measured until `HITS` interleavings have shown it, or `SAMPLES` have run.
 const HITS: u64 = 3;
@@ -47,7 +47,9 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
     let mut tries = Tries::new(options, earlier, symptom, start, allowance)?;
     let mut remark = String::new();
     if is_virtual {
-        drop_breakpoints(&mut tries)?;
+        if let Some(without) = breakpoints::without_any(&tries.best) {
+            tries.first_of(&[without], TRIES_WITHOUT_BREAKPOINTS)?;
+        }
         cut(&mut tries, &VIRTUAL_ROUNDS)?;
         // A plan cannot list the calls that a workload program makes.
         if tries.best.plan().workload_program().is_none() {
@@ -91,17 +93,6 @@ pub(super) fn size_of(run: &JudgedRun) -> Size {
     let mut size = Size::of(run.plan());
     size.injections += run.strikes();
     size
-}
-
-/// Tries the plan without breakpoints. A hunt gives them to all its runs, and most findings need
-/// none. Such a finding would as soon recur with any one of them, which would then get the blame.
-fn drop_breakpoints(tries: &mut Tries<'_>) -> Result<(), Failure> {
-    let plan = tries.best.plan();
-    if !plan.virtual_lab().breakpoints().is_empty() {
-        let without = with_breakpoints(plan, Vec::new()).into_plan();
-        tries.first_of(&[("breakpoints", without)], TRIES_WITHOUT_BREAKPOINTS)?;
-    }
-    Ok(())
 }
 
 /// Shrinks the best plan in coarse steps, such as fewer faults or less time. Whenever no candidate
