@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use testimony_checker::Standing;
 use testimony_engine::finding::Finding;
 use testimony_engine::power::{FailedRestart, Outage};
-use testimony_engine::proof::{Blame, BreakOff, EndRecord, Proof};
+use testimony_engine::proof::{Blame, BreakOff, EndRecord, Excuse, Proof};
 use testimony_engine::{InjectionRecord, NodeName, RunSpec, RunSummary};
 use testimony_history::{Event, Warning};
 
@@ -162,6 +162,13 @@ impl Decision {
             ProofState::Open(blame) => Some((gap.proof, blame)),
             _ => None,
         })
+    }
+
+    /// Whether the run had a wrong answer or a crash that `findings.excuses` covers.
+    pub fn has_excused_finding(&self) -> bool {
+        self.findings
+            .iter()
+            .any(|finding| finding.excuse == Some(Excuse::ExcusingFault))
     }
 }
 

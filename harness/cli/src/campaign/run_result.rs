@@ -38,6 +38,9 @@ pub(crate) struct RunResult {
     /// The run's own outcome. A campaign may [count it](Self::counts_as) differently.
     pub(crate) outcome: RunOutcome,
     pub(crate) proofs: Proofs,
+    /// See [`testimony_report::Decision::has_excused_finding`].
+    #[serde(default)]
+    pub(crate) has_excused_finding: bool,
     /// How the run counts in view of the other runs of its plan.
     pub(crate) settlement: Option<Settlement>,
     /// The kind and the text of the run's failure. See [`testimony_report::Report::cause`].
@@ -102,6 +105,7 @@ impl RunResult {
             is_unfinished: false,
             outcome: RunOutcome::Broken,
             proofs: Proofs::of_lost_run(),
+            has_excused_finding: false,
             settlement: None,
             cause: Some((RunOutcome::Broken.name().to_owned(), why)),
             signature: None,
@@ -185,7 +189,7 @@ impl RunResult {
         let mut activity = Activity {
             operations: self.summary.completed(),
             strikes: self.strikes.injections.len() as u64 + self.unlogged_strikes,
-            excused_runs: self.proofs.has_excused_finding.into(),
+            excused_runs: self.has_excused_finding.into(),
             failovers: self.summary.leader_changes,
             rare_events: self.strikes.rare.clone(),
             ..Activity::default()
@@ -243,6 +247,7 @@ impl RunResult {
                 result.violations = assessed.violations;
                 result.signatures = assessed.signatures;
                 result.proofs = assessed.proofs;
+                result.has_excused_finding = assessed.has_excused_finding;
                 result.outcome = assessed.outcome;
                 result.signature = assessed.signature;
                 result.cause = assessed.cause.map(|(kind, what)| (kind.to_owned(), what));
@@ -270,6 +275,7 @@ impl RunResult {
                 .collect(),
             outcome: judged.outcome(),
             proofs: Proofs::of(&judged.decision),
+            has_excused_finding: judged.decision.has_excused_finding(),
             cause: report.cause().map(|(kind, what)| (kind.to_owned(), what)),
             signature: report.signature(),
             signatures: report.signatures(),

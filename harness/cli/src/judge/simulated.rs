@@ -32,6 +32,8 @@ pub(crate) struct Assessed {
     /// The signatures of all the run's violations. See [`testimony_report::Report::signatures`].
     pub(crate) signatures: BTreeSet<String>,
     pub(crate) proofs: Proofs,
+    /// See [`testimony_report::Decision::has_excused_finding`].
+    pub(crate) has_excused_finding: bool,
 }
 
 impl Assessed {
@@ -45,6 +47,7 @@ impl Assessed {
             violations: Vec::new(),
             signatures: BTreeSet::new(),
             proofs: Proofs::of_lost_run(),
+            has_excused_finding: false,
         }
     }
 }
@@ -105,6 +108,7 @@ pub(crate) fn judge(
     Assessed {
         outcome: decision.outcome,
         proofs: Proofs::of(&decision),
+        has_excused_finding: decision.has_excused_finding(),
         cause: report.cause(),
         signature: report.signature(),
         violations: report.separate_violations(),

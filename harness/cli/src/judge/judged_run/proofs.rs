@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use testimony_engine::proof::{Blame, Excuse, Proof};
+use testimony_engine::proof::{Blame, Proof};
 use testimony_report::{Decision, ProofState};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -17,9 +17,6 @@ pub(crate) struct Proofs {
     /// The first condition for a pass that a symptom left unmet. `None` if the run had no symptom,
     /// so that at worst it tested too little.
     pub(crate) open: Option<OpenProof>,
-    /// Whether the run had a wrong answer or a crash that `findings.excuses` covers.
-    #[serde(default)]
-    pub(crate) has_excused_finding: bool,
 }
 
 /// The condition for a pass that a run's first symptom left unmet, and the suspected cause.
@@ -40,15 +37,10 @@ impl Proofs {
             }
         }
         let open = decision.first_open();
-        let has_excused_finding = decision
-            .findings
-            .iter()
-            .any(|finding| finding.excuse == Some(Excuse::ExcusingFault));
         Proofs {
             seen,
             missed: decision.missed.clone(),
             open: open.map(|(proof, blame)| OpenProof { proof, blame }),
-            has_excused_finding,
         }
     }
 
@@ -63,7 +55,6 @@ impl Proofs {
             seen: BTreeSet::new(),
             missed: BTreeSet::from([open.proof]),
             open: Some(open),
-            has_excused_finding: false,
         }
     }
 }
