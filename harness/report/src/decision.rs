@@ -72,9 +72,9 @@ pub struct Evidence<'a> {
 pub struct ExcusedAnswers {
     /// A wrong answer of the whole history, in words. `None` if that history is undecided.
     pub first: Option<String>,
-    /// How many of the completed operations were judged.
+    /// How many of the `completed` operations were judged.
     pub judged: u64,
-    /// How many operations have completed.
+    /// How many operations were invoked after the first fault, and have completed.
     pub completed: u64,
 }
 

@@ -36,6 +36,16 @@ fn a_run_passes_without_the_excused_losses_and_still_finds_others() {
 }
 
 #[test]
+fn a_run_of_which_only_the_warm_up_is_judged_does_not_pass() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let kills = "warm_up = '10s'\nnemesis = { kinds = ['kill-all'], gap = '3s' }";
+    let endless = EXCUSE.replace(" }]", ", for = '1h' }]");
+    run(folder.path(), UNSYNCED, &format!("{kills}\n{endless}"))
+        .exits_with(4)
+        .says(&["less than a tenth of the operations after the first fault"]);
+}
+
+#[test]
 fn an_excuse_that_cannot_work_is_refused() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     for (lines, expected) in [

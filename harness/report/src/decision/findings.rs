@@ -129,7 +129,7 @@ fn excused_answers(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
         return;
     };
     let text = format!(
-        "Only {} of {} were judged, because the whole history {}.",
+        "Only {} of {} after the first fault were judged, because the whole history {}.",
         count(excused.judged),
         counted(excused.completed, "completed operation"),
         match &excused.first {

@@ -106,7 +106,8 @@ fn uninformative_history(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     vec![thin(Proof::Calls, reason)]
 }
 
-/// Rules out a pass if the scenario's excuses leave less than a tenth of the history to judge.
+/// Rules out a pass if the scenario's excuses leave less than a tenth of the operations after the
+/// first fault to judge.
 fn mostly_excused(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     match evidence.excused {
         Some(excused) if excused.judged < excused.completed.div_ceil(10) => {

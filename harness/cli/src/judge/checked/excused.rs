@@ -56,6 +56,8 @@ impl Checked {
                 return Ok(checked);
             }
         }
+        let mut excused = ExcusedAnswers::default();
+        excused.completed = completed_after_first_fault(&operations, faults);
         operations.retain(|operation| !is_excused_read(operation, &stale));
         let mut judgement = self.judged.judgement.clone();
         judgement.verdict = Verdict::Linearizable(Witness::default());
@@ -72,6 +74,7 @@ impl Checked {
                 continue;
             }
             judgement.operations += completed;
+            excused.judged += completed_after_first_fault(history.operations(), faults);
             let checked = Checked::of_run(self.file.with_history(&history), limits)?;
             match checked.judged.judgement.verdict.standing() {
                 Standing::VIOLATED => return Ok(checked),
@@ -93,18 +96,27 @@ impl Checked {
         if let Some(undecided) = undecided {
             return Ok(undecided);
         }
-        let mut excused = ExcusedAnswers::default();
         if self.judged.judgement.verdict.counterexample().is_some() {
             excused.first = self.report().cause().map(|(_, text)| text);
         }
-        excused.judged = judgement.operations as u64;
-        excused.completed = self.file.completed;
         Ok(Checked {
             judged: Judged::new(judgement, self.judged.check_seconds),
             excused: Some(excused),
             ..self
         })
     }
+}
+
+/// How many operations were invoked after the first fault, and completed. The earlier ones are
+/// always judged, but they show nothing about the system under faults.
+fn completed_after_first_fault(operations: &[RecordedCall], faults: &[InjectionRecord]) -> u64 {
+    let first_fault = faults.iter().map(|fault| fault.requested_at.0).min();
+    let first_fault = first_fault.unwrap_or(0);
+    let counts = |operation: &&RecordedCall| {
+        let has_completed = matches!(operation.outcome, Outcome::Completed(_));
+        has_completed && time_of(operation).start >= first_fault
+    };
+    operations.iter().filter(counts).count() as u64
 }
 
 /// The nanoseconds of a run in which its faults excuse `finding`. The spans may overlap.
