@@ -78,3 +78,82 @@ impl Overload {
         self.lowered_rate
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use testimony_history::Answer;
+
+    use super::*;
+
+    const CLIENTS: u32 = 3;
+    const PLANNED_RATE: u32 = 4;
+    const CALL_TIMEOUT: Duration = Duration::from_secs(1);
+
+    fn under_faults() -> Overload {
+        Overload {
+            may_lower: true,
+            has_faults: true,
+            call_timeout: CALL_TIMEOUT,
+            clients: CLIENTS,
+            planned_rate: PLANNED_RATE,
+            time_outs: 0,
+            is_overdue: false,
+            lowered_rate: None,
+        }
+    }
+
+    fn time_out(overload: &mut Overload, calls: u32) {
+        for _ in 0..calls {
+            overload.note_call(&Ending::Info("no answer".into()), CALL_TIMEOUT);
+        }
+    }
+
+    fn complete(overload: &mut Overload) {
+        overload.note_call(&Ending::Ok(Answer::default()), Duration::ZERO);
+    }
+
+    #[test]
+    fn under_faults_the_rate_falls_only_when_the_time_for_recovery_is_over() {
+        let mut overload = under_faults();
+        time_out(&mut overload, CLIENTS);
+        overload.note_waiting(false);
+        assert_eq!(overload.rate(), None);
+        overload.note_waiting(true);
+        assert_eq!(overload.rate(), Some(LOW_RATE));
+    }
+
+    #[test]
+    fn without_faults_the_rate_falls_as_soon_as_the_run_waits() {
+        let mut overload = under_faults();
+        overload.has_faults = false;
+        time_out(&mut overload, CLIENTS);
+        assert_eq!(overload.rate(), None);
+        overload.note_waiting(false);
+        assert_eq!(overload.rate(), Some(LOW_RATE));
+    }
+
+    #[test]
+    fn the_rate_stays_while_other_nodes_answer_or_calls_fail_at_once() {
+        let mut overload = under_faults();
+        overload.note_waiting(true);
+        for _ in 0..10 {
+            time_out(&mut overload, CLIENTS - 1);
+            overload.note_call(&Ending::Fail("refused".into()), Duration::ZERO);
+            complete(&mut overload);
+        }
+        assert_eq!(overload.rate(), None);
+    }
+
+    #[test]
+    fn the_rate_rises_with_each_answer_up_to_the_plan_and_can_fall_again() {
+        let mut overload = under_faults();
+        overload.note_waiting(true);
+        time_out(&mut overload, CLIENTS);
+        for expected in [2, 3, PLANNED_RATE, PLANNED_RATE] {
+            complete(&mut overload);
+            assert_eq!(overload.rate(), Some(expected));
+        }
+        time_out(&mut overload, CLIENTS);
+        assert_eq!(overload.rate(), Some(LOW_RATE));
+    }
+}
