@@ -167,7 +167,7 @@ fn mutexes_keep_the_law_in_its_wider_sense() {
                 assert_eq!(seen.holder, unseen.holder);
                 assert!(
                     unseen.token <= seen.token,
-                    "a token that nobody told is demanded"
+                    "a token that no answer told is demanded"
                 );
                 assert!(!Mutex.is_pure(input, Some(output)) || seen == state);
             }

@@ -29,7 +29,10 @@ pub(crate) const ALL: [(&str, Relaxation); 9] = [
     ("the end is cut off", as_prefix),
     ("an element is left out", without_an_element),
     ("one key is kept", with_one_key),
-    ("writes that nobody saw are left out", without_unseen_writes),
+    (
+        "writes that no read saw are left out",
+        without_unseen_writes,
+    ),
 ];
 
 /// A history of these operations, in any order. `after` is an index into them. As in a recording,

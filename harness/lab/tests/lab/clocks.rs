@@ -236,7 +236,7 @@ fn connect(port: u16) -> TcpStream {
         if let Ok(stream) = TcpStream::connect(("127.0.0.1", port)) {
             return stream;
         }
-        assert!(now() < deadline, "nobody listens on port {port}");
+        assert!(now() < deadline, "nothing listens on port {port}");
         std::thread::yield_now();
     }
 }

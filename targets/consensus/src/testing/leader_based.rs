@@ -52,7 +52,7 @@ impl<R: Replica<Machine = Counter>> Net<R> {
             }
             self.pass(1);
         }
-        panic!("nobody leads");
+        panic!("no node leads");
     }
 
     /// Sends a request to node `id`, and lets time pass until it replies.

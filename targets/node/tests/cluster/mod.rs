@@ -179,7 +179,7 @@ impl Client {
                     return *node;
                 }
             }
-            assert!(Instant::now() < deadline, "nobody leads");
+            assert!(Instant::now() < deadline, "no node leads");
             sleep(PAUSE).await;
         }
     }

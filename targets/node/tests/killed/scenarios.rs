@@ -260,7 +260,7 @@ async fn a_terminated_node_exits_cleanly_and_keeps_everything() {
     assert_eq!(process.terminate().code(), Some(0));
     assert!(
         cluster.client.status(http).await.is_none(),
-        "nobody listens any more"
+        "nothing listens any more"
     );
     cluster.start_node(id);
     assert_eq!(cluster.client.read("x").await, json!(1));

@@ -258,7 +258,7 @@ mod tests {
     fn a_child_is_found_with_and_without_a_list_of_children() {
         #[expect(
             clippy::disallowed_methods,
-            reason = "a child that nobody else starts or ends"
+            reason = "no other code starts or ends this child"
         )]
         let mut child = Command::new("cat")
             .stdin(Stdio::piped())
