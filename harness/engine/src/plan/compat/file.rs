@@ -23,12 +23,9 @@ use crate::workload::WorkloadKind;
 
 const EXTERNAL: &str = crate::labs::LabKind::External.name();
 
-// These functions are `#[inline]` so that they are compiled with their caller, and not for speed as
-// this crate is. TOML is half of this crate's machine code, and is used once in a run.
 impl Plan {
     /// The text of `plan.toml`. Reading it gives the same plan, but
     /// [without its secrets](RunSpec::without_secrets).
-    #[inline]
     pub fn to_toml(&self) -> String {
         let spec = RunSpec::of(self).without_secrets();
         let mut plan = spec.plan;
@@ -53,7 +50,6 @@ impl Plan {
     ///
     /// # Errors
     /// If the text is no TOML, has an unknown key, lacks one, or describes an impossible run.
-    #[inline]
     pub fn from_toml(text: &str) -> Result<Self, PlanError> {
         let plan = read(text, |plan: &mut Plan| {
             (&mut plan.system, &mut plan.settings)
@@ -72,7 +68,6 @@ impl Draft {
     /// # Errors
     /// If the text is no TOML, has an unknown key, or a value of the wrong kind; the error shows
     /// the place.
-    #[inline]
     pub fn from_toml(text: &str) -> Result<Self, PlanError> {
         let draft = read(text, |draft: &mut Draft| {
             (&mut draft.system, &mut draft.settings)
