@@ -15,30 +15,6 @@ http.write = { method = "PUT", path = "/{key}", body = "{value}", ok = 200 }
 "#;
 
 #[test]
-fn a_slow_server_gets_runs_at_its_own_pace_and_passes() {
-    let Some(folder) = workplace() else { return };
-    let at = folder.path();
-    file(at, "server.py", include_str!("pace/server.py"));
-    file(at, "scenario.toml", SCENARIO);
-    typed(at, "hunt --lab virtual --seed 0 --runs 2 --jobs 1")
-        .exits_with(0)
-        .complains(&["the system is slow"])
-        .says(&["2 passed", "the run without faults: pass"]);
-}
-
-#[test]
-fn a_server_whose_queue_the_clients_have_filled_is_not_accused() {
-    let Some(folder) = workplace() else { return };
-    let at = folder.path();
-    let server = include_str!("pace/server.py");
-    file(at, "server.py", server.replace("1 / 12", "1 / 5"));
-    file(at, "scenario.toml", SCENARIO);
-    typed(at, "hunt --lab virtual --seed 0 --runs 1 --jobs 1")
-        .exits_with(0)
-        .says(&["the run without faults: pass"]);
-}
-
-#[test]
 fn a_hunt_names_a_described_workload_that_it_leaves_out() {
     let Some(folder) = workplace() else { return };
     let at = folder.path();
@@ -48,4 +24,33 @@ fn a_hunt_names_a_described_workload_that_it_leaves_out() {
     typed(at, "hunt --lab virtual --seed 0 --runs 1 --rate 8")
         .complains(&["--workload counter"])
         .says(&["never ran counter"]);
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_slow_server_gets_runs_at_its_own_pace_and_passes() {
+        let Some(folder) = workplace() else { return };
+        let at = folder.path();
+        file(at, "server.py", include_str!("pace/server.py"));
+        file(at, "scenario.toml", SCENARIO);
+        typed(at, "hunt --lab virtual --seed 0 --runs 2 --jobs 1")
+            .exits_with(0)
+            .complains(&["the system is slow"])
+            .says(&["2 passed", "the run without faults: pass"]);
+    }
+
+    #[test]
+    fn a_server_whose_queue_the_clients_have_filled_is_not_accused() {
+        let Some(folder) = workplace() else { return };
+        let at = folder.path();
+        let server = include_str!("pace/server.py");
+        file(at, "server.py", server.replace("1 / 12", "1 / 5"));
+        file(at, "scenario.toml", SCENARIO);
+        typed(at, "hunt --lab virtual --seed 0 --runs 1 --jobs 1")
+            .exits_with(0)
+            .says(&["the run without faults: pass"]);
+    }
 }

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use crate::example::workplace;
-use crate::program::{Answer, file, text_of, typed};
+use crate::program::{Answer, file, typed};
 
 const SCENARIO: &str = include_str!("services/scenario.toml");
 
@@ -12,28 +12,6 @@ fn run(at: &Path, scenario: &str, options: &str) -> Answer {
     file(at, "server.py", include_str!("services/server.py"));
     file(at, "scenario.toml", scenario);
     typed(at, &format!("run --seed 1 {options}"))
-}
-
-fn check_faults_in(lab: &str) {
-    let Some(folder) = workplace() else { return };
-    let at = folder.path();
-    run(at, SCENARIO, &format!("--lab {lab}")).exits_with(0);
-    let injections = text_of(at, "runs/latest/injections.jsonl");
-    assert_eq!(
-        injections.matches("\"verified\":true").count(),
-        4,
-        "{injections}"
-    );
-    assert_eq!(text_of(at, "runs/latest/nodes/store/stdout"), "started\n");
-    assert!(!at.join("runs/latest/nodes/store/data").exists());
-    run(at, SCENARIO, &format!("--lab {lab} --set MISTAKE=1"))
-        .exits_with(1)
-        .says(&["cut-service"]);
-}
-
-#[test]
-fn a_node_is_cut_off_from_a_service_that_outlives_all_nodes() {
-    check_faults_in("virtual");
 }
 
 #[test]
@@ -98,6 +76,29 @@ fn a_service_whose_faults_would_test_nothing_is_refused() {
 #[cfg(feature = "slow-tests")]
 mod slow {
     use super::*;
+    use crate::program::text_of;
+
+    fn check_faults_in(lab: &str) {
+        let Some(folder) = workplace() else { return };
+        let at = folder.path();
+        run(at, SCENARIO, &format!("--lab {lab}")).exits_with(0);
+        let injections = text_of(at, "runs/latest/injections.jsonl");
+        assert_eq!(
+            injections.matches("\"verified\":true").count(),
+            4,
+            "{injections}"
+        );
+        assert_eq!(text_of(at, "runs/latest/nodes/store/stdout"), "started\n");
+        assert!(!at.join("runs/latest/nodes/store/data").exists());
+        run(at, SCENARIO, &format!("--lab {lab} --set MISTAKE=1"))
+            .exits_with(1)
+            .says(&["cut-service"]);
+    }
+
+    #[test]
+    fn a_node_is_cut_off_from_a_service_that_outlives_all_nodes() {
+        check_faults_in("virtual");
+    }
 
     #[test]
     fn the_process_lab_has_services() {
