@@ -72,10 +72,11 @@ pub struct Evidence<'a> {
 pub struct ExcusedAnswers {
     /// A wrong answer of the whole history, in words. `None` if that history is undecided.
     pub first: Option<String>,
-    /// How many of the `completed` operations were judged.
+    /// How many of the `results` were judged.
     pub judged: u64,
-    /// How many operations were invoked after the first fault, and have completed.
-    pub completed: u64,
+    /// How many operations were invoked after the first fault, and returned more than an
+    /// acknowledgement.
+    pub results: u64,
 }
 
 /// The outcome of a run, and the reasons for it.

@@ -26,7 +26,10 @@ fn a_run_passes_without_the_excused_losses_and_still_finds_others() {
     run(at, UNSYNCED, kills).exits_with(1);
     run(at, UNSYNCED, &format!("{kills}\n{EXCUSE}"))
         .exits_with(0)
-        .says(&["apart from what its scenario excuses", "were judged"]);
+        .says(&[
+            "apart from what its scenario excuses",
+            "after the first fault to judge",
+        ]);
     assert!(!at.join("runs/latest/witness.jsonl").exists());
     typed(at, "hunt --runs 3")
         .exits_with(0)
@@ -42,7 +45,17 @@ fn a_run_of_which_only_the_warm_up_is_judged_does_not_pass() {
     let endless = EXCUSE.replace(" }]", ", for = '1h' }]");
     run(folder.path(), UNSYNCED, &format!("{kills}\n{endless}"))
         .exits_with(4)
-        .says(&["less than a tenth of the operations after the first fault"]);
+        .says(&["less than a tenth of the results after the first fault"]);
+}
+
+#[test]
+fn a_run_of_which_only_the_writes_are_judged_does_not_pass() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let lines = "workload.name = 'register'\nnemesis.kinds = ['kill-all']\n\
+        findings.excuses = [{ faults = ['kill-all'], findings = ['stale-reads'], for = '1h' }]";
+    run(folder.path(), UNSYNCED, lines)
+        .exits_with(4)
+        .says(&["left 0 of"]);
 }
 
 #[test]

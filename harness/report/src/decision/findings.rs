@@ -129,9 +129,10 @@ fn excused_answers(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
         return;
     };
     let text = format!(
-        "Only {} of {} after the first fault were judged, because the whole history {}.",
+        "The scenario's excuses left {} of {} after the first fault to judge. Without them, the \
+         history {}.",
         count(excused.judged),
-        counted(excused.completed, "completed operation"),
+        counted(excused.results, "result"),
         match &excused.first {
             Some(first) => format!("is not linearizable: {}", first.trim_end_matches('.')),
             None => "is undecided".to_owned(),

@@ -106,11 +106,11 @@ fn uninformative_history(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     vec![thin(Proof::Calls, reason)]
 }
 
-/// Rules out a pass if the scenario's excuses leave less than a tenth of the operations after the
+/// Rules out a pass if the scenario's excuses leave less than a tenth of the results after the
 /// first fault to judge.
 fn mostly_excused(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     match evidence.excused {
-        Some(excused) if excused.judged < excused.completed.div_ceil(10) => {
+        Some(excused) if excused.judged < excused.results.div_ceil(10) => {
             vec![thin(Proof::Calls, Reason::MostlyExcused)]
         }
         _ => Vec::new(),

@@ -58,7 +58,7 @@ impl fmt::Display for Reason {
                 f.write_str("The history has no completed reads. Record some, or remove `model`.")
             }
             Reason::MostlyExcused => f.write_str(
-                "`findings.excuses` left less than a tenth of the operations after the first fault \
+                "`findings.excuses` left less than a tenth of the results after the first fault \
                  to judge: shorten its `for`, or lengthen `nemesis.gap`.",
             ),
             Reason::IneffectiveFault { name, note } => {

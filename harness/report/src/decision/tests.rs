@@ -112,7 +112,7 @@ impl Case {
             ("judged", _) => {
                 let excused = self.excused.get_or_insert_default();
                 excused.judged = rest.parse().unwrap();
-                excused.completed = 1_000;
+                excused.results = 1_000;
             }
             ("transactions", "") => self.has_transactions = true,
             _ => panic!("cases.txt has the unknown line `{word} {rest}`"),

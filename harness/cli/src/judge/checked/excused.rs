@@ -57,7 +57,7 @@ impl Checked {
             }
         }
         let mut excused = ExcusedAnswers::default();
-        excused.completed = completed_after_first_fault(&operations, faults);
+        excused.results = results_after_first_fault(&operations, faults);
         operations.retain(|operation| !is_excused_read(operation, &stale));
         let mut judgement = self.judged.judgement.clone();
         judgement.verdict = Verdict::Linearizable(Witness::default());
@@ -74,7 +74,7 @@ impl Checked {
                 continue;
             }
             judgement.operations += completed;
-            excused.judged += completed_after_first_fault(history.operations(), faults);
+            excused.judged += results_after_first_fault(history.operations(), faults);
             let checked = Checked::of_run(self.file.with_history(&history), limits)?;
             match checked.judged.judgement.verdict.standing() {
                 Standing::VIOLATED => return Ok(checked),
@@ -107,16 +107,24 @@ impl Checked {
     }
 }
 
-/// How many operations were invoked after the first fault, and completed. The earlier ones are
-/// always judged, but they show nothing about the system under faults.
-fn completed_after_first_fault(operations: &[RecordedCall], faults: &[InjectionRecord]) -> u64 {
+/// How many operations were invoked after the first fault, and returned a result. The earlier ones
+/// are always judged, but they show nothing about the system under faults.
+fn results_after_first_fault(operations: &[RecordedCall], faults: &[InjectionRecord]) -> u64 {
     let first_fault = faults.iter().map(|fault| fault.requested_at.0).min();
     let first_fault = first_fault.unwrap_or(0);
-    let counts = |operation: &&RecordedCall| {
-        let has_completed = matches!(operation.outcome, Outcome::Completed(_));
-        has_completed && time_of(operation).start >= first_fault
+    let results = operations
+        .iter()
+        .filter(|operation| has_result(operation) && time_of(operation).start >= first_fault);
+    results.count() as u64
+}
+
+/// Whether the operation has an answer that can be wrong. The mere acknowledgement of a write
+/// cannot.
+fn has_result(operation: &RecordedCall) -> bool {
+    let Outcome::Completed(answer) = &operation.outcome else {
+        return false;
     };
-    operations.iter().filter(counts).count() as u64
+    only_reads(&operation.input) || *answer != Answer::default()
 }
 
 /// The nanoseconds of a run in which its faults excuse `finding`. The spans may overlap.
