@@ -228,7 +228,7 @@ fn restarts(fault: &InjectionRecord) -> u64 {
 fn excused(run: &RunFacts<'_>, losses: Option<&Losses>) -> String {
     let Some(losses) = losses else {
         let open = counted(run.summary.unknown(), "operation");
-        return format!("not counted for this model; {open} had an unknown outcome");
+        return format!("not counted; {open} had an unknown outcome");
     };
     let mut clauses = Vec::new();
     if losses.excused > 0 {

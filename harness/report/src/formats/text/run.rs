@@ -100,7 +100,13 @@ pub(super) fn where_to_look(page: &mut Screen, report: &Report<'_>, run: &RunFac
             page.ranked(rank).verbatim(word, &text);
         }
     };
-    row(Rank::Claim, "replay exactly", run.search.clone());
+    // A simulated run repeats exactly without a search, which only tries it on real servers.
+    let search = if run.spec.lab_kind().is_simulated() {
+        "in virtual lab"
+    } else {
+        "replay exactly"
+    };
+    row(Rank::Claim, search, run.search.clone());
     row(Rank::Claim, "debug", report.stop_command());
     if outcome != RunOutcome::Pass && !run.logs.is_empty() {
         row(Rank::Remark, "logs", Some(format!("{folder}/nodes")));
