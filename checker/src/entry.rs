@@ -9,7 +9,7 @@ pub(crate) mod recorded;
 mod stream;
 pub(crate) mod typed;
 
-use testimony_history::{Answer, Call, History, Model as Kind, Outcome, RecordedHistory, Value};
+use testimony_core::{Answer, Call, History, Model as Kind, Outcome, RecordedHistory, Value};
 
 use crate::decide::solution::{Solution, Solved};
 use crate::objects::for_object;

@@ -8,7 +8,7 @@ pub(crate) mod scene;
 pub(crate) mod wording;
 pub(crate) mod words;
 
-use testimony_history::RecordedHistory;
+use testimony_core::RecordedHistory;
 
 use crate::spec::decode::{Decode, decode_key};
 use crate::spec::explanation::Explained;

@@ -1,7 +1,7 @@
 //! A linearizability checker whose every verdict carries evidence.
 //!
 //! Concurrent processes called an object, and every call and answer was written down: a
-//! [`History`](testimony_history::History). It is linearizable if one order of the operations
+//! [`History`](testimony_core::History). It is linearizable if one order of the operations
 //! explains all answers, in which an operation that ended before another began comes before it
 //! (Herlihy and Wing 1990). [`check()`] finds such an order and hands it over as a [`Witness`],
 //! which [`verify_witness`] replays in linear time; or it finds that there is none, and hands over

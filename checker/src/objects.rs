@@ -32,7 +32,7 @@ macro_rules! for_object {
     };
     (@table $kind:expr, $object:ident, $body:expr; $($($name:ident)|+ => $($path:ident)::+,)+) => {
         match $kind {
-            $($(testimony_history::Model::$name)|+ => {
+            $($(testimony_core::Model::$name)|+ => {
                 type $object = $crate::objects::$($path)::+;
                 $body
             })+

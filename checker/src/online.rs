@@ -23,7 +23,7 @@ mod rows;
 mod tickets;
 mod watch;
 
-use testimony_history::{Answer, Call, Origin, Outcome, Value};
+use testimony_core::{Answer, Call, Origin, Outcome, Value};
 
 use crate::spec::verdict::{Exhausted, Reason, Standing};
 use frontier::Bounds;

@@ -9,12 +9,11 @@ pub(crate) mod reductions;
 mod shrinker;
 
 use rustc_hash::FxHashSet;
-use testimony_history::{History, Operation, Outcome, Value};
+use testimony_core::{History, Operation, Outcome, Value};
 
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
-use crate::spec::explanation::Explained;
-use crate::spec::explanation::Explanation;
+use crate::spec::explanation::{Explained, Explanation};
 use crate::spec::operations::{ranked, select};
 use crate::spec::verdict::{Counterexample, Exhausted, Reason, Verdict};
 use judge::Judge;

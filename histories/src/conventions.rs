@@ -25,9 +25,9 @@ mod updates;
 
 use std::sync::Arc;
 
-use crate::models::table::Model;
+use testimony_core::{Model, ReadError, ReadProblem};
+
 use crate::reading::definition::{Entry, Reading};
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Named;
 pub(crate) use outcomes::SuggestedOutcome;
 pub(crate) use raw::{Raw, RecordShape};

@@ -12,19 +12,21 @@ mod sessions;
 use std::borrow::Cow;
 use std::io;
 
+use testimony_core::json::lines;
+use testimony_core::{Recording, Warning};
+
 use crate::account::{Account, DraftReading};
 use crate::conventions::{Conventions, Raw, Settled};
-use crate::events::recording::{Recording, Warning};
 use crate::reading::definition::Entry;
 use crate::reading::encoding::{self, DETECTION_BYTES, Saved, Zeros};
 use crate::reading::fields::Part;
 use crate::reading::window::Window;
 
+pub use testimony_core::{EventWriter, ReadError, ReadProblem};
+
 pub use crate::reading::encoding::{is_plain, plain};
-pub use crate::reading::errors::{ReadError, ReadProblem};
 pub use crate::reading::options::{FailedCas, Format, Keyed, ReadOptions};
 pub use jepsen::with_polled_messages;
-pub use jsonl::EventWriter;
 pub use robustness::read_etcd_report;
 pub use sessions::join_cobra_logs;
 
@@ -275,7 +277,7 @@ fn write_to_any(
     mut out: &mut dyn io::Write,
 ) -> io::Result<()> {
     match format {
-        Format::JsonLines => jsonl::write(recording, &mut out),
+        Format::JsonLines => lines::write(recording, out),
         Format::Edn => edn::write(recording, &mut out),
         _ => {
             let message = format!("{} can be read but not written", format.name());

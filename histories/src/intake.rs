@@ -17,27 +17,25 @@ mod transactions;
 
 use std::io::{self, Read};
 
+use testimony_core::json::strings::Strings;
+use testimony_core::{
+    CompactHistory, Event, Header, HistoryError, Model, Place, ReadError, ReadProblem,
+    Transactions, Warning,
+};
+
 use crate::account::Account;
-use crate::compact::CompactHistory;
-use crate::compact::transactions::Transactions;
 use crate::conventions::Conventions;
-use crate::events::event::Event;
-use crate::events::place::Place;
-use crate::events::recording::{Header, Warning};
 use crate::format::jsonl::{below_zero, header, is_blank, placed};
 use crate::format::{self, detection};
-use crate::models::table::Model;
-use crate::pairing::errors::HistoryError;
 use crate::reading::encoding::{BYTE_ORDER_MARK, DETECTION_BYTES, Saved};
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::{Format, ReadOptions};
 use crate::reading::relay;
-use crate::reading::strings::Strings;
 use blocks::Blocks;
 pub use foreign::{read_account, read_events};
 use pairing::ColumnPairing;
 use scanner::Scanner;
-pub use transactions::{micros_of, scan_transactions};
+pub use testimony_core::micros_of;
+pub use transactions::scan_transactions;
 
 /// How to read a large history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -38,54 +38,32 @@
 //! A test builds histories with [`History::builder`], and a run records one with a [`Recorder`].
 
 pub mod account;
-pub mod compact;
 pub mod conventions;
-mod events;
 pub mod format;
 pub mod intake;
-mod models;
-mod operations;
 mod packed;
-pub mod pairing;
 mod reading;
-pub mod recorder;
-pub mod value;
 
-pub use events::{event, place, reach, recording};
 pub use format::edn;
-pub use operations::{builder, history};
-pub use pairing::online;
+pub use testimony_core::{
+    builder, compact, event, history, online, pairing, place, reach, recorder, recording, value,
+};
 
-pub use compact::CompactHistory;
-pub use compact::transactions::{Transaction, Transactions};
 pub use conventions::Conventions;
-pub use events::event::{Answer, Call, Event, Kind, Process};
-pub use events::place::Place;
-pub use events::reach::Reach;
-pub use events::recording::{Columns, Header, Order, PlacedEvent, Recording, Warning};
 pub use format::jsonl::EventReader;
 pub use format::records::table::writer::write_csv;
-pub use format::{
-    FailedCas, Format, Keyed, ReadError, ReadOptions, ReadProblem, read, read_by, write,
-};
+pub use format::{FailedCas, Format, Keyed, ReadOptions, read, read_by, write};
 pub use intake::{
     CompactError, CompactOptions, CompactRecording, ModelFrom, read_compact, read_compact_by,
 };
-pub use models::function::Function;
-pub use models::level::{Level, Precedence, Rule};
-pub use models::micro::{FirstValues, Micro, Predicate, Transfer, Verb};
-pub use models::promise::Promise;
-pub use models::property::Property;
-pub use models::row::Contents;
-pub use models::table::Model;
-pub use operations::builder::{Builder, OpId};
-pub use operations::history::{History, Operation, Origin, Outcome, Position, RecordedHistory};
-pub use operations::naming::Naming;
-pub use operations::spelling::spelled_alike;
-pub use pairing::online::{OnlinePairing, Paired};
-pub use pairing::{HistoryError, HistoryProblem};
 pub use reading::definition::{Clause, Entry, Reading};
 pub use reading::fields::{Part, Unit};
 pub use reading::outcomes::Meaning;
-pub use recorder::{Ending, InjectionState, Recorder, Reply, Stamp};
-pub use value::Value;
+pub use testimony_core::{
+    Answer, Builder, Call, Columns, CompactHistory, Contents, Ending, Event, FirstValues, Function,
+    Header, History, HistoryError, HistoryProblem, InjectionState, Kind, Level, Micro, Model,
+    Naming, OnlinePairing, OpId, Operation, Order, Origin, Outcome, Paired, Place, PlacedEvent,
+    Position, Precedence, Predicate, Process, Promise, Property, Reach, ReadError, ReadProblem,
+    RecordedHistory, Recorder, Recording, Reply, Rule, Stamp, Transaction, Transactions, Transfer,
+    Value, Verb, Warning, spelled_alike,
+};

@@ -1,14 +1,11 @@
-//! The parts that the readers of all formats share: readings, options, errors, encodings.
+//! The parts that the readers of all formats share: readings, options, encodings.
 
 pub(crate) mod date;
 pub(crate) mod definition;
 pub(crate) mod encoding;
-pub(crate) mod entries;
-pub(crate) mod errors;
 pub(crate) mod fields;
 pub(crate) mod gather;
 pub(crate) mod options;
 pub(crate) mod outcomes;
 pub(crate) mod relay;
-pub(crate) mod strings;
 pub(crate) mod window;

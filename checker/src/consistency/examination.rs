@@ -1,6 +1,6 @@
 //! The results of an examination.
 
-use testimony_history::{Answer as RecordedAnswer, Call, Operation, Promise, Value};
+use testimony_core::{Answer as RecordedAnswer, Call, Operation, Promise, Value};
 
 use crate::spec::verdict::Standing;
 

@@ -1,6 +1,6 @@
 //! Collects the findings of an examination, key by key.
 
-use testimony_history::{Outcome, RecordedHistory, Value};
+use testimony_core::{Outcome, RecordedHistory, Value};
 
 use super::delta::LeastDelta;
 use super::examination::{

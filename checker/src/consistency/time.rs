@@ -1,6 +1,6 @@
 //! The axis on which lags are measured: nanoseconds, or events where times cannot be trusted.
 
-use testimony_history::{Outcome, RecordedHistory};
+use testimony_core::{Outcome, RecordedHistory};
 
 use super::examination::Unit;
 use crate::spec::operations::Recorded;
@@ -40,7 +40,7 @@ pub(crate) fn spans_with_slack(history: &RecordedHistory, slack: Moment) -> (Uni
     (Unit::Events, operations.iter().map(ranked).collect())
 }
 
-fn ended(operation: &Recorded) -> Option<testimony_history::Position> {
+fn ended(operation: &Recorded) -> Option<testimony_core::Position> {
     match operation.outcome {
         Outcome::Completed(_) => operation.returned,
         Outcome::Failed | Outcome::Unknown => None,

@@ -1,7 +1,7 @@
 //! Model-specific knowledge: simplifications before the search, and algorithms that decide a
 //! partition without one. This is the place for special algorithms.
 
-use testimony_history::Position;
+use testimony_core::Position;
 
 pub(crate) use super::stretch::Stretch;
 use crate::search::{Found, Limits};

@@ -1,7 +1,7 @@
 //! The keys of a history in columns, numbered.
 
-use testimony_history::compact::{Fate, ValueId};
-use testimony_history::{CompactHistory, Value};
+use testimony_core::compact::{Fate, ValueId};
+use testimony_core::{CompactHistory, Value};
 
 use crate::parallel;
 use crate::sorting::Sorting;

@@ -31,7 +31,7 @@
 
 use std::iter;
 
-use testimony_history::Position;
+use testimony_core::Position;
 
 use super::hints::Hints;
 use super::stretch::Stretch;

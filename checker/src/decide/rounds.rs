@@ -6,7 +6,7 @@
 //! several illegal partitions the one with the fewest steps, then the smallest key, is taken: the
 //! answer does not depend on the number of threads.
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::hints::Hints;
 use super::portfolio::{Portfolio, Result};

@@ -1,6 +1,6 @@
 //! The algorithms' results for the partitions of a history, by key.
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::equal_timestamps;
 use super::hints::Hints;

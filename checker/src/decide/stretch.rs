@@ -1,6 +1,6 @@
 //! A stretch of a partition, cut out of its middle.
 
-use testimony_history::Position;
+use testimony_core::Position;
 
 use crate::spec::partition::Op;
 

@@ -7,7 +7,7 @@
 mod plausible;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::{CompactHistory, Model, RecordedHistory, Value};
+use testimony_core::{CompactHistory, Model, RecordedHistory, Value};
 
 use super::decide_recorded;
 use crate::objects::for_object;

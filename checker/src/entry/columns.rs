@@ -9,7 +9,7 @@ mod replay;
 mod rest;
 mod search;
 
-use testimony_history::{CompactHistory, RecordedHistory, Value};
+use testimony_core::{CompactHistory, RecordedHistory, Value};
 
 use super::Decision;
 use super::recorded::RecordedJudge;

@@ -1,7 +1,7 @@
 //! Transactions at the entry points for objects: a whole database is linearizable if its
 //! transactions are strictly serializable.
 
-use testimony_history::{Header, Level, RecordedHistory, Transactions, Value};
+use testimony_core::{Header, Level, RecordedHistory, Transactions, Value};
 
 use super::{Decision, undecided};
 use crate::spec::budget::Budget;

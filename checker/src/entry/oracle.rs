@@ -1,6 +1,6 @@
 //! Brute force: tries every order, and shares nothing with the search but the model.
 
-use testimony_history::{Model as Kind, RecordedHistory, Value};
+use testimony_core::{Model as Kind, RecordedHistory, Value};
 
 use crate::objects::for_object;
 use crate::spec::decode::{Decode, decode};

@@ -11,7 +11,7 @@ mod states;
 mod tests;
 mod transitions;
 
-use testimony_history::RecordedHistory;
+use testimony_core::RecordedHistory;
 
 use super::{Decision, decide_in, undecided};
 use crate::spec::budget::Budget;
@@ -46,7 +46,7 @@ impl OwnModel {
 }
 
 /// The decision that the entry points for bundled models return for
-/// [`testimony_history::Model::Own`].
+/// [`testimony_core::Model::Own`].
 pub(super) fn without_program<'a>(operations: usize) -> Decision<'a> {
     undecided(
         operations,

@@ -1,6 +1,6 @@
 //! Recorded histories, judged by a bundled model.
 
-use testimony_history::{
+use testimony_core::{
     Answer, Call, History, Model as Kind, Operation, Position, RecordedHistory, Value,
 };
 

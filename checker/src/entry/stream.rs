@@ -1,6 +1,6 @@
 //! Starts a stream for a bundled model.
 
-use testimony_history::{Model as Kind, Value};
+use testimony_core::{Model as Kind, Value};
 
 use crate::objects::for_object;
 use crate::objects::object::Object;

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use testimony_history::{History, Operation, Outcome, Value};
+use testimony_core::{History, Operation, Outcome, Value};
 
 use crate::decide::hints::NoHints;
 use crate::decide::solution::{Solution, judge_again, left_by, solve};

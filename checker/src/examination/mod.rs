@@ -16,7 +16,7 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use testimony_history::{Model as Kind, RecordedHistory, Value};
+use testimony_core::{Model as Kind, RecordedHistory, Value};
 
 pub use crate::consistency::examination::{
     Answer, Answers, Bucket, Counted, Delta, Doubt, Examination, Example, Guarantees, Missing,

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::HashSet;
 use std::hash::Hash;
 
-use testimony_history::{Operation, Outcome};
+use testimony_core::{Operation, Outcome};
 
 use crate::search::table::Interner;
 use crate::sorting::Sorting;

@@ -1,6 +1,6 @@
 //! The operations of a counterexample, as an object looks through them for a known contradiction.
 
-use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
+use testimony_core::{Answer, Call, Function, Operation, Outcome, Value};
 
 use super::words::Words;
 use crate::spec::explanation::{CycleEdge, Explanation, Why};

@@ -1,6 +1,6 @@
 //! The object-specific wording of explanations.
 
-use testimony_history::Function;
+use testimony_core::Function;
 
 use super::scene::Scene;
 use super::words::Words;

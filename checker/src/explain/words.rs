@@ -4,7 +4,7 @@ mod times;
 pub(crate) mod values;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::{
+use testimony_core::{
     Answer, Call, Function, Naming, Operation, Origin, Outcome, Position, RecordedHistory, Value,
 };
 

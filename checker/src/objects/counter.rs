@@ -11,7 +11,7 @@ mod needs;
 mod rows;
 mod shrink;
 
-use testimony_history::Model as Kind;
+use testimony_core::Model as Kind;
 
 use super::guesses::Guesses;
 use super::object::Object;

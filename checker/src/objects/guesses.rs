@@ -6,7 +6,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use testimony_history::{Function, Outcome, Position, RecordedHistory, Value};
+use testimony_core::{Function, Outcome, Position, RecordedHistory, Value};
 
 use crate::spec::operations::Recorded;
 

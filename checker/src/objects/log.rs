@@ -8,7 +8,7 @@ pub mod model;
 mod needs;
 pub(crate) mod shrink;
 
-use testimony_history::{Model as Kind, Value};
+use testimony_core::{Model as Kind, Value};
 
 use super::guesses::Guesses;
 use super::object::Object;

@@ -6,7 +6,7 @@ pub mod model;
 mod rows;
 mod shrink;
 
-use testimony_history::{Function, Model as Kind, Position, Value};
+use testimony_core::{Function, Model as Kind, Position, Value};
 
 use super::guesses::Guesses;
 use super::object::Object;

@@ -2,7 +2,7 @@
 
 pub(crate) mod rows;
 
-use testimony_history::Model as Kind;
+use testimony_core::Model as Kind;
 
 use super::guesses::Guesses;
 use super::starts::Starts;

@@ -1,7 +1,7 @@
 //! Priority queues of whole numbers: a dequeue takes the least.
 
 use rustc_hash::FxHashSet;
-use testimony_history::{Answer, Call, Function, Model as Kind, Value};
+use testimony_core::{Answer, Call, Function, Model as Kind, Value};
 
 use super::guesses::{Guesses, Insertions, Sighted};
 use super::object::Object;
@@ -155,7 +155,7 @@ fn moved(operation: &Recorded) -> Option<&Value> {
 mod tests {
     use rand::SeedableRng;
     use rand_chacha::ChaCha8Rng;
-    use testimony_history::History;
+    use testimony_core::History;
 
     use super::*;
     use crate::entry::oracle::judge_recorded;

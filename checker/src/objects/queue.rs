@@ -9,7 +9,7 @@ mod online;
 mod rows;
 mod shrink;
 
-use testimony_history::{Model as Kind, Value};
+use testimony_core::{Model as Kind, Value};
 
 use super::guesses::Guesses;
 use super::object::Object;

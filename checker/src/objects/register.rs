@@ -13,7 +13,7 @@ mod shrink;
 mod spelling;
 pub(crate) mod zones;
 
-use testimony_history::{Model as Kind, Value};
+use testimony_core::{Model as Kind, Value};
 
 use super::guesses::Guesses;
 use super::object::Object;

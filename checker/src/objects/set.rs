@@ -9,7 +9,7 @@ mod needs;
 mod rows;
 mod shrink;
 
-use testimony_history::{Function, Model as Kind, Value};
+use testimony_core::{Function, Model as Kind, Value};
 
 use super::guesses::Guesses;
 use super::object::Object;

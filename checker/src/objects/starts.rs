@@ -4,7 +4,7 @@
 //! violation only if no start at all explains it.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Function, Position, RecordedHistory, Value};
+use testimony_core::{Function, Position, RecordedHistory, Value};
 
 use super::guesses::{Guesses, Insertions, Sighted, by_return};
 use crate::spec::operations::{Recorded, returned_value};

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use testimony_history::Outcome;
+use testimony_core::Outcome;
 
 use super::StreamSize;
 use crate::spec::decode::Decode;

@@ -2,7 +2,7 @@
 //! from then on.
 
 use rustc_hash::FxHashMap;
-use testimony_history::Outcome;
+use testimony_core::Outcome;
 
 use super::follow::{FastPath, Follow, Handover, Judged};
 use super::machine::{Machine, Migration};

@@ -1,6 +1,6 @@
 //! Follows every key of a stream on its own.
 
-use testimony_history::{Answer, Call, Origin, Outcome, Value};
+use testimony_core::{Answer, Call, Origin, Outcome, Value};
 
 use super::follow::Follow;
 use super::key::Key;

@@ -4,7 +4,7 @@
 //! shortest illegal prefix by bisection takes a judgement of millions of operations for each of
 //! twenty cuts; a stream gets there in one pass.
 
-use testimony_history::{Answer, Call, Operation, Origin, Outcome, Position};
+use testimony_core::{Answer, Call, Operation, Origin, Outcome, Position};
 
 use super::{Stream, StreamLimits, Ticket, Watched};
 use crate::spec::budget::Budget;

@@ -9,7 +9,7 @@
 //! Which event made it illegal is found by bisection.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::{Answer, Call, Origin, Outcome, Position, Value};
+use testimony_core::{Answer, Call, Origin, Outcome, Position, Value};
 
 use super::follow::Fate;
 use super::watch::WatchState;

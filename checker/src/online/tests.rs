@@ -2,7 +2,7 @@
 
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_history::{
+use testimony_core::{
     Answer, Call, Function, History, Model as Kind, Operation, Origin, Outcome, Position,
     RecordedHistory, Value,
 };

@@ -1,7 +1,7 @@
 //! Feeds the calls and outcomes that a history reader has paired to a [`Stream`].
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Outcome, Paired};
+use testimony_core::{Outcome, Paired};
 
 use super::{Stream, Ticket};
 

@@ -38,7 +38,7 @@ mod earlier;
 
 use std::collections::VecDeque;
 
-use testimony_history::{Origin, Outcome};
+use testimony_core::{Origin, Outcome};
 
 use super::follow::{Fate, Follow, Place};
 use super::frontier::{Frontier, Link, TooMany};

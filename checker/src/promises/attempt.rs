@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Function, History, Model, Outcome, RecordedHistory, Value};
+use testimony_core::{Function, History, Model, Outcome, RecordedHistory, Value};
 
 use crate::consistency::time::{Moment, slack_of};
 use crate::entry::{Decision, decide_recorded};

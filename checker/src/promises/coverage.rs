@@ -2,7 +2,7 @@
 
 use std::ops::Deref;
 
-use testimony_history::{Answer, Contents, Function, Promise, RecordedHistory};
+use testimony_core::{Answer, Contents, Function, Promise, RecordedHistory};
 
 use super::attempt::{Attempt, predecessors};
 use crate::spec::operations::answer;

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use testimony_history::Promise;
+use testimony_core::Promise;
 
 use super::attempt::predecessors;
 use super::needs::OperationFacts;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rustc_hash::FxHashSet;
-use testimony_history::{Position, Promise, RecordedHistory};
+use testimony_core::{Position, Promise, RecordedHistory};
 
 use super::attempt::{Attempt, Failure, Suspects};
 use super::joint::{self, Pair};

@@ -8,8 +8,8 @@
 use std::fmt;
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::{Action, Fate, ValueId};
-use testimony_history::{CompactHistory, Model, Promise, RecordedHistory, Value};
+use testimony_core::compact::{Action, Fate, ValueId};
+use testimony_core::{CompactHistory, Model, Promise, RecordedHistory, Value};
 
 use super::attempt::{Attempt, Failure, Suspects, by_key};
 use crate::explain::scene::times;

@@ -25,7 +25,7 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
-use testimony_history::{
+use testimony_core::{
     CompactHistory, Contents, Model, Position, Promise, RecordedHistory, Recording, Value,
 };
 
@@ -163,7 +163,7 @@ impl<'a> Inquiry<'a> {
     /// Like [`of`](Self::of), for a history that was paired with a [clock error], which durations
     /// must allow for.
     ///
-    /// [clock error]: testimony_history::Header::clock_error
+    /// [clock error]: testimony_core::Header::clock_error
     pub fn with_clock_error(
         model: Model,
         initial: Option<&'a Value>,

@@ -4,7 +4,7 @@
 //! history explains the excerpt. Those updates lose their own answers, and bring nothing further.
 
 use rustc_hash::FxHashSet;
-use testimony_history::{Function, Promise, RecordedHistory};
+use testimony_core::{Function, Promise, RecordedHistory};
 
 use super::attempt::{Attempt, Failure, Suspects, blind, excerpt};
 use super::decide::Decider;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::{
+use testimony_core::{
     Answer, CompactHistory, Function, History, Outcome, Position, RecordedHistory, Value,
 };
 

@@ -12,7 +12,7 @@ mod sight;
 
 use std::borrow::Cow;
 
-use testimony_history::{Answer, Function, Outcome, Promise, Value};
+use testimony_core::{Answer, Function, Outcome, Promise, Value};
 
 use super::attempt::{Attempt, Failure, blind};
 use super::joint::Pair;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use testimony_history::{Function, Promise, RecordedHistory, Value};
+use testimony_core::{Function, Promise, RecordedHistory, Value};
 
 use super::attempt::{Attempt, MissedOperation, by_key};
 use super::cycle;

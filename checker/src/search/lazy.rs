@@ -42,7 +42,7 @@ mod rules;
 mod tests;
 mod trail;
 
-use testimony_history::compact::NEVER;
+use testimony_core::compact::NEVER;
 
 use super::automaton::{Automaton, Labelled};
 use super::{Found, Limits, SearchAnswer, Work, unless_model_is_faulty};

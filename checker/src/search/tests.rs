@@ -2,7 +2,7 @@
 
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_history::{History, Model as Kind, RecordedHistory, Value};
+use testimony_core::{History, Model as Kind, RecordedHistory, Value};
 
 use super::*;
 use crate::entry::oracle::judge_recorded;

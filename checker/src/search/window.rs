@@ -9,7 +9,7 @@ pub(super) mod configuration;
 pub(super) mod trails;
 
 use rustc_hash::FxHashMap;
-use testimony_history::Position;
+use testimony_core::Position;
 
 use super::automaton::{Automaton, Label, Labelled};
 use crate::spec::partition::narrow;

@@ -1,6 +1,6 @@
 //! Judges a counterexample again, by the simplest means that finishes.
 
-use testimony_history::{History, Position};
+use testimony_core::{History, Position};
 
 use super::judge::Judge;
 use crate::search::SearchAnswer;

@@ -1,6 +1,6 @@
 //! The shrinker's queries about a typed or recorded history.
 
-use testimony_history::{History, Operation, Position, Value};
+use testimony_core::{History, Operation, Position, Value};
 
 use super::reductions::{NoReductions, Reductions};
 use crate::decide::solution::Solution;

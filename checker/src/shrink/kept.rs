@@ -1,6 +1,6 @@
 //! Why each operation of a counterexample is still there.
 
-use testimony_history::{History, Operation};
+use testimony_core::{History, Operation};
 
 use super::judge::Judge;
 use super::log::Kept;

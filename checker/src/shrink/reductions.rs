@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use rustc_hash::FxHashSet;
-use testimony_history::{Answer, Call, Function, Operation, Outcome, Position, Value};
+use testimony_core::{Answer, Call, Function, Operation, Outcome, Position, Value};
 
 use crate::spec::budget::Budget;
 use crate::spec::operations::{Recorded, result, returned_value};

@@ -39,7 +39,7 @@ mod locality;
 mod tests;
 
 use rustc_hash::FxHashSet;
-use testimony_history::{History, Operation, Outcome, Position};
+use testimony_core::{History, Operation, Outcome, Position};
 
 use super::judge::Judge;
 use super::log::{Pass, ShrinkLog};

@@ -1,7 +1,7 @@
 //! Reads recorded calls and answers in the terms of a model.
 
-use testimony_history::compact::{Row, Values};
-use testimony_history::{
+use testimony_core::compact::{Row, Values};
+use testimony_core::{
     Answer, Call, CompactHistory, History, Operation, Outcome, RecordedHistory, Value,
 };
 

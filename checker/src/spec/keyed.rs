@@ -1,6 +1,6 @@
 //! A map from keys to objects of one kind.
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::model::Model;
 

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 /// The sequential specification of an object, as a pure function. A history is linearizable if one
 /// order of its operations, consistent with real time, makes every [`step`](Model::step) legal.

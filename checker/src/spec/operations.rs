@@ -1,6 +1,6 @@
 //! Reads the operations of a history, and cuts parts out of it.
 
-use testimony_history::{Answer, Call, Operation, Outcome, Position, Value};
+use testimony_core::{Answer, Call, Operation, Outcome, Position, Value};
 
 use super::partition::narrow;
 use crate::sorting::Sorting;

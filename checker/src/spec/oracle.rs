@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 
-use testimony_history::{History, Operation, Outcome};
+use testimony_core::{History, Operation, Outcome};
 
 use super::model::Model;
 use crate::sorting::sorted_once;

@@ -4,7 +4,7 @@
 //! only if each object's part is. The cut keeps what the whole history says about order.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{History, Operation, Outcome, Position, Value};
+use testimony_core::{History, Operation, Outcome, Position, Value};
 
 use super::model::Model;
 use crate::sorting::Sorting;

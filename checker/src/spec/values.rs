@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
-use testimony_history::compact::{ValueId, Values};
-use testimony_history::{Call, Value};
+use testimony_core::compact::{ValueId, Values};
+use testimony_core::{Call, Value};
 
 /// The value with the entries of every map in one order: JSON objects have none.
 pub(crate) fn canonical(value: &Value) -> Value {

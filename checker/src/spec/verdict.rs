@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use testimony_history::{Answer, Call, History, Level, Value};
+use testimony_core::{Answer, Call, History, Level, Value};
 
 use super::explanation::Explanation;
 

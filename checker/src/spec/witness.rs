@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 
 use rustc_hash::FxHashMap;
-use testimony_history::{History, Operation, Outcome, Position, Value};
+use testimony_core::{History, Operation, Outcome, Position, Value};
 use thiserror::Error;
 
 use super::model::Model;

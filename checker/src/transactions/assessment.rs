@@ -1,6 +1,6 @@
 //! The question put to a history of transactions, and the resulting assessment.
 
-use testimony_history::{FirstValues, Header, Level, Precedence, Value};
+use testimony_core::{FirstValues, Header, Level, Precedence, Value};
 
 use crate::spec::explanation::Why;
 use crate::spec::verdict::{Counterexample, Standing};

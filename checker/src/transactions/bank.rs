@@ -3,7 +3,7 @@
 //! Balances repeat, so they prove no level. But transfers that read and write both accounts keep
 //! these invariants from consistent view on, so a wrong read refutes those levels.
 
-use testimony_history::{Answer, Call, History, Level, Operation, Outcome, Value};
+use testimony_core::{Answer, Call, History, Level, Operation, Outcome, Value};
 
 use super::assessment::{Assessment, Contradiction, Question};
 use crate::spec::explanation::Explanation;
@@ -140,7 +140,7 @@ fn contradiction(audits: &[Audit], count: usize, question: &Question) -> Option<
         ..Explanation::default()
     };
     Some(Contradiction {
-        first_values: testimony_history::FirstValues::new(),
+        first_values: testimony_core::FirstValues::new(),
         rests_on_deletes: false,
         levels: WEAKEST.to_vec(),
         name,

@@ -1,6 +1,6 @@
 //! Turns the results for the isolation levels into a verdict with its evidence.
 
-use testimony_history::{Level, Rule, Transaction};
+use testimony_core::{Level, Rule, Transaction};
 
 use super::assessment::{Assessment, Contradiction};
 use super::decide::meter::Setback;

@@ -15,7 +15,7 @@ mod visibility;
 
 use std::cell::OnceCell;
 
-use testimony_history::{Level, Precedence, Rule, Transactions};
+use testimony_core::{Level, Precedence, Rule, Transactions};
 
 use super::verify::{is_proof, verify};
 use crate::spec::verdict::{Algorithm, Reason};

@@ -4,7 +4,7 @@
 //! that holds. A violation that survives it is real.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::{FirstValues, Micro, Transaction, Value, Verb};
+use testimony_core::{FirstValues, Micro, Transaction, Value, Verb};
 
 /// The facts about the whole history that erasing needs.
 #[derive(Default)]

@@ -7,7 +7,7 @@ mod flaws;
 mod shrink;
 mod words;
 
-use testimony_history::{History, Level, RecordedHistory, Transaction, Transactions};
+use testimony_core::{History, Level, RecordedHistory, Transaction, Transactions};
 
 use super::assessment::{Contradiction, Dependency};
 use super::decide::LevelDecider;

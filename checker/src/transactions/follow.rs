@@ -8,9 +8,9 @@
 mod settled;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::intake::micros_of;
-use testimony_history::{
+use testimony_core::{
     Level, Micro, Origin, Outcome, Paired, Position, Transaction, Transactions, Value, Verb,
+    micros_of,
 };
 
 use super::decide::LevelDecider;

@@ -1,6 +1,6 @@
 //! Decides the isolation levels in turn, and skips those whose result follows from another's.
 
-use testimony_history::{Level, Precedence, Rule, Transactions};
+use testimony_core::{Level, Precedence, Rule, Transactions};
 
 use super::assessment::Question;
 use super::decide::meter::{Meter, Setback};

@@ -28,7 +28,7 @@ mod ladder;
 pub mod oracle;
 mod verify;
 
-use testimony_history::{Recording, Transactions};
+use testimony_core::{Recording, Transactions};
 
 use crate::sorting::sorted_once;
 use crate::spec::budget::Budget;

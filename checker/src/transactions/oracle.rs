@@ -5,7 +5,7 @@
 //! the key. If several states would give it, as after deletes, each is tried. The levels differ in
 //! which of those commits a read must not miss.
 
-use testimony_history::{
+use testimony_core::{
     FirstValues, Level, Micro, Outcome, Precedence, Rule, Transaction, Value, Verb,
 };
 

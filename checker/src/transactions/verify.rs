@@ -4,8 +4,8 @@
 //! answer had been committed, and the order of sessions and of real time.
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::Fate;
-use testimony_history::{Level, Precedence, Rule, Transactions, Verb};
+use testimony_core::compact::Fate;
+use testimony_core::{Level, Precedence, Rule, Transactions, Verb};
 
 use crate::spec::budget::Budget;
 use crate::spec::verdict::Reason;

@@ -28,7 +28,7 @@ mod warm_up;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use testimony_history::{Call, Ending};
+use testimony_core::{Call, Ending};
 
 use crate::chance::Chance;
 use crate::cluster::node::{NodeName, ProcessId};
@@ -241,7 +241,7 @@ impl Conductor {
         if answered > 0 {
             let counts = self
                 .summary
-                .counts_of(&testimony_history::Function::Dequeue, None);
+                .counts_of(&testimony_core::Function::Dequeue, None);
             counts.unknown = counts.unknown.saturating_sub(answered);
             counts.completed += answered;
         }

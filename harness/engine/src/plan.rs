@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use testimony_history::Model;
+use testimony_core::Model;
 
 use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::place::ClientPlace;

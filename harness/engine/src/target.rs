@@ -14,7 +14,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use testimony_history::{Call, Model, Reply, Value};
+use testimony_core::{Call, Model, Reply, Value};
 use thiserror::Error;
 
 use crate::cluster::node::{NodeName, ProcessId};

@@ -11,7 +11,7 @@ pub mod watches;
 
 use std::collections::BTreeMap;
 
-use testimony_history::{Answer, Call, Ending, Value};
+use testimony_core::{Answer, Call, Ending, Value};
 
 use crate::cluster::node::ProcessId;
 use crate::units::nanos::Nanos;

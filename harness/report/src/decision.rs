@@ -16,11 +16,11 @@ mod reason;
 use std::collections::{BTreeMap, BTreeSet};
 
 use testimony_checker::Standing;
+use testimony_core::{Event, Warning};
 use testimony_engine::finding::Finding;
 use testimony_engine::power::{FailedRestart, Outage};
 use testimony_engine::proof::{Blame, BreakOff, EndRecord, Excuse, Proof};
 use testimony_engine::{InjectionRecord, NodeName, RunSpec, RunSummary};
-use testimony_history::{Event, Warning};
 
 pub use gaps::own_fault_name;
 use outcome::RunOutcome;

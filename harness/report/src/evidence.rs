@@ -7,9 +7,10 @@ use std::io;
 
 use testimony_checker::transactions::Contradiction;
 use testimony_checker::{Counterexample, Witness};
-use testimony_history::{
-    Answer, Call, Event, Format, Function, Header, Kind, Level, Model, Operation, Outcome,
-    Position, Process, Reach, Recording, Value,
+use testimony_core::json::lines;
+use testimony_core::{
+    Answer, Call, Event, Function, Header, Kind, Level, Model, Operation, Outcome, Position,
+    Process, Reach, Recording, Value,
 };
 
 use crate::findings::report::MARK;
@@ -65,8 +66,7 @@ pub fn contradiction_lines(found: &Contradiction, recording: &Recording) -> Stri
     header.extra.retain(|(key, _)| **key != *"excerpt");
     let evidence = Recording::from_events(header, events(&found.evidence, recording));
     let mut bytes = Vec::new();
-    testimony_history::write(&evidence, Format::JsonLines, &mut bytes)
-        .expect("writing to memory cannot fail");
+    lines::write(&evidence, &mut bytes).expect("writing to memory cannot fail");
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
@@ -100,11 +100,7 @@ pub fn write_counterexample(
     initial: Option<&Value>,
     out: &mut impl io::Write,
 ) -> io::Result<()> {
-    testimony_history::write(
-        &excerpt(found, recording, model, initial),
-        Format::JsonLines,
-        out,
-    )
+    lines::write(&excerpt(found, recording, model, initial), out)
 }
 
 /// The counterexample as a recording of its own.

@@ -10,7 +10,7 @@ mod transactions;
 use std::collections::HashSet;
 
 use testimony_checker::{ConfirmedBy, Counterexample, CycleEdge, Why};
-use testimony_history::{
+use testimony_core::{
     Answer, Call, Function, Model, Naming, Origin, Outcome, Position, Recording, Value,
 };
 
@@ -453,7 +453,8 @@ fn why(why: Why, from: &Shown, to: &Shown) -> String {
 #[cfg(test)]
 mod tests {
     use testimony_checker::{Budget, Verdict, check_recorded};
-    use testimony_history::{Model, ReadOptions, read};
+    use testimony_core::Model;
+    use testimony_history::{ReadOptions, read};
 
     use super::*;
 
@@ -500,7 +501,7 @@ mod tests {
             called: 0,
             returned: None,
             after: None,
-            call: testimony_history::Origin::default(),
+            call: testimony_core::Origin::default(),
             end: None,
         }
     }

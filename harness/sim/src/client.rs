@@ -8,9 +8,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use testimony_core::{Answer, Call, Ending, Model, Reply as RecordedReply};
 use testimony_engine::map_lock::{self, LockStep};
 use testimony_engine::{Nanos, NodeName, ProcessId};
-use testimony_history::{Answer, Call, Ending, Model, Reply as RecordedReply};
 
 use super::translation::own::OwnCalls;
 use super::translation::{Asked, Reply, Request, ResponseError, answer, asked};

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde::Serialize;
+use testimony_core::Recorder;
 use testimony_engine::journal::{Journal, header};
 use testimony_engine::{Happening, Moment, Nanos, RunSpec, StatusSample};
-use testimony_history::Recorder;
 
 /// The start time in the header of every simulated run, which reads no real clock.
 const STARTED: &str = "1970-01-01T00:00:00.000Z";

@@ -8,9 +8,9 @@ use testimony_consensus::NodeId;
 use testimony_consensus::machine::revisions::Watch;
 use testimony_consensus::machine::store::{Command, Query, Response, Store};
 use testimony_consensus::machine::transaction::Transaction;
+use testimony_core::{Answer, Call, Function, Model, Value};
 use testimony_engine::json::{from_value, to_value};
 use testimony_engine::workload::{steps, watches};
-use testimony_history::{Answer, Call, Function, Model, Value};
 
 /// The key of a call that names none.
 const ONLY_KEY: &str = "object";

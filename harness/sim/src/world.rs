@@ -17,6 +17,7 @@ use std::time::Duration;
 use testimony_consensus::NodeId;
 use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::{Breach, Role, Setup, View};
+use testimony_core::Ending;
 use testimony_engine::finding::{self, FindingKind, Stream};
 use testimony_engine::hunt::Served;
 use testimony_engine::plan::LinkOrder;
@@ -26,7 +27,6 @@ use testimony_engine::{
     Chance, ClusterStatus, Command, Conductor, Happening, Moments, Nanos, NodeName, NodeStatus,
     Plan, ProcessId, Recovery, RunSpec, Signal, Site, StatusSample,
 };
-use testimony_history::Ending;
 
 use super::client::{Client, Heard, Rules};
 use super::cores::{Cores, Letter};

@@ -4,12 +4,10 @@
 //! records or versions, or selects a cell of an array.
 
 use rustc_hash::FxHashMap;
+use testimony_core::words::{lists, words};
+use testimony_core::{Process, Value};
 
 use crate::account::words::{AREAS, NEUTRAL, NODE_ROLES, PLACES, POSITIONS};
-use crate::events::event::Process;
-use crate::reading::fields::words;
-use crate::reading::outcomes::lists;
-use crate::value::Value;
 
 /// A field is taken for a counter once the updates of clients have raised it this many times.
 const RISES_MIN: u64 = 3;

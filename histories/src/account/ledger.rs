@@ -4,15 +4,14 @@ use std::cell::RefCell;
 use std::sync::{Arc, Mutex};
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::pairing::answers::looks_like_failure;
+use testimony_core::place::excerpt;
+use testimony_core::recording::Counted;
+use testimony_core::{Function, Warning};
 
 use super::{Account, Concern, Doubt};
-use crate::events::place::excerpt;
-use crate::events::recording::{Counted, Warning};
-use crate::models::function::Function;
 use crate::reading::definition::{Entry, Reading, UNFAMILIAR, is_same_word};
-use crate::reading::outcomes::{
-    Meaning, begins_as_success, looks_like_failure, looks_like_refusal, names_system,
-};
+use crate::reading::outcomes::{Meaning, begins_as_success, looks_like_refusal, names_system};
 
 /// The limit on distinct outcome words that are tracked. Errors that contain an id all differ.
 const WORDS_MAX: usize = 256;

@@ -10,8 +10,8 @@ pub(crate) mod words;
 
 use std::sync::Arc;
 
-use crate::events::place::Place;
-use crate::events::recording::Warning;
+use testimony_core::{Place, Warning};
+
 use crate::reading::definition::{Entry, Reading};
 use crate::reading::fields::Part;
 

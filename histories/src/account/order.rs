@@ -1,8 +1,8 @@
 //! Finds operations whose times give another order than their lines.
 
+use testimony_core::{Kind, Order};
+
 use super::{Concern, Doubt};
-use crate::events::event::Kind;
-use crate::events::recording::Order;
 use crate::reading::definition::Entry;
 
 /// Compares the order of times with the order of lines. It takes the events line by line.

@@ -1,10 +1,10 @@
 //! The paths and URLs of an HTTP log, which name its keys.
 
 use rustc_hash::FxHashSet;
+use testimony_core::Value;
+use testimony_core::words::lists;
 
 use crate::account::words::VERBS_IN_PATHS;
-use crate::reading::outcomes::lists;
-use crate::value::Value;
 
 /// Whether the paths in a field distinguish objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

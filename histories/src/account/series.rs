@@ -2,11 +2,10 @@
 //! rising with the events of each client, as times do.
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::value::decimal::billionths;
+use testimony_core::{Event, Process, Value};
 
-use crate::events::event::{Event, Process};
 use crate::reading::date;
-use crate::value::Value;
-use crate::value::decimal::billionths;
 
 /// A field with more blocks of equal values than this does not number test runs.
 const BLOCKS_MAX: usize = 10_000;

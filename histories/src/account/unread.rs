@@ -4,6 +4,9 @@
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::pairing::answers::{is_plain_ack, looks_like_failure};
+use testimony_core::words::{lists, words};
+use testimony_core::{Event, Process, Value};
 
 use super::doubtful::{Doubtful, Look, Movement};
 use super::ledger::Ledger;
@@ -14,12 +17,9 @@ use crate::account::words::{
     NAME_SUFFIXES, NO_KEY, NUMBERED_NODES, OF_BODIES, OF_CODES, OF_HOLDS, OF_KEYS, OF_OBJECTS,
     OF_PEOPLE, OF_RUNS, OF_SHARDS, OF_TABLES, OF_TIMES,
 };
-use crate::events::event::{Event, Process};
 use crate::reading::definition::Entry;
-use crate::reading::fields::{Named, Part, Unit, names_options, words};
-use crate::reading::outcomes::{Meaning, lists, looks_like_failure, word_of};
-use crate::reading::outcomes::{is_plain_ack, is_zero};
-use crate::value::Value;
+use crate::reading::fields::{Named, Part, Unit, names_options};
+use crate::reading::outcomes::{Meaning, is_zero, word_of};
 
 /// A field with more distinct values than this is not taken for a mark of outcomes.
 const VALUES_MAX: usize = 8;

@@ -4,18 +4,17 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
+use testimony_core::{Event, Value};
 
 use super::rules::clauses::field;
 use super::rules::roles::{Role, Usage};
 use super::rules::synonyms::{is_read, writes};
 use crate::account::ledger::Ledger;
 use crate::account::unread::{Profile, RecordClass};
-use crate::events::event::Event;
 use crate::packed::Pair;
 use crate::reading::definition::{Entry, is_same_word};
 use crate::reading::fields::{Named, Part};
 use crate::reading::outcomes::{Meaning, familiar_mark, word_of};
-use crate::value::Value;
 
 /// The limit on tracked fields. A file with more has the user's data as field names.
 const FIELDS_MAX: usize = 64;

@@ -5,19 +5,15 @@ mod locks;
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
+use testimony_core::{Event, Function, Kind, Model, Place, Process, Value};
 
 use super::outcomes::answer;
 use super::rules::keys::Signs;
 use super::rules::synonyms::{finds, removes};
 use super::rules::wrappers::Shapes;
 use super::transactions::{self, Audits};
-use crate::events::event::{Event, Kind, Process};
-use crate::events::place::Place;
-use crate::models::function::Function;
-use crate::models::table::Model;
 use crate::packed::{Pair, Placed};
 use crate::reading::outcomes::is_zero;
-use crate::value::Value;
 use locks::LockNames;
 
 /// How the clients call a function.

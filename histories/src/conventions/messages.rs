@@ -5,14 +5,12 @@
 
 use std::sync::Arc;
 
+use testimony_core::recording::Counted;
+use testimony_core::{Event, Function, Kind, ReadError, ReadProblem, Value};
+
 use crate::account::ledger::{Ledger, Why};
 use crate::account::words::TRANSACTIONS;
-use crate::events::event::{Event, Kind};
-use crate::events::recording::Counted;
-use crate::models::function::Function;
 use crate::packed::Placed;
-use crate::reading::errors::{ReadError, ReadProblem};
-use crate::value::Value;
 
 /// The evidence so far on whether the events belong to streams.
 #[derive(Default)]

@@ -2,20 +2,19 @@
 
 use std::sync::Arc;
 
+use testimony_core::pairing::answers::{indeterminate_member, looks_like_failure};
+use testimony_core::place::{Occurrences, excerpt};
+use testimony_core::recording::Counted;
+use testimony_core::{Event, Function, Kind, Value};
+
 use super::rules::synonyms::{finds, is_read, looks_up, removes, writes};
 use super::rules::wrappers::Shapes;
 use crate::account::ledger::{Ledger, Why};
 use crate::account::{Concern, Doubt};
-use crate::events::event::{Event, Kind};
-use crate::events::place::{Occurrences, excerpt};
-use crate::events::recording::Counted;
-use crate::models::function::Function;
 use crate::reading::definition::Entry;
 use crate::reading::outcomes::{
-    Meaning, denies_data, indeterminate_member, is_surely_absent, is_zero, looks_like_failure,
-    may_be_answer, of_lock, word_of,
+    Meaning, denies_data, is_surely_absent, is_zero, may_be_answer, of_lock, word_of,
 };
-use crate::value::Value;
 
 /// The outcome that a record suggests, where its format does not state one. Its completion then has
 /// no kind yet.

@@ -2,6 +2,13 @@
 
 use std::sync::Arc;
 
+use testimony_core::event::Extra;
+use testimony_core::recording::Counted;
+use testimony_core::{
+    Event, Function, Header, Kind, Model, Order, Process, ReadError, ReadProblem, Recording, Value,
+    Warning,
+};
+
 use super::Conventions;
 use super::extras::Extras;
 use super::glance::Glance;
@@ -14,17 +21,11 @@ use super::updates::Updates;
 use crate::account::ledger::{Ledger, Why};
 use crate::account::order::Restarts;
 use crate::account::unread::RecordClass;
-use crate::events::event::{Event, Extra, Kind, Process};
-use crate::events::recording::{Counted, Header, Order, Recording, Warning};
-use crate::models::function::Function;
-use crate::models::table::Model;
 use crate::packed::{Packed, Pair, PairEnd, Placed};
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
 use crate::reading::options::{Format, ReadOptions};
 use crate::reading::outcomes::Meaning;
 use crate::reading::window::PART;
-use crate::value::Value;
 
 /// The size of an operation in columns, in addition to its packed size.
 const COLUMNS_BYTES: u64 = 80;

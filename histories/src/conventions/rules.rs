@@ -17,18 +17,13 @@ pub(super) mod wrappers;
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
+use testimony_core::{Contents, Function, Kind, Model, Process, ReadError, Value};
 
 use crate::account::ledger::Ledger;
 use crate::account::{Concern, Doubt};
-use crate::events::event::{Kind, Process};
-use crate::models::function::Function;
-use crate::models::row::Contents;
-use crate::models::table::Model;
 use crate::packed::{Packed, Pair};
 use crate::reading::definition::{Clause, Entry};
-use crate::reading::errors::ReadError;
 use crate::reading::options::{FailedCas, Keyed};
-use crate::value::Value;
 use answers::AnswerFacts;
 use arguments::{Chosen, Seen};
 use clauses::Clauses;

@@ -6,6 +6,12 @@ mod examples;
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
+use testimony_core::events::words::Words;
+use testimony_core::place::Occurrences;
+use testimony_core::{
+    Contents, Function, Header, Kind, Model, Order, Place, Process, ReadError, ReadProblem,
+    Recording, Value, Warning,
+};
 
 use super::raw::{Raw, RecordShape};
 use super::rules::clients::{ClientNumbers, is_known};
@@ -13,20 +19,11 @@ use super::transactions::{self, rows, start};
 use super::unpacking::Events;
 use crate::account::Account;
 use crate::account::order::Disagreements;
-use crate::events::event::{Kind, Process};
-use crate::events::place::{Occurrences, Place};
-use crate::events::recording::{Header, Order, Recording, Warning};
-use crate::events::words::Words;
-use crate::models::function::Function;
-use crate::models::row::Contents;
-use crate::models::table::Model;
 use crate::packed::{Packed, Placed, TimedEvent};
 use crate::reading::definition::{Entry, UNFAMILIAR};
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
 use crate::reading::options::{FailedCas, Format, Keyed};
 use crate::reading::outcomes::{Meaning, familiar_mark};
-use crate::value::Value;
 
 /// The memory for one transaction's events, and later for its operation.
 const TRANSACTION_BYTES: u64 = 1_500;

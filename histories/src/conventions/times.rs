@@ -1,9 +1,10 @@
 //! The times of EDN, which count nanoseconds from the start of a test unless they show otherwise.
 
+use testimony_core::ReadError;
+
 use super::raw::{Raw, RecordShape};
 use crate::account::{Concern, Doubt};
 use crate::reading::definition::Entry;
-use crate::reading::errors::ReadError;
 use crate::reading::fields::Unit;
 
 impl Raw<'_> {

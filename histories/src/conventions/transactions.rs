@@ -9,15 +9,12 @@ pub(super) mod start;
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::{
+    Columns, Event, Function, Kind, Micro, Model, Order, Process, Recording, Value, Verb,
+};
 
 use super::rules::clients::{self, ClientNumbers};
-use crate::events::event::{Event, Kind, Process};
-use crate::events::recording::{Columns, Order, Recording};
-use crate::models::function::Function;
-use crate::models::micro::{Micro, Verb};
-use crate::models::table::Model;
 use crate::packed::Pair;
-use crate::value::Value;
 
 /// The process of a transaction that names none, until [`settle`] numbers it.
 pub(crate) fn unnamed_process() -> Process {

@@ -3,12 +3,11 @@
 use std::ops::Range;
 
 use rustc_hash::FxHashMap;
+use testimony_core::place::Occurrences;
+use testimony_core::{ReadError, Recording, Warning};
 
 use super::rules::Rules;
-use crate::events::place::Occurrences;
-use crate::events::recording::{Recording, Warning};
 use crate::packed::{Names, Packed, Placed};
-use crate::reading::errors::ReadError;
 
 /// Packed events, and the rules that are applied to each pair of them.
 #[derive(Default)]

@@ -3,6 +3,8 @@
 
 use std::sync::Arc;
 
+use testimony_core::{Function, Model, Place, ReadError, ReadProblem, Warning};
+
 use super::outcomes::WordAt;
 use super::raw::{Raw, RecordShape};
 use super::rules::clauses::Clauses;
@@ -13,12 +15,7 @@ use super::unpacking::Events;
 use super::updates::inference::ClauseInference;
 use crate::account::unread::{self, FileFacts, Profile};
 use crate::account::{Concern, Doubt};
-use crate::events::place::Place;
-use crate::events::recording::Warning;
-use crate::models::function::Function;
-use crate::models::table::Model;
 use crate::reading::definition::{Clause, Entry};
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::{Named, Part, Unit};
 use crate::reading::outcomes::Meaning;
 

@@ -13,17 +13,16 @@ mod versions;
 
 use std::sync::Arc;
 
+use testimony_core::pairing::answers::{denies, is_plain_ack};
+use testimony_core::words::{lists, words};
+use testimony_core::{Event, Function, Kind, Model, Value};
+
 use super::rules::clauses::{field, reply, yes_or_no};
 use super::rules::roles::holds_previous;
 use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, SET_NX, removes, writes};
 use crate::account::words::OF_REMOVALS;
-use crate::events::event::{Event, Kind};
-use crate::models::function::Function;
-use crate::models::table::Model;
 use crate::packed::Pair;
-use crate::reading::fields::words;
-use crate::reading::outcomes::{denies, is_plain_ack, is_zero, lists, truth};
-use crate::value::Value;
+use crate::reading::outcomes::{is_zero, truth};
 
 /// How many distinct answers that may mean "this write had no effect" are reported as ambiguous.
 const DENIALS_MAX: usize = 8;

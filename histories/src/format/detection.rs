@@ -1,10 +1,11 @@
 //! Which format a file has, by its beginning.
 
+use testimony_core::place::excerpt;
+use testimony_core::{Place, ReadError, ReadProblem};
+
 use crate::conventions::Conventions;
-use crate::events::place::{Place, excerpt};
 use crate::format::{jepsen, porcupine, records, sessions};
 use crate::reading::encoding::{self, DETECTION_BYTES};
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::Format;
 
 /// A file's bytes without a byte order mark and leading white space.

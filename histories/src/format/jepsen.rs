@@ -4,15 +4,13 @@
 //! An event is a line of words with tabs between them: process, type, function, value, and perhaps
 //! an error, which may be free text. The order of lines alone counts.
 
+use testimony_core::place::{excerpt, ordinal};
+use testimony_core::{Columns, Event, Kind, Place, ReadError, ReadProblem, Value, Warning};
+
 use crate::conventions::Raw;
-use crate::events::event::{Event, Kind};
-use crate::events::place::{Place, excerpt, ordinal};
-use crate::events::recording::{Columns, Warning};
 use crate::format::edn::{self, Form, SyntaxError};
 use crate::packed::Placed;
 use crate::reading::encoding::{TextLine, lines};
-use crate::reading::errors::{ReadError, ReadProblem};
-use crate::value::Value;
 
 /// Whether a line of a text may be an event of `history.txt`.
 pub(crate) fn is_event(line: &str) -> bool {

@@ -4,17 +4,16 @@
 //! failed `cas` did not match, a failed read timed out, and `:info` is unknown. And EDN, one map a
 //! line, of a map from keys to strings in which each key starts as the empty string.
 
-use crate::events::event::{Event, Kind};
-use crate::events::place::{Occurrences, Place, excerpt, ordinal};
-use crate::events::recording::{Columns, Header, Order, Recording, Warning};
+use testimony_core::place::{Occurrences, excerpt, ordinal};
+use testimony_core::{
+    Columns, Event, Function, Header, Kind, Model, Order, Place, ReadError, ReadProblem, Recording,
+    Value, Warning,
+};
+
 use crate::format::edn::{self, Form, FormKind, SyntaxError};
-use crate::models::function::Function;
-use crate::models::table::Model;
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::gather::Gather;
 use crate::reading::options::ReadOptions;
 use crate::reading::outcomes;
-use crate::value::Value;
 
 /// Reads a log. O(n) in its length.
 pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording, ReadError> {

@@ -22,22 +22,19 @@ mod usual;
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
+use testimony_core::place::Occurrences;
+use testimony_core::recording::Counted;
+use testimony_core::words::{lists, words};
+use testimony_core::{Function, Model, Order, Place, ReadError, ReadProblem, Value, Warning};
 
 use crate::account::ledger::Why;
 use crate::account::words::NO_VALUE;
 use crate::account::{Concern, Doubt, DraftReading};
 use crate::conventions::{Raw, RecordShape, is_known, known, names_fault, of_store};
-use crate::events::place::{Occurrences, Place};
-use crate::events::recording::{Counted, Order, Warning};
-use crate::models::function::Function;
-use crate::models::table::Model;
 use crate::reading::definition::Entry;
-use crate::reading::errors::{ReadError, ReadProblem};
-use crate::reading::fields::{Named, Part, Unit, words};
+use crate::reading::fields::{Named, Part, Unit};
 use crate::reading::options::Format;
-use crate::reading::outcomes::lists;
 use crate::reading::window::Window;
-use crate::value::Value;
 use clock::{Clock, Moment, WrittenTime};
 use event::returns::Returns;
 use inference::{SAMPLE, Sample};

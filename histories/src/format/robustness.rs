@@ -7,13 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::jsonl::JsonSyntax;
-use crate::events::event::{Event, Kind, Process};
-use crate::events::recording::{Header, Recording};
-use crate::models::function::Function;
-use crate::models::table::Model;
-use crate::reading::strings::Strings;
-use crate::value::Value;
+use testimony_core::json::strings::Strings;
+use testimony_core::json::syntax::JsonSyntax;
+use testimony_core::{Event, Function, Header, Kind, Model, Process, Recording, Value};
 
 /// Longer values stand in a report as their hashes.
 const HASHED_FROM: usize = 20;

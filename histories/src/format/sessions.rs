@@ -6,9 +6,9 @@ mod collector;
 mod dbcop;
 mod plume;
 
-use crate::events::recording::Recording;
+use testimony_core::{ReadError, Recording};
+
 use crate::reading::encoding::utf8;
-use crate::reading::errors::ReadError;
 use crate::reading::options::Format;
 
 pub use cobra::join_cobra_logs;

@@ -1,12 +1,12 @@
 //! A batch while it is paired: its values get the numbers that they have in the history.
 
-use crate::compact::{ValueId, Values};
-use crate::events::place::Place;
+use testimony_core::compact::{ValueId, Values};
+use testimony_core::models::row::Shape;
+use testimony_core::pairing::vocabulary::Complaint;
+use testimony_core::{HistoryError, Place};
+
 use crate::format::jsonl::EventLine;
 use crate::intake::row::{Batch, Datum, EventRow};
-use crate::models::row::Shape;
-use crate::pairing::errors::HistoryError;
-use crate::pairing::vocabulary::Complaint;
 
 /// A batch and the numbers of the values that it holds, as far as they are known.
 pub(super) struct NumberedBatch<'a> {

@@ -2,6 +2,10 @@
 
 use std::io::{self, Read};
 
+use testimony_core::events::words::Words;
+use testimony_core::place::excerpt;
+use testimony_core::{CompactHistory, Event, Model, Process, ReadError, ReadProblem, Recording};
+
 use super::pairing::ColumnPairing;
 use super::scanner::Scanner;
 use super::{
@@ -9,17 +13,10 @@ use super::{
     transactions,
 };
 use crate::account::Account;
-use crate::compact::CompactHistory;
 use crate::conventions::{Conventions, Events, Settled, Silent, Unpacker};
-use crate::events::event::{Event, Process};
-use crate::events::place::excerpt;
-use crate::events::recording::Recording;
-use crate::events::words::Words;
 use crate::format::jsonl::EventLine;
 use crate::format::{self, ParsedFile, detection};
-use crate::models::table::Model;
 use crate::reading::encoding::Saved;
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::ReadOptions;
 use crate::reading::relay;
 use crate::reading::window::{AHEAD, Window};

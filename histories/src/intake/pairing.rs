@@ -6,32 +6,28 @@
 
 mod certain;
 
+use compact::ValueId;
 use rustc_hash::FxHashMap;
+use testimony_core::compact::{self, Fate};
+use testimony_core::events::words::Words;
+use testimony_core::json::strings::Strings;
+use testimony_core::models::word::Word;
+use testimony_core::operations::processes::Processes;
+use testimony_core::pairing::drains::Drains;
+use testimony_core::pairing::ranks::{RankStep, Ranks};
+use testimony_core::pairing::vocabulary::{self, Complaint, Invocation};
+use testimony_core::pairing::{Oddities, return_without_call, same_call, two_open_calls};
+use testimony_core::place::index32;
+use testimony_core::{
+    CompactHistory, Event, Function, HistoryError, Kind, Model, Order, Origin, Place, Process,
+    ReadError, Value, Warning,
+};
 
 use super::batch::{NumberedBatch, Recall};
 use super::rules::ModelRules;
-use crate::compact::{self, CompactHistory, Fate, NEVER};
-use crate::events::event::{Event, Kind, Process};
-use crate::events::place::{Place, index32};
-use crate::events::recording::{Order, Warning};
-use crate::events::words::Words;
 use crate::format::jsonl::{event, placed};
 use crate::intake::row::{Batch, BatchEnd, EventRow, RowProcess};
-use crate::models::function::Function;
-use crate::models::table::Model;
-use crate::models::word::Word;
-use crate::operations::history::{Origin, Position};
-use crate::operations::processes::Processes;
-use crate::pairing::drains::Drains;
-use crate::pairing::errors::HistoryError;
-use crate::pairing::ranks::{RankStep, Ranked, Ranks};
-use crate::pairing::vocabulary::{self, Complaint, Invocation};
-use crate::pairing::{Oddities, return_without_call, same_call, two_open_calls};
-use crate::reading::errors::ReadError;
 use crate::reading::gather::Latest;
-use crate::reading::strings::Strings;
-use crate::value::Value;
-use compact::ValueId;
 
 /// Builds a compact history from batches of scanned rows.
 pub(crate) struct ColumnPairing {
@@ -437,23 +433,5 @@ impl ColumnPairing {
         for NemesisEvent { number, event, .. } in &mut self.nemesis {
             event.index = u64::from(*number);
         }
-    }
-}
-
-impl Ranked for CompactHistory {
-    fn set_called(&mut self, operation: u32, position: Position) {
-        self.rows[operation as usize].called = position;
-    }
-
-    fn set_returned(&mut self, operation: u32, position: Position) {
-        self.rows[operation as usize].returned = position;
-    }
-
-    fn has_returned(&self, operation: u32) -> bool {
-        self.rows[operation as usize].returned != NEVER
-    }
-
-    fn link(&mut self, operation: u32, earlier: u32) {
-        self.after.push((operation, earlier));
     }
 }

@@ -1,10 +1,9 @@
 //! A block of JSON lines, scanned into rows of equal size.
 
-use crate::events::event::{Event, Kind};
-use crate::events::words::Words;
-use crate::format::jsonl::LineError;
-use crate::models::word::Word;
-use crate::value::Value;
+use testimony_core::events::words::Words;
+use testimony_core::json::syntax::LineError;
+use testimony_core::models::word::Word;
+use testimony_core::{Event, Kind, Value};
 
 /// The lines of a block, scanned.
 #[derive(Debug, Default)]

@@ -1,10 +1,10 @@
 //! Caches the vocabulary's rules for a model.
 
-use crate::compact::Action;
-use crate::models::row::{Takes, Tells};
-use crate::models::table::Model;
-use crate::models::word::Word;
-use crate::pairing::vocabulary;
+use testimony_core::Model;
+use testimony_core::compact::Action;
+use testimony_core::models::row::{Takes, Tells};
+use testimony_core::models::word::Word;
+use testimony_core::pairing::vocabulary;
 
 /// The rules of a model, by word and by action.
 pub(super) struct ModelRules {

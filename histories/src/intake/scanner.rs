@@ -5,22 +5,20 @@
 //! reader of single lines, which knows the whole format and every error; so nothing is said twice
 //! about what a line means.
 
+use std::hash::BuildHasher;
 use std::ops::Range;
 use std::sync::Arc;
 
 use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
-use std::hash::BuildHasher;
+use testimony_core::json::strings::Strings;
+use testimony_core::models::word::Word;
+use testimony_core::place::index32;
+use testimony_core::{Event, Kind, Process, ReadError, Value};
 
 use crate::conventions::{Silent, Unpacker};
-use crate::events::event::{Event, Kind, Process};
-use crate::events::place::index32;
 use crate::format::jsonl::{event, is_blank, is_torn};
 use crate::intake::row::{Batch, BatchEnd, Datum, EventRow, RowProcess};
-use crate::models::word::Word;
-use crate::reading::errors::ReadError;
-use crate::reading::strings::Strings;
-use crate::value::Value;
 
 /// Reads blocks of lines.
 #[derive(Default)]

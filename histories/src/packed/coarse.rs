@@ -3,9 +3,9 @@
 //! Events of different processes with equal times are concurrent. Where a clock shows seconds, that
 //! is nearly everything: every answer can then be explained, and a PASS would say nothing.
 
+use testimony_core::{Kind, Process, Warning};
+
 use super::Packed;
-use crate::events::event::{Kind, Process};
-use crate::events::recording::Warning;
 
 impl Packed {
     /// A warning if the times of most operations tell no order. `clients` is how many the file

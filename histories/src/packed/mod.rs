@@ -8,11 +8,9 @@ mod sequences;
 mod tape;
 
 use rustc_hash::FxHashMap;
+use testimony_core::place::index32;
+use testimony_core::{Columns, Event, Kind, Place, Process, ReadError};
 
-use crate::events::event::{Event, Kind, Process};
-use crate::events::place::{Place, index32};
-use crate::events::recording::Columns;
-use crate::reading::errors::ReadError;
 use crate::reading::gather::Latest;
 pub(crate) use sequences::NAMELESS;
 pub(crate) use tape::Names;

@@ -9,12 +9,9 @@ use std::collections::BinaryHeap;
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
+use testimony_core::{Place, Process, ReadError, ReadProblem, Warning};
 
 use super::{Packed, PairEnd, Slot};
-use crate::events::event::Process;
-use crate::events::place::Place;
-use crate::events::recording::Warning;
-use crate::reading::errors::{ReadError, ReadProblem};
 
 /// The client of operations that name none. It gets as many processes as their overlaps need.
 pub(crate) const NAMELESS: u64 = u64::MAX;

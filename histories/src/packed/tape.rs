@@ -3,12 +3,9 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
+use testimony_core::{Columns, Event, Function, Kind, Process, Value};
 
 use super::Placed;
-use crate::events::event::{Event, Kind, Process};
-use crate::events::recording::Columns;
-use crate::models::function::Function;
-use crate::value::Value;
 
 /// The limit on short strings that are interned and written as their number.
 const SHARED_MAX: usize = 1 << 16;

@@ -3,11 +3,10 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::events::recording::Order;
-use crate::models::function::Function;
+use testimony_core::{Function, Order, Value};
+
 use crate::reading::fields::{Named, Part, Unit};
 use crate::reading::outcomes::Meaning;
-use crate::value::Value;
 
 /// How a file of a foreign format is read. A reader infers the entries that the user leaves out.
 ///
@@ -232,7 +231,7 @@ impl Entry {
         Ok(match (key, word) {
             (["fields", part], _) => {
                 let named = Named::of(part).ok_or_else(|| {
-                    super::errors::ReadProblem::UnknownPart((*part).into()).to_string()
+                    testimony_core::ReadProblem::UnknownPart((*part).into()).to_string()
                 })?;
                 Entry::Fields(named.part, names()?, named.unit)
             }

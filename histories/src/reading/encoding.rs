@@ -6,9 +6,8 @@
 use std::borrow::Cow;
 
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE, WINDOWS_1252};
-
-use crate::events::place::{Place, ordinal};
-use crate::reading::errors::{ReadError, ReadProblem};
+use testimony_core::place::ordinal;
+use testimony_core::{Place, ReadError, ReadProblem};
 
 /// How many bytes tell the encoding and the format of a file.
 pub(crate) const DETECTION_BYTES: usize = 4096;

@@ -1,5 +1,7 @@
 //! The parts of an operation, and the names that people give their fields.
 
+use testimony_core::words::words;
+
 /// A part of a record: of an event, or of a whole operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
@@ -361,27 +363,6 @@ impl Named {
             Some(Named { part, rank, unit })
         })
     }
-}
-
-/// The words of a name in small letters: `startTimeMs`, `start_time_ms` and `Start time (ms)` have
-/// the same.
-pub(crate) fn words(name: &str) -> Vec<String> {
-    let mut words = vec![String::new()];
-    let mut before = ' ';
-    for letter in name.chars() {
-        let begins = letter.is_uppercase() && before.is_lowercase();
-        if begins || !letter.is_alphanumeric() {
-            words.push(String::new());
-        }
-        if letter.is_alphanumeric()
-            && let Some(word) = words.last_mut()
-        {
-            word.extend(letter.to_lowercase());
-        }
-        before = letter;
-    }
-    words.retain(|word| !word.is_empty());
-    words
 }
 
 /// Whether a name is one for the options of a call.

@@ -2,11 +2,9 @@
 //! number, and watches over their times.
 
 use rustc_hash::FxHashSet;
-
-use crate::events::event::Event;
-use crate::events::place::Place;
-use crate::events::recording::{Columns, Header, Order, Recording, Warning};
-use crate::reading::errors::{ReadError, ReadProblem};
+use testimony_core::{
+    Columns, Event, Header, Order, Place, ReadError, ReadProblem, Recording, Warning,
+};
 
 /// Builds a recording from parsed events.
 pub(crate) struct Gather {

@@ -5,10 +5,9 @@
 
 use std::sync::Arc;
 
-use crate::events::event::{Event, Kind};
-use crate::models::function::Function;
-use crate::reading::fields::words;
-use crate::value::Value;
+use testimony_core::pairing::answers::is_error_text;
+use testimony_core::words::{code, first, has_any, letters, lists, words};
+use testimony_core::{Event, Function, Kind, Value};
 
 /// Words that say that something went wrong, and not what.
 const VAGUE: &str = "error err exception";
@@ -89,32 +88,6 @@ fn more_exact<'a>(first: Arc<str>, mut rest: impl Iterator<Item = &'a Value>) ->
         Some(next) if lists(VAGUE, &letters(&first)) => word_of(next),
         _ => first,
     }
-}
-
-/// A word in small letters, without what separates its parts.
-fn letters(word: &str) -> String {
-    let letters = word.chars().filter(|next| next.is_alphanumeric());
-    letters.flat_map(char::to_lowercase).collect()
-}
-
-/// Whether a list of words with spaces between them has this one.
-pub(crate) fn lists(list: &str, word: &str) -> bool {
-    list.split(' ').any(|listed| listed == word)
-}
-
-fn has_any(letters: &str, list: &str) -> bool {
-    list.split(' ').any(|listed| letters.contains(listed))
-}
-
-/// The status code that a word is or begins with: `503`, `HTTP 503`, `503 Service Unavailable`.
-fn code(word: &str) -> Option<u64> {
-    first(word).parse().ok()
-}
-
-fn first(word: &str) -> String {
-    let word = word.trim().to_lowercase();
-    let mut words = word.split([' ', '(']).filter(|word| *word != "http");
-    words.next().unwrap_or_default().to_owned()
 }
 
 /// Whether a word can only be a status that tells of success; `yes` and `1` can be anything.
@@ -198,22 +171,6 @@ pub(crate) fn is_surely_absent(word: &str, f: &Function) -> bool {
 /// Whether an unfamiliar error may be an answer: it names no failure and no part of the system.
 pub(crate) fn may_be_answer(word: &str) -> bool {
     !is_error_text(word) && !names_system(word)
-}
-
-/// Whether an answer is an error's text in the place of a value.
-pub(crate) fn is_error_text(answer: &str) -> bool {
-    let parts =
-        "timeout timedout deadline error fail refused reset unavailable abort cancel unknown";
-    answer.len() >= "fail".len() && has_any(&letters(answer), parts)
-}
-
-/// Whether a word has the look of a failure, which may or may not be certain.
-pub(crate) fn looks_like_failure(word: &str) -> bool {
-    let parts = "fail error abort reject denied conflict rollback rolledback invalid refuse";
-    let negates = words(word)
-        .iter()
-        .any(|word| lists("no not false nack", word));
-    negates || has_any(&letters(word), parts) || matches!(code(word), Some(400..=599))
 }
 
 /// Whether a word has the look of a condition that did not hold, or of a lock that was held.
@@ -301,48 +258,6 @@ pub(crate) fn is_no_error(error: &Value) -> bool {
         Value::Map(entries) => entries.is_empty(),
         _ => false,
     }
-}
-
-/// Whether an answer says no more than that all went well.
-pub(crate) fn is_plain_ack(answer: &Value) -> bool {
-    match answer {
-        Value::Null => true,
-        Value::Str(text) => {
-            let words = ["", "ok", "success"];
-            words
-                .iter()
-                .any(|word| word.eq_ignore_ascii_case(text.trim()))
-        }
-        _ => false,
-    }
-}
-
-/// Whether the answer of an update says that it did not happen, or may not have.
-pub(crate) fn denies(answer: &Value) -> bool {
-    match answer {
-        Value::Bool(truth) => !truth,
-        Value::Str(text) if !is_plain_ack(answer) => {
-            is_error_text(text) || looks_like_failure(text)
-        }
-        other => indeterminate_member(other).is_some(),
-    }
-}
-
-/// The member with which a record says that the outcome is unknown.
-pub(crate) fn indeterminate_member(answer: &Value) -> Option<&Arc<str>> {
-    let Value::Map(members) = answer else {
-        return None;
-    };
-    let says_so = |name: &str| {
-        lists(
-            "indeterminate isindeterminate ambiguous uncertain",
-            &letters(name),
-        )
-    };
-    let member = members
-        .iter()
-        .find(|(name, value)| *value == Value::Bool(true) && says_so(name));
-    member.map(|(name, _)| name)
 }
 
 /// Whether an answer is a common default for "no value": null, 0, -1 or the empty string.

@@ -3,9 +3,10 @@
 use std::borrow::Cow;
 use std::io::Read;
 
-use crate::events::place::{Place, ordinal};
+use testimony_core::place::ordinal;
+use testimony_core::{Place, ReadError, ReadProblem};
+
 use crate::reading::encoding::BYTE_ORDER_MARK;
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::relay;
 
 /// How many bytes the window holds at least beyond the start of a record, unless the text ends.

@@ -13,12 +13,12 @@ mod settings;
 mod status;
 mod wire;
 
+use testimony_core::{Model, Value};
 use testimony_engine::finding::{Convergence, ReplicaState};
 use testimony_engine::{
     AdminAction, AdminError, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, FaultKind,
     LabKind, NodeName, NodeSource, NodeSpec, NodeStatus, ProcessId, Program, Target, TargetInfo,
 };
-use testimony_history::{Model, Value};
 
 use crate::client::http;
 use crate::client::wire::CONNECT_TIMEOUT;
@@ -27,8 +27,7 @@ use crate::options::TargetOptions;
 use client::MapClient;
 use connections::Connections;
 use exchange::Exchange;
-use protocols::planted;
-use protocols::{paxos, simple, tikv_raft};
+use protocols::{paxos, planted, simple, tikv_raft};
 use settings::BundledSettings;
 
 pub(crate) use protocols::tikv_raft::NAME as TIKV_RAFT;

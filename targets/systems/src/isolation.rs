@@ -1,11 +1,11 @@
 //! The level that each system documents for each isolation that a client can request.
 
-use testimony_engine::plan::isolation::ISOLATION;
-use testimony_engine::{Plan, PlanError, RunSpec};
-use testimony_history::Level::{
+use testimony_core::Level::{
     self, ConsistentView, ReadCommitted, Serializable, StrictSerializable, StrongSnapshotIsolation,
 };
-use testimony_history::Property;
+use testimony_core::Property;
+use testimony_engine::plan::isolation::ISOLATION;
+use testimony_engine::{Plan, PlanError, RunSpec};
 
 use crate::bundled::raft;
 use crate::third_party::{etcd, postgres, redis};

@@ -73,10 +73,10 @@ pub(crate) async fn write_answer(
 }
 
 /// The call of a transaction with these micro-operations.
-pub(crate) fn transaction(json: &str) -> testimony_history::Call {
-    testimony_history::Call {
+pub(crate) fn transaction(json: &str) -> testimony_core::Call {
+    testimony_core::Call {
         f: "txn".into(),
         key: None,
-        value: testimony_history::Value::parse(json).ok(),
+        value: testimony_core::Value::parse(json).ok(),
     }
 }

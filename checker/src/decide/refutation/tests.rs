@@ -5,7 +5,7 @@ use std::ops::Range;
 use prerequisites::history_seeds;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_history::{History, Model as Kind, RecordedHistory, Value};
+use testimony_core::{History, Model as Kind, RecordedHistory, Value};
 
 use super::*;
 use crate::decide::rounds::{RoundFinding, Rounds};

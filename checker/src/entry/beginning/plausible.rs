@@ -3,7 +3,7 @@
 //! A lost increment fits a counter that started at -1, and a write that took effect twice fits a
 //! register that started with its value. Such a coincidence must not excuse the usual bugs.
 
-use testimony_history::{Answer, Function, Outcome, Value};
+use testimony_core::{Answer, Function, Outcome, Value};
 
 use crate::objects::guesses::{added, precedes};
 use crate::spec::operations::{Recorded, answer};

@@ -2,7 +2,7 @@
 
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
-use testimony_history::{Answer, Call, Function, Model as Kind, Operation, Origin, Outcome};
+use testimony_core::{Answer, Call, Function, Model as Kind, Operation, Origin, Outcome};
 
 use super::*;
 use crate::entry::oracle::judge_recorded;

@@ -3,8 +3,8 @@
 
 use std::borrow::Cow;
 
-use testimony_history::compact::{CompactHistory, Fate, NEVER, ValueId};
-use testimony_history::{Operation, Origin, Outcome, Value};
+use testimony_core::compact::{CompactHistory, Fate, NEVER, ValueId};
+use testimony_core::{Operation, Origin, Outcome, Value};
 
 use crate::spec::decode::{Decode, decode_row};
 use crate::spec::witness::{Meaning, Replay, WitnessError};

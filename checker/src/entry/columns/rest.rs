@@ -3,8 +3,8 @@
 //! A full operation, with all that a report shows, takes about 300 bytes. The algorithms need less
 //! than half of that, so full operations are built only for an explanation.
 
-use testimony_history::Value;
-use testimony_history::compact::{CompactHistory, Fate, NEVER, Row};
+use testimony_core::Value;
+use testimony_core::compact::{CompactHistory, Fate, NEVER, Row};
 
 use super::replay;
 use crate::decide::keys::Keys;

@@ -1,6 +1,6 @@
 //! Searches the keys of a history directly on its rows, without making operations of them.
 
-use testimony_history::compact::{CompactHistory, Fate};
+use testimony_core::compact::{CompactHistory, Fate};
 
 use crate::decide::keys::Keys;
 use crate::decide::portfolio::first_steps;

@@ -1,6 +1,6 @@
 //! Decides, shrinks and explains the histories of a user's model.
 
-use testimony_history::{Answer, Call, Outcome, RecordedHistory, Value};
+use testimony_core::{Answer, Call, Outcome, RecordedHistory, Value};
 
 use super::late_start::late_starts;
 use super::states::{OwnStates, START};

@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 
 use rustc_hash::FxHashSet;
-use testimony_history::{Answer, Outcome, Position, Value};
+use testimony_core::{Answer, Outcome, Position, Value};
 
 use super::states::{OwnStates, START};
 use crate::decide::timeline::NEVER;

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use testimony_history::{Answer, Call, Value};
+use testimony_core::{Answer, Call, Value};
 
 use super::transitions::{OwnModel, briefly, in_words};
 use crate::spec::decode::key_of;

@@ -4,7 +4,7 @@ use prerequisites::history_seeds;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustc_hash::FxHashSet;
-use testimony_history::{Answer, Call, History, Operation, Origin, Outcome, Value};
+use testimony_core::{Answer, Call, History, Operation, Origin, Outcome, Value};
 
 use super::late_start::late_starts;
 use super::states::OwnStates;

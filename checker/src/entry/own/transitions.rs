@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Call, Function, Value};
+use testimony_core::{Call, Function, Value};
 
 use crate::search::table::Interner;
 use crate::spec::values::owned_bytes;

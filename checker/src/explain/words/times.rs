@@ -1,6 +1,6 @@
 //! Times as people read them: no more decimals than keep them apart.
 
-use testimony_history::{Answer, Call, Operation};
+use testimony_core::{Answer, Call, Operation};
 
 /// Nanoseconds as seconds, cut (not rounded, so that order survives) to some decimals.
 pub(super) fn seconds(nanoseconds: u64, decimals: usize) -> String {

@@ -1,6 +1,6 @@
 //! Values in sentences.
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 /// How many characters of a long value are shown, from its beginning and from its end. A text that
 /// was appended to differs at its end.

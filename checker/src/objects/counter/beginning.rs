@@ -1,6 +1,6 @@
 //! Guesses the value of a counter before its first recorded operation.
 
-use testimony_history::{Function, Value};
+use testimony_core::{Function, Value};
 
 use crate::objects::guesses::{Guesses, MOST, added};
 use crate::objects::starts::Starts;

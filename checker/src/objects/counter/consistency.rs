@@ -3,7 +3,7 @@
 //! A counter that shrinks is treated as a growing one, with every sign changed. An answer shows a
 //! sum, not which adds are in it.
 
-use testimony_history::{Operation, Outcome, Value};
+use testimony_core::{Operation, Outcome, Value};
 
 use super::model::{Counter, CounterInput, CounterOutput};
 use crate::consistency::examination::{Answers, Counted};

@@ -4,7 +4,7 @@
 //! in which order, and whether or not it did. To find that by trying which of fifty unknown
 //! additions make up a number takes very long.
 
-use testimony_history::{Answer, Call, Operation, Outcome};
+use testimony_core::{Answer, Call, Operation, Outcome};
 
 use super::model::{Counter, CounterInput, CounterOutput};
 use crate::spec::decode::Decode;

@@ -1,6 +1,6 @@
 //! Contradictions of counters.
 
-use testimony_history::{Function, Value};
+use testimony_core::{Function, Value};
 
 use super::divisor;
 use super::leap::LeapBounds;
@@ -193,7 +193,7 @@ pub(super) fn merged(words: &Words<'_>, op: usize) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::Model::Counter;
+    use testimony_core::Model::Counter;
 
     use crate::objects::tests::lines::{explained, headline};
 

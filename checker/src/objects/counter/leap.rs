@@ -1,7 +1,7 @@
 //! Finds a leap: two answers of a counter that differ by more than the adds between them explain.
 //! Checking a few pairs finds most contradictions of a counter, with all operations involved.
 
-use testimony_history::{Outcome, Position};
+use testimony_core::{Outcome, Position};
 
 use super::divisor::{added, value_after};
 use crate::sorting::Sorting;
@@ -160,7 +160,7 @@ impl LeapCounter {
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::Model;
+    use testimony_core::Model;
 
     use super::*;
     use crate::objects::tests::lines::history;

@@ -1,6 +1,6 @@
 //! A number that is added to.
 
-use testimony_history::{Answer, Call, Function, Value};
+use testimony_core::{Answer, Call, Function, Value};
 
 use crate::spec::decode::Decode;
 use crate::spec::model::Model;

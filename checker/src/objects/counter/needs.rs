@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::model::{Counter, CounterInput, CounterOutput};
 use crate::consistency::need::{Need, Reader};

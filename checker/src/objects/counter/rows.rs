@@ -2,7 +2,7 @@
 
 use std::hint::select_unpredictable;
 
-use testimony_history::compact::{self, Action, Fate, ValueId, Values};
+use testimony_core::compact::{self, Action, Fate, ValueId, Values};
 
 use super::model::Counter;
 use crate::objects::object::rows::{AsFormulas, KeyRows};

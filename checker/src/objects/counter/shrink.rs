@@ -10,7 +10,7 @@
 //! each of them has one, at any moment of its own.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Answer, Call, Function, Position, Value};
+use testimony_core::{Answer, Call, Function, Position, Value};
 
 use super::divisor;
 use super::leap::leap;

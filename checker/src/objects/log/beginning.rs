@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use testimony_history::{Function, Value};
+use testimony_core::{Function, Value};
 
 use crate::objects::guesses::{Guesses, Insertions, SOMETHING, Sighted};
 use crate::objects::starts::{ELEMENTS_MAX, Starts};

@@ -1,7 +1,7 @@
 //! Turns the operations of a log into the entries and observations by which staleness is measured.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Operation, Outcome, Value};
+use testimony_core::{Operation, Outcome, Value};
 
 use super::model::{Log, LogInput, LogOutput};
 use crate::consistency::examination::Counted;

@@ -7,7 +7,7 @@ mod growth;
 mod room;
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Position, Value};
+use testimony_core::{Position, Value};
 
 use super::model::{Log, LogInput, LogOutput, LogState};
 use crate::decide::hints::{Decided, Hints, PartitionResult, Simplified, close};

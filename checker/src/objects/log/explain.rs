@@ -5,7 +5,7 @@
 
 mod appends;
 
-use testimony_history::{Function, Operation, Value};
+use testimony_core::{Function, Operation, Value};
 
 use crate::explain::scene::{Scene, count, pairs, times};
 use crate::explain::words::Words;
@@ -383,7 +383,7 @@ pub(super) fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::Model::Log;
+    use testimony_core::Model::Log;
 
     use crate::objects::tests::lines::{explained, headline};
 

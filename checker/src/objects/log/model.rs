@@ -5,7 +5,7 @@ use std::hash::{BuildHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use rustc_hash::{FxBuildHasher, FxHashSet};
-use testimony_history::{Answer, Call, Function, Value};
+use testimony_core::{Answer, Call, Function, Value};
 
 use crate::spec::decode::Decode;
 use crate::spec::model::Model;

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::model::{Log, LogInput, LogOutput};
 use crate::consistency::need::{ByElement, Ending, Need, Reader, Sum, by_element};

@@ -7,7 +7,7 @@ pub(crate) mod folding;
 use std::ops::Range;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::{Answer, Call, Value};
+use testimony_core::{Answer, Call, Value};
 
 use super::model::Log;
 use crate::shrink::reductions::{Anchor, Folded, Lead, Reductions, Relaxed};

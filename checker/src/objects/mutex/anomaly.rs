@@ -1,6 +1,6 @@
 //! Every way in which a mutex can fail: what a counterexample keeps of it, and its sentence.
 
-use testimony_history::Function;
+use testimony_core::Function;
 
 use crate::explain::scene::Scene;
 use crate::explain::words::Words;
@@ -170,7 +170,7 @@ impl MutexAnomaly {
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::Model::Mutex;
+    use testimony_core::Model::Mutex;
 
     use crate::objects::tests::lines::headline;
 

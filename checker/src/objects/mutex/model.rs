@@ -1,6 +1,6 @@
 //! A lock with an owner, and perhaps with fencing tokens.
 
-use testimony_history::{Answer, Call, Function, Value};
+use testimony_core::{Answer, Call, Function, Value};
 
 use crate::spec::decode::Decode;
 use crate::spec::model::Model;

@@ -1,8 +1,8 @@
 //! A mutex as arithmetic. The high bits of the state are the holder plus one, the low bits the
 //! highest token plus one; zero is none.
 
-use testimony_history::Value;
-use testimony_history::compact::{self, Action, CompactHistory, Fate, ValueId};
+use testimony_core::Value;
+use testimony_core::compact::{self, Action, CompactHistory, Fate, ValueId};
 
 use super::model::{Mutex, MutexInput, MutexOutput};
 use crate::objects::object::rows::{AsFormulas, KeyRows};

@@ -1,6 +1,6 @@
 //! How the history of a mutex shrinks: after a release it is free, as at the start.
 
-use testimony_history::{Answer, Call, Function, Value};
+use testimony_core::{Answer, Call, Function, Value};
 
 use super::decide::anomalies;
 use super::model::Mutex;
@@ -35,7 +35,7 @@ impl Reductions for Mutex {
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::Model as Kind;
+    use testimony_core::Model as Kind;
 
     use super::*;
     use crate::objects::tests::lines::history_at;

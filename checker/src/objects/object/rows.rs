@@ -1,6 +1,6 @@
 //! Searches directly on the rows of a history in columns, without decoding operations.
 
-use testimony_history::compact::{self, CompactHistory, NEVER, ValueId};
+use testimony_core::compact::{self, CompactHistory, NEVER, ValueId};
 
 use crate::search::lazy::arithmetic::{Arithmetic, Formula, States};
 use crate::search::lazy::bridged::search_bridged;

@@ -1,6 +1,6 @@
 //! Every way in which a queue of distinct values can fail.
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::model::moved;
 use crate::spec::operations::Recorded;
@@ -82,7 +82,8 @@ impl QueueAnomaly {
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::{Model, ReadOptions, read};
+    use testimony_core::Model;
+    use testimony_history::{ReadOptions, read};
 
     use super::*;
     use crate::objects::queue::decide::anomaly;

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use testimony_history::{Function, Value};
+use testimony_core::{Function, Value};
 
 use crate::objects::guesses::{Guesses, Insertions, Sighted, precedes};
 use crate::objects::starts::{Dequeued, Starts, dequeued_from_start, first_return};

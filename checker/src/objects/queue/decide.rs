@@ -14,7 +14,7 @@ mod sweep;
 mod turns;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::anomaly::{Cause, QueueAnomaly};
 use super::model::{Queue, QueueInput, QueueOutput};

@@ -1,7 +1,7 @@
 //! The sentence of each anomaly of a queue.
 
 use rustc_hash::FxHashSet;
-use testimony_history::{Answer, Call, Function, Operation, Value};
+use testimony_core::{Answer, Call, Function, Operation, Value};
 
 use super::anomaly::{Arrival, Cause, QueueAnomaly};
 use super::decide::anomaly;
@@ -229,8 +229,8 @@ fn is_excerpt(scene: &Scene<'_>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::Model::Queue;
-    use testimony_history::Value;
+    use testimony_core::Model::Queue;
+    use testimony_core::Value;
 
     use crate::check::check_recorded;
     use crate::objects::tests::lines::{explained, headline, history};

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use testimony_history::compact::{Action, Fate, Row, Values};
-use testimony_history::{Answer, Call, Function, Outcome, Value};
+use testimony_core::compact::{Action, Fate, Row, Values};
+use testimony_core::{Answer, Call, Function, Outcome, Value};
 
 use crate::spec::decode::Decode;
 use crate::spec::model::Model;

@@ -5,7 +5,7 @@
 pub(crate) mod drains;
 mod loose;
 
-use testimony_history::{Answer, Call, Origin, Outcome};
+use testimony_core::{Answer, Call, Origin, Outcome};
 
 use super::model::Queue;
 use crate::online::keys::WatchedKeys;

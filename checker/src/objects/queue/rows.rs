@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::{Action, Fate, NEVER, Row, ValueId};
+use testimony_core::compact::{Action, Fate, NEVER, Row, ValueId};
 
 use super::model::Queue;
 use crate::decide::timeline::{Event, Timeline};

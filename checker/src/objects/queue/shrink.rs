@@ -9,7 +9,7 @@ pub(crate) mod turns;
 use std::ops::Range;
 
 use rustc_hash::FxHashSet;
-use testimony_history::{Answer, Call, Function, Value};
+use testimony_core::{Answer, Call, Function, Value};
 
 use super::decide::anomaly;
 use super::model::{Queue, moved};
@@ -75,7 +75,7 @@ impl Reductions for Queue {
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::Model as Kind;
+    use testimony_core::Model as Kind;
 
     use super::*;
     use crate::objects::tests::lines::history;

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use testimony_history::{Function, Position, Value};
+use testimony_core::{Function, Position, Value};
 
 use crate::objects::guesses::{Guesses, MOST, SOMETHING, added};
 use crate::objects::starts::Starts;

@@ -6,8 +6,8 @@ pub(crate) mod replay;
 
 use std::ops::Range;
 
-use testimony_history::compact;
-use testimony_history::compact::{Action, CompactHistory, Fate, ValueId};
+use testimony_core::compact;
+use testimony_core::compact::{Action, CompactHistory, Fate, ValueId};
 
 use super::zones::{INITIAL, StretchBorder, Times, ZoneRow, ZoneStretch, Zones};
 use crate::decide::keys::Keys;

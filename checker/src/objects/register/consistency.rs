@@ -4,7 +4,7 @@ mod delta;
 mod staleness;
 mod versions;
 
-use testimony_history::{Function, Value};
+use testimony_core::{Function, Value};
 
 use super::model::Cell;
 use crate::consistency::examination::Counted;

@@ -17,7 +17,7 @@ mod writers;
 mod zones;
 
 use rustc_hash::FxHashSet;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::model::{Cell, CellInput, CellOutput, RegisterAbstraction};
 use crate::decide::hints::{Decided, Hints, Simplified};

@@ -17,7 +17,7 @@ use petgraph::algo::dijkstra;
 use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::visit::EdgeRef;
 use rustc_hash::FxHashMap;
-use testimony_history::{Answer, Call, Function, Operation, Value};
+use testimony_core::{Answer, Call, Function, Operation, Value};
 
 use crate::explain::scene::Scene;
 use crate::explain::words::{Words, short};
@@ -403,7 +403,8 @@ fn steps(graph: &DiGraph<(), Precedence>, from: NodeIndex, to: NodeIndex) -> Vec
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::{Model, ReadOptions, read};
+    use testimony_core::Model;
+    use testimony_history::{ReadOptions, read};
 
     use super::*;
     use crate::objects::tests::lines::{history, known, wording};

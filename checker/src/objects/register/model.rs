@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
-use testimony_history::compact::{Action, Fate, Row, ValueId, Values};
-use testimony_history::{Answer, Call, Function, Value};
+use testimony_core::compact::{Action, Fate, Row, ValueId, Values};
+use testimony_core::{Answer, Call, Function, Value};
 
 use crate::spec::decode::Decode;
 use crate::spec::model::Model;

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use rustc_hash::FxHashMap;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use crate::consistency::need::{Ending, Need, Reader};
 use crate::objects::register::model::{Cell, CellInput as In, CellOutput as Out};

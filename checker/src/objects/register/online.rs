@@ -57,7 +57,7 @@ mod line;
 use std::collections::VecDeque;
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Outcome, Value};
+use testimony_core::{Outcome, Value};
 
 use super::model::{Cell, CellInput, CellOutput};
 use crate::online::StreamSize;

@@ -5,7 +5,7 @@ mod texts;
 
 use std::hint::select_unpredictable;
 
-use testimony_history::compact::{self, Action, Fate, ValueId, Values};
+use testimony_core::compact::{self, Action, Fate, ValueId, Values};
 
 use super::model::Cell;
 use crate::objects::object::rows::{AsFormulas, KeyRows};

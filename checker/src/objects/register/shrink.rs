@@ -1,6 +1,6 @@
 //! How the history of a register shrinks: most operations tell the value, whatever it was before.
 
-use testimony_history::{Answer, Call, Function, Outcome, Value};
+use testimony_core::{Answer, Call, Function, Outcome, Value};
 
 use crate::shrink::reductions::{Anchor, GIVEN, OVERWRITES, Reductions, Relaxed};
 use crate::spec::operations::{Recorded, answer, unanswered};

@@ -1,7 +1,7 @@
 //! Splits a text that was read into a written beginning and the appends that followed it.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::Value;
+use testimony_core::Value;
 
 /// The text that an append continues.
 pub(super) fn text(value: &Value) -> Option<&[u8]> {

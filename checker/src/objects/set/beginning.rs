@@ -1,7 +1,7 @@
 //! Guesses the contents of a set before its first recorded operation.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::{Function, Value};
+use testimony_core::{Function, Value};
 
 use crate::objects::guesses::{Guesses, Insertions, Sighted};
 use crate::objects::starts::{Starts, each_subset, first_return};

@@ -3,7 +3,7 @@
 mod toggles;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::{Operation, Outcome, Position, Value};
+use testimony_core::{Operation, Outcome, Position, Value};
 
 use super::model::{Set, SetInput, SetOutput};
 use crate::consistency::examination::Counted;

@@ -12,7 +12,7 @@ mod together;
 mod toggles;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::{Position, Value};
+use testimony_core::{Position, Value};
 
 use super::model::{Set, SetInput, SetOutput, SetState};
 use crate::decide::hints::{Decided, Hints, PartitionResult, Simplified, close};

@@ -1,6 +1,6 @@
 //! Contradictions of sets.
 
-use testimony_history::{Function, Outcome, Value};
+use testimony_core::{Function, Outcome, Value};
 
 use crate::explain::scene::{Scene, count, pairs};
 use crate::explain::words::Words;
@@ -334,7 +334,7 @@ pub(super) fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::Model::Set;
+    use testimony_core::Model::Set;
 
     use crate::objects::tests::lines::{explained, explained_of, headline};
 

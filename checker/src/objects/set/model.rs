@@ -4,8 +4,8 @@ mod members;
 
 use std::sync::Arc;
 
-use testimony_history::compact::{Action, Fate, Row, Values};
-use testimony_history::{Answer, Call, Function, Value};
+use testimony_core::compact::{Action, Fate, Row, Values};
+use testimony_core::{Answer, Call, Function, Value};
 
 use crate::sorting::sorted_once;
 use crate::spec::decode::Decode;

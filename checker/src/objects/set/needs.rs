@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use testimony_history::{Function, Value};
+use testimony_core::{Function, Value};
 
 use super::model::{Set, SetInput, SetOutput};
 use crate::consistency::need::{Ending, Need, Reader, by_element};

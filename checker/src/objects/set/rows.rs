@@ -2,8 +2,8 @@
 //! linearizability is local, so the orders of the elements merge into one.
 
 use rustc_hash::FxHashMap;
-use testimony_history::Value;
-use testimony_history::compact::{self, Action, ValueId, Values};
+use testimony_core::Value;
+use testimony_core::compact::{self, Action, ValueId, Values};
 
 use super::model::Set;
 use crate::decide::timeline::Point;

@@ -9,7 +9,7 @@ pub(crate) mod late_start;
 mod suspects;
 
 use rustc_hash::FxHashSet;
-use testimony_history::{Answer, Call, Function, Outcome, Position, Value};
+use testimony_core::{Answer, Call, Function, Outcome, Position, Value};
 
 use super::model::Set;
 use crate::shrink::reductions::{Anchor, GIVEN, Lead, OVERWRITES, Reductions, Relaxed};

@@ -11,7 +11,7 @@ mod simplifications;
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_history::{Function, Model as Kind, RecordedHistory, Value};
+use testimony_core::{Function, Model as Kind, RecordedHistory, Value};
 
 use crate::decide::equal_timestamps;
 use crate::decide::hints::{Decided, Hints};

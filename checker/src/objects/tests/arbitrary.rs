@@ -2,7 +2,7 @@
 
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use testimony_history::{
+use testimony_core::{
     Answer, Call, Function, Model as Kind, Operation, Origin, Outcome, RecordedHistory, Value,
 };
 

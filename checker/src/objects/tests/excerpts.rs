@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use testimony_history::{Model as Kind, Value};
+use testimony_core::{Model as Kind, Value};
 
 use super::folds::is_explained;
 use crate::spec::operations::Recorded;

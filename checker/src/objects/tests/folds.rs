@@ -2,15 +2,14 @@
 
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_history::{Function, History, Model as Kind, Outcome, RecordedHistory, Value};
+use testimony_core::{Function, History, Model as Kind, Outcome, RecordedHistory, Value};
 
 use crate::entry::oracle::judge_recorded;
 use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::simulated::{Fault, Schedule, simulate};
 use crate::spec::decode::Decode;
-use crate::spec::operations::Recorded;
-use crate::spec::operations::select;
+use crate::spec::operations::{Recorded, select};
 
 /// A dozen operations of a few processes, of few different values and with ties, on an object that
 /// may make one mistake.

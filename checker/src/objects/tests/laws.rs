@@ -1,7 +1,7 @@
 //! Tests that the bundled models obey the contract of [`Model`].
 
 use proptest::prelude::*;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use crate::objects::counter::model::{Counter, CounterInput, CounterOutput};
 use crate::objects::log::model::{Log, LogInput, LogOutput, LogState};

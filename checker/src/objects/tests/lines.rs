@@ -1,6 +1,7 @@
 //! Builds test histories from a short notation, with one event on each line.
 
-use testimony_history::{History, Model as Kind, ReadOptions, RecordedHistory, Value, read};
+use testimony_core::{History, Model as Kind, RecordedHistory, Value};
+use testimony_history::{ReadOptions, read};
 
 use crate::explain::scene::Scene;
 use crate::explain::wording::Wording;

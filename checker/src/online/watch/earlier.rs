@@ -1,6 +1,6 @@
 //! Starts the search of a key from the short history that its fast path hands over.
 
-use testimony_history::Origin;
+use testimony_core::Origin;
 
 use super::{HELD, HeldEvent, Tracked, Watch};
 use crate::online::EventId;

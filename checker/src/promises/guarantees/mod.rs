@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Model, Promise, RecordedHistory, Value};
+use testimony_core::{Model, Promise, RecordedHistory, Value};
 
 use super::attempt::{Failure, Suspects, by_key};
 use super::shrink::{BrokenPromise, shrink};

@@ -1,6 +1,6 @@
 //! The part of a long history in which its promises are most likely to be broken.
 
-use testimony_history::{Model, RecordedHistory, Value};
+use testimony_core::{Model, RecordedHistory, Value};
 
 use crate::promises::attempt::{Attempt, counts, excerpt};
 use crate::promises::needs::{OperationFacts, facts};

@@ -1,7 +1,7 @@
 //! How far counters ended below or above what their adds allow.
 
-use testimony_history::compact::{Action, Fate};
-use testimony_history::{CompactHistory, Value};
+use testimony_core::compact::{Action, Fate};
+use testimony_core::{CompactHistory, Value};
 
 use super::key::{KeyOperations, LossTally};
 

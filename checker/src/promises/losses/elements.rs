@@ -1,7 +1,7 @@
 //! The lost elements of sets and logs.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::compact::{Action, Fate, Row, ValueId};
+use testimony_core::compact::{Action, Fate, Row, ValueId};
 
 use super::key::{FinalReads, KeyOperations, LossTally, returned};
 use crate::spec::values::{canonical, items};

@@ -1,8 +1,8 @@
 //! The operations on one key, the reads that show how it ended, and what is counted of it.
 
 use rustc_hash::FxHashSet;
-use testimony_history::compact::{Action, Fate, Row, ValueId};
-use testimony_history::{CompactHistory, Position, Promise, Value};
+use testimony_core::compact::{Action, Fate, Row, ValueId};
+use testimony_core::{CompactHistory, Position, Promise, Value};
 
 /// The context of a history, beyond its operations.
 #[derive(Clone, Copy, Debug, Default)]

@@ -17,8 +17,8 @@ mod restart;
 mod tests;
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::{Action, Fate, Row, ValueId};
-use testimony_history::{Answer, Call, CompactHistory, Contents, Operation, Promise};
+use testimony_core::compact::{Action, Fate, Row, ValueId};
+use testimony_core::{Answer, Call, CompactHistory, Contents, Operation, Promise};
 
 use crate::spec::partition::narrow;
 pub use key::Setting;

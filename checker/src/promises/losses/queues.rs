@@ -1,7 +1,7 @@
 //! The lost elements of queues.
 
-use testimony_history::Promise;
-use testimony_history::compact::{Action, ValueId};
+use testimony_core::Promise;
+use testimony_core::compact::{Action, ValueId};
 
 use super::key::{KeyOperations, LossTally, returned};
 use crate::promises::delivery::undelivered;

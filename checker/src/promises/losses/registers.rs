@@ -2,8 +2,8 @@
 //! in the final reads; it shows as stale reads, or as [lost in a restart](super::restart).
 
 use rustc_hash::FxHashSet;
-use testimony_history::Value;
-use testimony_history::compact::{Action, Fate, Row, ValueId};
+use testimony_core::Value;
+use testimony_core::compact::{Action, Fate, Row, ValueId};
 
 use super::key::{FinalReads, KeyOperations, LossTally, returned};
 use crate::spec::values::canonical;

@@ -8,8 +8,8 @@
 use std::ops::Range;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::compact::{Action, Fate, NEVER, Row, ValueId};
-use testimony_history::{CompactHistory, Contents, Position, Value};
+use testimony_core::compact::{Action, Fate, NEVER, Row, ValueId};
+use testimony_core::{CompactHistory, Contents, Position, Value};
 
 use super::key::{KeyOperations, LossTally, Setting, returned};
 use super::registers::written;

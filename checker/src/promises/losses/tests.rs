@@ -3,7 +3,8 @@
 use prerequisites::history_seeds;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_history::{CompactHistory, Model, ReadOptions, RecordedHistory, read};
+use testimony_core::{CompactHistory, Model, RecordedHistory};
+use testimony_history::{ReadOptions, read};
 
 use super::{Losses, Setting, losses, lost_in_restart};
 use crate::{Budget, Verdict, check_recorded};

@@ -3,7 +3,7 @@
 use std::collections::hash_map::Entry;
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::ValueId;
+use testimony_core::compact::ValueId;
 
 use super::excerpt::Excerpt;
 use super::inspection::{Inspection, answer};

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use crate::explain::words::values::short;
 

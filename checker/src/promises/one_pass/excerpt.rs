@@ -1,6 +1,6 @@
 //! Builds a counterexample from a few operations of a history.
 
-use testimony_history::{CompactHistory, History, Outcome, RecordedHistory, Value};
+use testimony_core::{CompactHistory, History, Outcome, RecordedHistory, Value};
 
 use crate::explain::wording::Wording;
 use crate::explain::words::Words;

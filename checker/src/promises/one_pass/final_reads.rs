@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use testimony_history::compact::{Action, Fate, NEVER, Row};
-use testimony_history::{CompactHistory, Position};
+use testimony_core::compact::{Action, Fate, NEVER, Row};
+use testimony_core::{CompactHistory, Position};
 
 use super::inspection::{Inspection, operations, row};
 use crate::promises::timed::{call_time, return_time};

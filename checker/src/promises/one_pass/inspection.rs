@@ -1,8 +1,8 @@
 //! A history under inspection, and what has been found in it so far.
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::{Fate, Row, ValueId};
-use testimony_history::{CompactHistory, Header, Promise, Value};
+use testimony_core::compact::{Fate, Row, ValueId};
+use testimony_core::{CompactHistory, Header, Promise, Value};
 
 use super::census::Census;
 use crate::spec::budget::Budget;

@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::compact::{Action, Fate};
-use testimony_history::{CompactHistory, Value};
+use testimony_core::compact::{Action, Fate};
+use testimony_core::{CompactHistory, Value};
 
 use super::inspection::{Inspection, answer, row};
 use crate::promises::timed::{call_time, return_time};

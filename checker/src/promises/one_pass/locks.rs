@@ -7,8 +7,8 @@
 //! acquire. Such a hold is *brief*: it took place at some moment between the two.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::compact::{Action, Fate, NEVER};
-use testimony_history::{CompactHistory, Position, Promise, Value};
+use testimony_core::compact::{Action, Fate, NEVER};
+use testimony_core::{CompactHistory, Position, Promise, Value};
 
 use super::census::EXCUSED;
 use super::excerpt::Excerpt;

@@ -18,7 +18,7 @@ mod shortcut;
 mod streams;
 mod watches;
 
-use testimony_history::{CompactHistory, Promise};
+use testimony_core::{CompactHistory, Promise};
 
 use super::words::meaning;
 use crate::spec::verdict::{

@@ -4,7 +4,7 @@
 //! positions do not show it. Each table is built from operations in the order of their calls.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{CompactHistory, Position};
+use testimony_core::{CompactHistory, Position};
 
 use super::inspection::row;
 

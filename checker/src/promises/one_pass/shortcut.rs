@@ -1,8 +1,8 @@
 //! Judges queues and leases on the columns of a history. An [`Inquiry`] keeps several copies of
 //! each operation, which takes more than a gigabyte for a million of them.
 
-use testimony_history::compact::Action;
-use testimony_history::{CompactHistory, Promise};
+use testimony_core::compact::Action;
+use testimony_core::{CompactHistory, Promise};
 
 use super::inspection::{Circumstances, Inspection, operations};
 use super::{BYTES_PER_OPERATION, excerpt, leases};

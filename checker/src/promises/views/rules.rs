@@ -4,7 +4,7 @@
 //! A session guarantee passes on only effects or only views, so each operation has two more nodes:
 //! its view, and what its session hands to it.
 
-use testimony_history::{Contents, Promise};
+use testimony_core::{Contents, Promise};
 
 use super::graph::{EdgeReason, ViewEdge, ViewGraph};
 use crate::consistency::need::Ending;

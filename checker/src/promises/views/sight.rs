@@ -4,7 +4,7 @@
 //! of its key from there to the operation are looked at, so a fresh read costs little in a history
 //! of any length, and with any number of keys.
 
-use testimony_history::Promise;
+use testimony_core::Promise;
 
 use super::choices::Clause;
 use super::graph::{ViewEdge, ViewGraph};

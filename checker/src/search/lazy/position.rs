@@ -1,6 +1,6 @@
 //! Walks along the returns, and knows which operations are open at each.
 
-use testimony_history::compact::NEVER;
+use testimony_core::compact::NEVER;
 
 use super::returns::{Return, Returns, number, position};
 use super::rules::{Opening, Row, Rules};

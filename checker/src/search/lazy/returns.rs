@@ -1,6 +1,6 @@
 //! Sorts the returns of operations that arrive in the order of their calls.
 
-use testimony_history::Position;
+use testimony_core::Position;
 
 /// A return's position in the high 32 bits and its operation in the low ones, to sort as an
 /// integer.

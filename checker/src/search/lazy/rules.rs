@@ -1,6 +1,6 @@
 //! The search's interface to an object, and its implementation for any model's automaton.
 
-use testimony_history::Position;
+use testimony_core::Position;
 
 use crate::search::automaton::{Automaton, Label, StateId};
 
@@ -11,7 +11,7 @@ pub(super) const MOST_STATES: usize = 64;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Row<L> {
     pub(crate) called: Position,
-    /// When the operation returned; [`NEVER`](testimony_history::compact::NEVER) if its outcome is
+    /// When the operation returned; [`NEVER`](testimony_core::compact::NEVER) if its outcome is
     /// unknown.
     pub(crate) returned: Position,
     pub(crate) label: L,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use prerequisites::history_seeds;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_history::{History, Operation, Origin, Outcome};
+use testimony_core::{History, Operation, Origin, Outcome};
 
 use super::*;
 use crate::entry::typed::TypedJudge;

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::slice;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::{Operation, Outcome, Value};
+use testimony_core::{Operation, Outcome, Value};
 
 use super::{SMALL, STEPS_PER_OPERATION, Shrinker};
 use crate::shrink::log::Pass;

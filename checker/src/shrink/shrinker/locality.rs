@@ -1,7 +1,7 @@
 //! From a long history to the few operations around a contradiction, if possible without ever
 //! judging the whole again.
 
-use testimony_history::{Operation, Position, Value};
+use testimony_core::{Operation, Position, Value};
 
 use super::{CHECK_FACTOR, CHECK_STEPS, LONG, PHASE_FACTOR, SMALL, STEPS_PER_OPERATION, Shrinker};
 use crate::shrink::log::Pass;

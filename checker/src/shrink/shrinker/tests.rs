@@ -3,7 +3,7 @@
 
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
-use testimony_history::{Answer, Call, Model as Kind, RecordedHistory};
+use testimony_core::{Answer, Call, Model as Kind, RecordedHistory};
 
 use super::*;
 use crate::entry::oracle::judge_recorded;

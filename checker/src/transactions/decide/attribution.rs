@@ -11,8 +11,8 @@ pub(crate) mod causes;
 
 use std::collections::BTreeMap;
 
-use testimony_history::compact::transactions::NONE;
-use testimony_history::{Level, Transactions};
+use testimony_core::compact::transactions::NONE;
+use testimony_core::{Level, Transactions};
 
 use super::meter::{Meter, Setback, number};
 use crate::sorting::sorted_once;

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use testimony_history::compact::transactions::NONE;
+use testimony_core::compact::transactions::NONE;
 
 use super::graph::{BreadthFirst, EdgeAction, FROM, Graph, TO};
 use super::meter::{Setback, number};

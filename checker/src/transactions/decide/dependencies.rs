@@ -5,8 +5,8 @@
 //! in a row (Cerone and Gotsman, "Analysing Snapshot Isolation", 2016).
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::transactions::NONE;
-use testimony_history::{Level, Precedence, Rule, Transactions, Verb};
+use testimony_core::compact::transactions::NONE;
+use testimony_core::{Level, Precedence, Rule, Transactions, Verb};
 
 use super::graph::Graph;
 use super::spines::reads;

@@ -1,6 +1,6 @@
 //! The anomalies that show without a graph.
 
-use testimony_history::Rule;
+use testimony_core::Rule;
 
 /// How many flaws of each kind are kept, so that the smallest counterexample can be chosen.
 const KEPT: usize = 4;

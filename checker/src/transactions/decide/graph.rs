@@ -1,6 +1,6 @@
 //! A graph of "must come before", whose edges can be taken back.
 
-use testimony_history::compact::transactions::NONE;
+use testimony_core::compact::transactions::NONE;
 
 use super::meter::number;
 

@@ -1,8 +1,8 @@
 //! Guesses when each transaction happened. The search for an order of versions starts from that
 //! guess, and is quick if it is right to within the transactions that ran at once.
 
-use testimony_history::compact::NEVER;
-use testimony_history::compact::transactions::NONE;
+use testimony_core::compact::NEVER;
+use testimony_core::compact::transactions::NONE;
 
 use super::cycles::topological;
 use super::dependencies::link_sessions;

@@ -9,9 +9,9 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::transactions::{NONE, Step};
-use testimony_history::compact::{Fate, NEVER};
-use testimony_history::{Precedence, Transactions, Verb};
+use testimony_core::compact::transactions::{NONE, Step};
+use testimony_core::compact::{Fate, NEVER};
+use testimony_core::{Precedence, Transactions, Verb};
 
 /// The replay gives up after this many attempts per read or write, on average. Many unread appends
 /// that wait for many readers would take quadratic time here, but linear time in the graph.

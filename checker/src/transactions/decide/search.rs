@@ -10,8 +10,8 @@ mod grounds;
 mod order;
 
 use rustc_hash::FxHashMap;
-use testimony_history::Rule;
-use testimony_history::compact::transactions::NONE;
+use testimony_core::Rule;
+use testimony_core::compact::transactions::NONE;
 
 use super::graph::Graph;
 use super::meter::{Meter, Setback, number};

@@ -1,9 +1,9 @@
 //! Derives from the answers the longest list of each key, and which transactions committed.
 
 use rustc_hash::FxHashSet;
-use testimony_history::Transactions;
-use testimony_history::compact::Fate;
-use testimony_history::compact::transactions::{NONE, Step};
+use testimony_core::Transactions;
+use testimony_core::compact::Fate;
+use testimony_core::compact::transactions::{NONE, Step};
 
 use super::flaw::{Flaws, Kind};
 

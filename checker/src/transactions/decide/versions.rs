@@ -3,8 +3,8 @@
 //! A list's answers show the order of its versions. Besides, from consistent view on, a transaction
 //! that reads a key and writes it makes the very next version: another in between would be lost.
 
-use testimony_history::compact::transactions::{NONE, Step};
-use testimony_history::{Rule, Transactions};
+use testimony_core::compact::transactions::{NONE, Step};
+use testimony_core::{Rule, Transactions};
 
 use super::flaw::{Flaws, Kind};
 use super::meter::number;

@@ -6,8 +6,8 @@
 //! O(n · sessions) for causal consistency.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::compact::transactions::NONE;
-use testimony_history::{Level, Precedence, Rule};
+use testimony_core::compact::transactions::NONE;
+use testimony_core::{Level, Precedence, Rule};
 
 use super::cycles::{short_cycles, topological};
 use super::dependencies::link_sessions;

@@ -1,8 +1,8 @@
 //! Explains a violation that depends on reads which found nothing, with a case for each version
 //! that they may have seen.
 
-use testimony_history::compact::transactions::NONE;
-use testimony_history::{Level, Transactions};
+use testimony_core::compact::transactions::NONE;
+use testimony_core::{Level, Transactions};
 
 use super::words::{Account, found_nothing, t, wrote_version};
 use crate::transactions::decide::attribution::causes::Causes;

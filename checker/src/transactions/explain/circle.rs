@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use rustc_hash::FxHashSet;
-use testimony_history::compact::transactions::Step;
-use testimony_history::{Level, Rule, Verb};
+use testimony_core::compact::transactions::Step;
+use testimony_core::{Level, Rule, Verb};
 
 use super::facts::{Fact, Facts};
 use super::words::{Account, t};

@@ -1,7 +1,7 @@
 //! Lists every dependency of a shrunk history, each with the sentence that shows it.
 
-use testimony_history::compact::transactions::{NONE, Step};
-use testimony_history::{Level, Precedence, Rule, Value, Verb};
+use testimony_core::compact::transactions::{NONE, Step};
+use testimony_core::{Level, Precedence, Rule, Value, Verb};
 
 use super::words::{did, key, t, value, wrote};
 use crate::spec::explanation::Why;

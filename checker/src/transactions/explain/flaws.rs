@@ -1,6 +1,6 @@
 //! Words for the anomalies that need no cycle.
 
-use testimony_history::{Transactions, Value};
+use testimony_core::{Transactions, Value};
 
 use super::words::{Account, did, key, t, value};
 use crate::spec::explanation::Why;

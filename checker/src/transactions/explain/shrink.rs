@@ -2,10 +2,10 @@
 //! needed.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::compact::Fate;
-use testimony_history::compact::absences::Absence;
-use testimony_history::compact::transactions::NONE;
-use testimony_history::{FirstValues, Level, Transaction, Transactions, Value};
+use testimony_core::compact::Fate;
+use testimony_core::compact::absences::Absence;
+use testimony_core::compact::transactions::NONE;
+use testimony_core::{FirstValues, Level, Transaction, Transactions, Value};
 
 use crate::spec::budget::Budget;
 use crate::transactions::decide::LevelDecider;

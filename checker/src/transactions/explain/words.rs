@@ -1,8 +1,8 @@
 //! How sentences name transactions, keys and steps.
 
-use testimony_history::compact::Fate;
-use testimony_history::compact::transactions::{Key, NONE, Step};
-use testimony_history::{Transactions, Value, Verb};
+use testimony_core::compact::Fate;
+use testimony_core::compact::transactions::{Key, NONE, Step};
+use testimony_core::{Transactions, Value, Verb};
 
 use crate::transactions::assessment::Dependency;
 

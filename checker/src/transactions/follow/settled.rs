@@ -3,7 +3,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Micro, Value, Verb};
+use testimony_core::{Micro, Value, Verb};
 
 /// The length and hash of a key's list after the transactions that have left the window. A register
 /// counts as a list of its last value.

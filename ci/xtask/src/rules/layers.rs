@@ -14,27 +14,20 @@ use crate::toolbox;
 
 /// Crate, and what it may depend on. `testimony`, the binary, may know everything.
 const ALLOWED: &[(&str, &[&str])] = &[
-    ("testimony-history", &[]),
-    ("testimony-checker", &["testimony-history"]),
+    ("testimony-core", &[]),
+    ("testimony-history", &["testimony-core"]),
+    ("testimony-checker", &["testimony-core"]),
     ("testimony-consensus", &[]),
     ("testimony-node", &["testimony-consensus"]),
-    ("testimony-engine", &["testimony-history"]),
+    ("testimony-engine", &["testimony-core"]),
     (
         "testimony-systems",
-        &[
-            "testimony-engine",
-            "testimony-history",
-            "testimony-consensus",
-        ],
+        &["testimony-engine", "testimony-core", "testimony-consensus"],
     ),
     ("testimony-box", &["testimony-engine"]),
     (
         "testimony-sim",
-        &[
-            "testimony-engine",
-            "testimony-history",
-            "testimony-consensus",
-        ],
+        &["testimony-engine", "testimony-core", "testimony-consensus"],
     ),
     (
         "testimony-lab",
@@ -47,7 +40,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     (
         "testimony-report",
-        &["testimony-history", "testimony-checker", "testimony-engine"],
+        &["testimony-core", "testimony-checker", "testimony-engine"],
     ),
     ("xtask", &["testimony-history", "testimony-checker"]),
     (EXAMPLE, &["testimony-consensus"]),

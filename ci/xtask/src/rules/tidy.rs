@@ -94,7 +94,7 @@ fn named_kinds(checker: &Modules) -> Vec<String> {
         for (written, line) in &module.imports.paths {
             if let [source, .., model, name] =
                 &checker.resolve(&module.path, written, &|_| true)[..]
-                && source == "testimony_history"
+                && source == "testimony_core"
                 && model == "Model"
                 && (name == "*" || is_variant(name))
             {
@@ -261,8 +261,8 @@ mod tests {
 
     #[test]
     fn only_objects_and_tests_name_a_kind() {
-        let text = "use testimony_history::{Model as Kind, Model::Log};
-            fn f() { matches!(kind, Kind::Queue); testimony_history::Model::Set; }
+        let text = "use testimony_core::{Model as Kind, Model::Log};
+            fn f() { matches!(kind, Kind::Queue); testimony_core::Model::Set; }
             fn g() { Kind::ALL; Kind::name; Model::State; } // Kind::Mutex
             #[cfg(test)] fn h() { Kind::Counter; }";
         let files = [

@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 
-use testimony_history::{Answer, Call, Function, Model, Value};
+use testimony_core::{Answer, Call, Function, Model, Value};
 
 use super::signal::{Command, Phase};
 use super::{Conductor, Purpose};

@@ -8,7 +8,7 @@ pub(super) mod readers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use testimony_history::{Call, Ending, Value};
+use testimony_core::{Call, Ending, Value};
 
 use crate::chance::Chance;
 use crate::cluster::node::NodeName;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use testimony_history::{Ending, Value};
+use testimony_core::{Ending, Value};
 
 use super::Conductor;
 use super::processes::OpenCall;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use testimony_history::Call;
+use testimony_core::Call;
 
 use crate::chance::Chance;
 use crate::cluster::node::{NodeName, ProcessId};

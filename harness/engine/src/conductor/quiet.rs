@@ -3,7 +3,7 @@
 //! Every update makes a leader look after its followers. A node that does not catch up by itself
 //! therefore stays unnoticed in a run whose clients update to the end.
 
-use testimony_history::Call;
+use testimony_core::Call;
 
 use super::Conductor;
 use super::signal::Phase;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use testimony_history::{Call, Value};
+use testimony_core::{Call, Value};
 
 use super::Conductor;
 use super::signal::Phase;

@@ -4,7 +4,7 @@ pub(super) mod overload;
 
 use std::time::Duration;
 
-use testimony_history::Call;
+use testimony_core::Call;
 
 use super::signal::{Command, Phase};
 use super::{Conductor, WAKE_MIN, tally};

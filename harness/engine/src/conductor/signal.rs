@@ -1,6 +1,6 @@
 //! The commands and signals between the conductor and a lab.
 
-use testimony_history::{Call, Ending};
+use testimony_core::{Call, Ending};
 
 use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::status::ClusterStatus;

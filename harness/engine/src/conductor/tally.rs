@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use testimony_history::{Call, Ending};
+use testimony_core::{Call, Ending};
 
 use crate::plan::{Plan, RunSpec};
 use crate::recording::summary::{Misread, RunSummary};

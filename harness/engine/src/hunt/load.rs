@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use testimony_history::{Function, Model};
+use testimony_core::{Function, Model};
 
 use super::recipe::{CallMix, RunRecipe};
 use crate::chance::Chance;

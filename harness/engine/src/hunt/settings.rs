@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use testimony_history::Model;
+use testimony_core::Model;
 
 use super::Hunt;
 use super::recipe::CallMix;

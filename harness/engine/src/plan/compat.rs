@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use testimony_history::{Level, Promise, Property};
+use testimony_core::{Level, Promise, Property};
 
 use super::draft::{Draft, NemesisDraft};
 use super::spec::RunSpec;

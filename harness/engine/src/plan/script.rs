@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use testimony_history::{Call, Event, Function, Kind, Process, Promise, Value};
+use testimony_core::{Call, Event, Function, Kind, Process, Promise, Value};
 
 use super::{Plan, PlanError, RunSpec};
 use crate::cluster::node::NodeName;

@@ -13,7 +13,7 @@ mod variables;
 
 use std::ops::Deref;
 
-use testimony_history::{Header, Property};
+use testimony_core::{Header, Property};
 
 use super::Plan;
 use super::virtual_lab::Virtual;

@@ -1,10 +1,9 @@
 //! Checks that the plan's `[system]` table fits its lab and workload.
 
-use testimony_history::Model;
+use testimony_core::Model;
 
 use super::spec::RunSpec;
 use super::{Plan, PlanError};
-
 use crate::labs::NodeSource;
 use crate::scenario::Requests;
 use crate::units::number::counted;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use testimony_history::Model;
+use testimony_core::Model;
 
 use super::draft::{Draft, NemesisDraft, WorkloadDraft};
 use crate::cluster::place::ClientPlace;

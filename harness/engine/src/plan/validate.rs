@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use testimony_core::Function;
+
 use super::spec::RunSpec;
 use super::{PlanError, PlannedInjection};
-use testimony_history::Function;
-
 use crate::fault::{Fault, FaultKind, Selector};
 use crate::labs::Capability;
 use crate::units::span;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use testimony_history::{Header, InjectionState, Recorder, Value};
+use testimony_core::{Header, InjectionState, Recorder, Value};
 
 use super::exits::{DeclaredExit, ExitWatch, NoReturn};
 use super::record::InjectionRecord;

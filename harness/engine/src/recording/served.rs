@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use testimony_history::{Event, Kind, Process};
+use testimony_core::{Event, Kind, Process};
 
 use crate::units::nanos::Nanos;
 

@@ -3,7 +3,7 @@
 mod recorded;
 
 use serde::{Deserialize, Serialize};
-use testimony_history::{Call, Ending};
+use testimony_core::{Call, Ending};
 
 use crate::units::nanos::Nanos;
 

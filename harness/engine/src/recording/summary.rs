@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use testimony_history::{Function, Value};
+use testimony_core::{Function, Value};
 
 use crate::fault::FaultKind;
 use crate::plan::Plan;

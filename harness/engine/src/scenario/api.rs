@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
-use testimony_history::Function;
+use testimony_core::Function;
 
 use super::answers::{ambiguous, meaning, words_in};
 use super::template::InHeader;

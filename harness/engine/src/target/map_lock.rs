@@ -9,7 +9,7 @@
 //! compare-and-set does not match, another client has acquired the lock since the read, and at that
 //! moment it was held.
 
-use testimony_history::{Answer, Call, Function, Value};
+use testimony_core::{Answer, Call, Function, Value};
 
 use crate::cluster::node::ProcessId;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
-use testimony_history::Value;
+use testimony_core::Value;
 
 /// `serde_json` has no place for a number that neither 64 bits nor a float hold, such as an id of
 /// 128 bits. An object with this one key stands for it, and has its digits as text.

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 
-use testimony_history::{Answer, Call, Ending, Function, Value};
+use testimony_core::{Answer, Call, Ending, Function, Value};
 
 use crate::cluster::node::ProcessId;
 use crate::units::nanos::Nanos;

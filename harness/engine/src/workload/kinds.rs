@@ -6,11 +6,11 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use testimony_history::Function::{
+use testimony_core::Function::{
     Acquire, Add, Append, Batch, Cas, CommitOffset, CommittedOffset, Contains, Dequeue, Echo,
     Enqueue, Generate, Poll, Read, Release, Remove, Renew, Send, Transfer, Txn, Watch, Write,
 };
-use testimony_history::{Function, Header, Model, Promise, Verb};
+use testimony_core::{Function, Header, Model, Promise, Verb};
 
 use super::generator::Generator;
 use super::generators::bank::Bank;

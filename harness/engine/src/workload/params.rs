@@ -1,7 +1,7 @@
 //! The parameters of a workload: its mix of operations and its keys.
 
 use serde::{Deserialize, Serialize};
-use testimony_history::Function;
+use testimony_core::Function;
 
 use super::kinds::WorkloadKind;
 use crate::chance::Chance;

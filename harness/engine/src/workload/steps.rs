@@ -1,7 +1,7 @@
 //! A call of any transactional workload as the steps that a client runs, and their results as its
 //! answer.
 
-use testimony_history::{Answer, Call, Function, Micro, Transfer, Value, Verb};
+use testimony_core::{Answer, Call, Function, Micro, Transfer, Value, Verb};
 
 /// One statement of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]

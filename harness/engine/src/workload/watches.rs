@@ -1,7 +1,7 @@
 //! The calls and answers of the workload `watch`, as every client exchanges them in JSON.
 
 use serde_json::{Value as Json, json};
-use testimony_history::{Answer, Call, Function, Value};
+use testimony_core::{Answer, Call, Function, Value};
 
 /// The new value of each key that an update changes, or null for one that it removes.
 pub fn changes(call: &Call) -> Option<Json> {

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use testimony_checker::{Counterexample, Explanation, Why};
-use testimony_history::{Answer, Call, Event, Function, Operation, Reach};
+use testimony_core::{Answer, Call, Event, Function, Operation, Reach};
 
 /// An answer, and the progress that the system reported with it.
 struct AnswerWithReach<'a> {

@@ -13,7 +13,7 @@ mod texts;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use testimony_checker::Counterexample;
-use testimony_history::{
+use testimony_core::{
     Answer, Call, CompactHistory, Contents, Event, Function, Kind, Model, Naming, Operation,
     Process, Recording, Value,
 };

@@ -6,10 +6,10 @@
 use std::collections::BTreeSet;
 
 use testimony_checker::Counterexample;
+use testimony_core::{CompactHistory, Event, Outcome};
 use testimony_engine::power::{FailedRestart, Outage, RuleEffect};
 use testimony_engine::workload::steps;
 use testimony_engine::{DiskRule, DiskRules};
-use testimony_history::{CompactHistory, Event, Outcome};
 
 use super::denied::process;
 use super::sightings::reads_of;

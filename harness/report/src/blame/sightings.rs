@@ -1,6 +1,6 @@
 //! Finds the reads that show an update, so that a report blames no fault which the update survived.
 
-use testimony_history::{Call, Event, Function, Kind, Value};
+use testimony_core::{Call, Event, Function, Kind, Value};
 
 /// The answers of the reads that have the value of this update.
 pub(crate) fn reads_of<'a>(call: &Call, events: &'a [Event]) -> impl Iterator<Item = &'a Event> {

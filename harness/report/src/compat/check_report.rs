@@ -2,7 +2,7 @@
 
 use testimony_checker::Judgement;
 use testimony_checker::examination::Examination;
-use testimony_history::{Model, Recording, Value};
+use testimony_core::{Model, Recording, Value};
 
 use crate::compat::promise::detail;
 use crate::decision::outcome::RunOutcome;

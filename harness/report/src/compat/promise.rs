@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use testimony_checker::Standing;
 use testimony_checker::examination::Examination;
-use testimony_history::{Header, Promise, Value};
+use testimony_core::{Header, Promise, Value};
 
 use crate::findings::report::Detail;
 

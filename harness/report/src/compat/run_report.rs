@@ -2,10 +2,9 @@
 
 use testimony_checker::Judgement;
 use testimony_checker::examination::Examination;
-use testimony_engine::Nanos;
+use testimony_core::Recording;
 use testimony_engine::finding::{Finding, FindingKind};
-use testimony_engine::{InjectionRecord, Moment, Plan, RunSummary, StatusSample};
-use testimony_history::Recording;
+use testimony_engine::{InjectionRecord, Moment, Nanos, Plan, RunSummary, StatusSample};
 
 use crate::compat::promise::detail;
 use crate::decision::outcome::RunOutcome;

@@ -1,7 +1,7 @@
 //! The released functions for a terminal.
 
 use testimony_checker::transactions::Assessment;
-use testimony_history::Event;
+use testimony_core::Event;
 
 use crate::compat::check_report::CheckReport;
 use crate::compat::run_report::RunReport;

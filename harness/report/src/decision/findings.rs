@@ -1,9 +1,9 @@
 //! The rules that make a finding from what only the whole run shows, or change the weight of one.
 
+use testimony_core::{Event, Kind};
 use testimony_engine::finding::{Finding, FindingKind, Severity, Symptom};
 use testimony_engine::proof::{Blame, Excuse};
 use testimony_engine::{Nanos, NodeName, Shortcoming};
-use testimony_history::{Event, Kind};
 
 use super::{Evidence, Gap, ProofState, Reason};
 use crate::blame::power;

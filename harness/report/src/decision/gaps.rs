@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use testimony_core::Warning;
 use testimony_engine::finding::{Finding, Severity};
 use testimony_engine::proof::{Blame, BreakOff, Excuse, Proof};
 use testimony_engine::{Action, FaultKind, InjectionRecord, RunSpec, Shortcoming};
-use testimony_history::Warning;
 
 use super::{Evidence, Gap, ProofState, Reason, owed};
 

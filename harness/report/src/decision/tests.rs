@@ -2,10 +2,11 @@
 
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, from_value, json};
+use testimony_core::Model;
 use testimony_engine::finding::{FindingKind, Severity};
 use testimony_engine::plan::virtual_lab::Fingerprint;
 use testimony_engine::{Draft, FaultKind, Nanos, Plan, TargetInfo};
-use testimony_history::{Model, ReadOptions, read};
+use testimony_history::{ReadOptions, read};
 
 use super::*;
 

@@ -1,7 +1,7 @@
 //! Joins the dequeues that came from one drain into a drain again. Only a drain tells the reader of
 //! a file that they happened in order, and all between one call and its return.
 
-use testimony_history::{Answer, Outcome, Value};
+use testimony_core::{Answer, Outcome, Value};
 
 use crate::words::phrase::Recorded;
 
@@ -56,7 +56,8 @@ fn add(drain: &mut Recorded, element: &Value) {
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::{Model, ReadOptions, read};
+    use testimony_core::Model;
+    use testimony_history::{ReadOptions, read};
 
     use super::*;
 

@@ -7,7 +7,7 @@ use testimony_checker::examination::{
     Answer, Bucket, Counted, Delta, Doubt, Examination, Example, Guarantees, Missing, StaleRead,
     Unit,
 };
-use testimony_history::{Answer as RecordedAnswer, Call, Function, Operation, Promise};
+use testimony_core::{Answer as RecordedAnswer, Call, Function, Operation, Promise};
 
 use crate::words::phrase::{self, json};
 

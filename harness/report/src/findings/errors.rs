@@ -5,8 +5,8 @@ mod ids;
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use testimony_core::{Event, Function, Kind, Process, Value};
 use testimony_engine::scenario::{RAW_ANSWER, is_misread};
-use testimony_history::{Event, Function, Kind, Process, Value};
 
 use crate::scene::nemesis::extra_field;
 use crate::words::phrase;

@@ -6,7 +6,7 @@ pub(crate) mod waits;
 
 use std::collections::HashSet;
 
-use testimony_history::{Event, Function, Value};
+use testimony_core::{Event, Function, Value};
 
 use crate::findings::errors::ErrorCounts;
 use samples::Samples;

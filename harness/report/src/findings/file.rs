@@ -1,9 +1,9 @@
 //! When a history that comes without its run has tested too little, and the title of its report.
 
-use crate::decision::NO_WRITE_READ;
 use testimony_checker::Standing;
-use testimony_history::{Model, Warning};
+use testimony_core::{Model, Warning};
 
+use crate::decision::NO_WRITE_READ;
 use crate::findings::report::Report;
 use crate::words::phrase;
 

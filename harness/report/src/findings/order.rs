@@ -8,8 +8,8 @@ mod object;
 use std::collections::HashMap;
 
 use testimony_checker::{PartitionWitness, Witness};
-use testimony_history::compact::Fate;
-use testimony_history::{Answer, Call, CompactHistory, Event, Model, Operation, Outcome, Value};
+use testimony_core::compact::Fate;
+use testimony_core::{Answer, Call, CompactHistory, Event, Model, Operation, Outcome, Value};
 
 use crate::scene::{Scene, Shown};
 use crate::words::phrase;

@@ -3,7 +3,7 @@
 use testimony_checker::promises::one_pass::Census;
 use testimony_checker::transactions::Assessment;
 use testimony_checker::{Algorithm, Judgement, Reason, Standing, Verdict, promises};
-use testimony_history::{Level, Property};
+use testimony_core::{Level, Property};
 
 use crate::findings::report::Report;
 use crate::words::phrase;

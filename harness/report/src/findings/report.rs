@@ -2,21 +2,20 @@
 
 use std::borrow::Cow;
 
-use crate::decision::ProofState;
 use testimony_checker::examination::Examination;
 use testimony_checker::promises::Undelivered;
 use testimony_checker::promises::losses::Losses;
 use testimony_checker::promises::one_pass::Census;
 use testimony_checker::transactions::Assessment;
 use testimony_checker::{Counterexample, Exhausted, Judgement, Standing, Verdict};
+use testimony_core::{Model, Promise, Property, Recording, Value};
 use testimony_engine::proof::Proof;
-use testimony_history::{Model, Promise, Property, Recording, Value};
 
+use crate::decision::ProofState;
 use crate::decision::outcome::RunOutcome;
 use crate::findings::figures::Figures;
 use crate::findings::property;
-use crate::findings::run::RunFacts;
-use crate::findings::run::finding;
+use crate::findings::run::{RunFacts, finding};
 use crate::findings::understanding::Tally;
 use crate::scene::band::Band;
 use crate::scene::{Scene, nemesis};
@@ -292,6 +291,6 @@ impl<'a> Report<'a> {
 pub(crate) const MARK: &str = "counterexample";
 
 /// Whether a file was written by [`write_counterexample`](crate::evidence::write_counterexample).
-pub fn is_counterexample(header: &testimony_history::Header) -> bool {
+pub fn is_counterexample(header: &testimony_core::Header) -> bool {
     header.extra.iter().any(|(key, _)| **key == *MARK)
 }

@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 use serde_json::value::Value as Json;
-use testimony_history::compact::{Action, Fate};
-use testimony_history::recording::Counted;
-use testimony_history::{CompactHistory, Contents, Model, Recording, Transactions, Warning};
+use testimony_core::compact::{Action, Fate};
+use testimony_core::recording::Counted;
+use testimony_core::{CompactHistory, Contents, Model, Recording, Transactions, Warning};
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::report::Report;

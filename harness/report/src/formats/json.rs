@@ -9,7 +9,7 @@ use testimony_checker::promises::one_pass::Census;
 use testimony_checker::{
     Counterexample, CycleEdge, Judgement, Kept, Note, PassLog, ShrinkLog, Standing, Verdict,
 };
-use testimony_history::{Event, Property, Recording};
+use testimony_core::{Event, Property, Recording};
 
 use crate::blame::denied;
 use crate::decision::outcome::RunOutcome;

@@ -8,7 +8,8 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 use testimony_checker::{Counterexample, Explanation};
-use testimony_history::{Event, Format, Function, Kind, RecordedHistory, Recording, Value};
+use testimony_core::json::lines;
+use testimony_core::{Event, Function, Kind, RecordedHistory, Recording, Value};
 
 use crate::evidence;
 use crate::findings::report::{Detail, Report};
@@ -46,7 +47,7 @@ impl Report<'_> {
         };
         let quotation = Value::parse(&serde_json::to_string(&quotation)?);
         file.header.set(KEY, quotation.unwrap_or_default());
-        testimony_history::write(&file, Format::JsonLines, &mut out)
+        lines::write(&file, &mut out)
     }
 }
 

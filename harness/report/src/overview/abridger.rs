@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use testimony_checker::Counterexample;
-use testimony_history::{Event, Kind, Process, Recording, Value};
+use testimony_core::{Event, Kind, Process, Recording, Value};
 
 use crate::findings::report::Report;
 

@@ -3,11 +3,10 @@
 use serde::{Deserialize, Serialize};
 use testimony_checker::examination::{Answers, Examination};
 use testimony_checker::promises::losses::{Losses, Updates};
-use testimony_history::Header;
+use testimony_core::Header;
 
 use crate::findings::consistency::{lag, worst_lag};
-use crate::findings::report::is_counterexample;
-use crate::findings::report::{Detail, Report};
+use crate::findings::report::{Detail, Report, is_counterexample};
 use crate::words::phrase::{count, counted, plural};
 
 /// The kinds of harm. Later releases may add kinds.

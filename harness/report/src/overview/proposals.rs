@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use testimony_core::Function;
 use testimony_engine::scenario::{Heard, Meaning};
-use testimony_history::Function;
 
 use crate::findings::figures::Figures;
 use crate::findings::run::RunFacts;

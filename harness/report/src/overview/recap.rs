@@ -5,9 +5,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use testimony_core::{Event, Function, Kind, Outcome};
 use testimony_engine::finding::{Finding, FindingKind, Severity};
 use testimony_engine::{Action, InjectionRecord, NodeName};
-use testimony_history::{Event, Function, Kind, Outcome};
 
 use crate::blame::sightings::reads_of;
 use crate::findings::report::Report;

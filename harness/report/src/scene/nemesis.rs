@@ -8,7 +8,7 @@ mod words;
 
 use std::collections::BTreeMap;
 
-use testimony_history::{Event, Kind, Process, Recording, Value};
+use testimony_core::{Event, Kind, Process, Recording, Value};
 
 use crate::scene::band::Band;
 use crate::words::links;

@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet};
 
 use testimony_checker::Counterexample;
-use testimony_history::{
+use testimony_core::{
     Answer, Call, CompactHistory, Event, Kind, Model, Operation, Outcome, Process, Recording,
 };
 

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use testimony_checker::Counterexample;
-use testimony_history::{Event, Recording};
+use testimony_core::{Event, Recording};
 
 use super::band::Band;
 use super::{OPERATIONS_MAX, Route, Scene, Shown, around};

@@ -1,6 +1,6 @@
 //! The micro-operations of a transaction, as one would say them.
 
-use testimony_history::{Answer, Call, Function, Micro, Outcome, Predicate, Value, Verb};
+use testimony_core::{Answer, Call, Function, Micro, Outcome, Predicate, Value, Verb};
 
 /// A phrase for each micro-operation; `None` if the call is no transaction. `key` and `value`
 /// format its keys and values.

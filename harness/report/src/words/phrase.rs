@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use testimony_core::{Answer, Call, Function, Operation, Outcome, Value};
 pub use testimony_engine::number::counted;
 pub(crate) use testimony_engine::number::{count, plural};
-use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
 
 /// An operation as it was recorded.
 pub(crate) type Recorded = Operation<Call, Answer>;

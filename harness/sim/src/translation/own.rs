@@ -8,9 +8,9 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
 use testimony_consensus::machine::StateMachine;
 use testimony_consensus::replica::Description;
+use testimony_core::{Answer, Call, Function, Value};
 use testimony_engine::json::{from_value, to_value};
 use testimony_engine::workload::{CallSource, Draw, LastCall};
-use testimony_history::{Answer, Call, Function, Value};
 
 use super::{Asked, ONLY_KEY};
 

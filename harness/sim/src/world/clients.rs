@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use testimony_core::{Call, Ending, Reply as RecordedReply};
 use testimony_engine::story::{call_in_words, ending_in_words};
 use testimony_engine::{Happening, Nanos, NodeName, ProcessId, Signal, Site};
-use testimony_history::{Call, Ending, Reply as RecordedReply};
 
 use super::{Asker, Event, World};
 use crate::client::{Client, Heard, Move};

@@ -3,12 +3,10 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
+use testimony_core::{Function, Kind, Process, Value};
 
 use crate::account::unread::{may_name_object, names_no_object};
-use crate::events::event::{Kind, Process};
-use crate::models::function::Function;
 use crate::packed::Pair;
-use crate::value::Value;
 
 /// The limit on distinct lock names that are remembered.
 const NAMES_MAX: usize = 1_000;

@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::events::event::{Event, Kind};
-use crate::events::place::Place;
-use crate::models::function::Function;
-use crate::models::row::{Contents, Shape, Tells};
-use crate::models::table::Model;
+use testimony_core::models::row::{Shape, Tells};
+use testimony_core::{
+    Contents, Event, Function, Kind, Model, Place, ReadError, ReadProblem, Value,
+};
+
 use crate::packed::Pair;
-use crate::reading::errors::{ReadError, ReadProblem};
-use crate::value::Value;
 
 /// The acquires that were answered with 0 or 1.
 #[derive(Clone, Copy)]

@@ -3,13 +3,10 @@
 use std::collections::VecDeque;
 
 use rustc_hash::FxHashMap;
+use testimony_core::models::row::{Shape, Takes};
+use testimony_core::{Contents, Event, Function, Kind, Model, Value};
 
-use crate::events::event::{Event, Kind};
-use crate::models::function::Function;
-use crate::models::row::{Contents, Shape, Takes};
-use crate::models::table::Model;
 use crate::packed::Pair;
-use crate::value::Value;
 
 /// The placeholder for an argument that the file does not record and no answer shows.
 const NOT_TOLD: &str = "(not told)";

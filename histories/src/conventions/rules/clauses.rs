@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
+use testimony_core::pairing::answers::{denies, is_plain_ack};
+use testimony_core::{Event, Function, Kind, Model, Value};
+
 use super::roles::{Role, is_blank, previous_within};
 use super::synonyms::{GET_AND_SET, PUT_IF_ABSENT, adds, removes, writes};
-use crate::events::event::{Event, Kind};
-use crate::models::function::Function;
-use crate::models::table::Model;
 use crate::reading::definition::Clause;
-use crate::reading::outcomes::{denies, is_plain_ack, looks_like_refusal, truth};
-use crate::value::Value;
+use crate::reading::outcomes::{looks_like_refusal, truth};
 
 /// Which fields are which clause of an update, and how its answers are meant.
 #[derive(Default)]

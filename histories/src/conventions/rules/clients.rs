@@ -3,15 +3,10 @@
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::words::{lists, words};
+use testimony_core::{Event, Function, Model, Process, Value, Warning};
 
 use crate::account::words::OF_FAULTS;
-use crate::events::event::{Event, Process};
-use crate::events::recording::Warning;
-use crate::models::function::Function;
-use crate::models::table::Model;
-use crate::reading::fields::words;
-use crate::reading::outcomes::lists;
-use crate::value::Value;
 
 /// The key under which an event keeps the name of its client.
 const PROCESS_RECORDED: &str = "process_recorded";

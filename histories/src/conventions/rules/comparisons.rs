@@ -4,10 +4,10 @@
 //! with `precondition-failed` though the value be the same again. So such a word is a mismatch only
 //! where the value that was found is told.
 
-use crate::events::event::{Event, Kind};
+use testimony_core::{Event, Kind, Value};
+
 use crate::reading::options::FailedCas;
 use crate::reading::outcomes;
-use crate::value::Value;
 
 /// Turns a failed compare-and-set into a completed mismatch, if its error or `failed_cas` says so.
 /// Returns true if it stays a plain failure although its error looks like a mismatch.

@@ -4,16 +4,15 @@
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::words::{lists, words};
+use testimony_core::{Event, Function, Kind, Value};
 
 use super::clauses::field;
 use super::synonyms::{adds, is_read, removes, writes};
 use crate::account::words::OF_DEADLINES;
-use crate::events::event::{Event, Kind};
-use crate::models::function::Function;
 use crate::packed::Pair;
-use crate::reading::fields::{Unit, words};
-use crate::reading::outcomes::{is_zero, lists};
-use crate::value::Value;
+use crate::reading::fields::Unit;
+use crate::reading::outcomes::is_zero;
 
 /// An operation on a key. Without times, everything overlaps.
 struct KeyAccess {

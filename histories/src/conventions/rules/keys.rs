@@ -6,14 +6,12 @@
 
 use std::sync::Arc;
 
+use testimony_core::place::excerpt;
+use testimony_core::{Event, Function, Kind, ReadError, ReadProblem, Value};
+
 use super::synonyms::{finds, looks_up};
-use crate::events::event::{Event, Kind};
-use crate::events::place::excerpt;
-use crate::models::function::Function;
 use crate::packed::{Packed, Placed};
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::Keyed;
-use crate::value::Value;
 
 /// Evidence on key-value pairs that a file's syntax gives and its parsed values lose.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,15 +1,17 @@
 //! The role in an update that a field's name suggests, and the field's values on updates.
 
+use testimony_core::pairing::answers::is_plain_ack;
+use testimony_core::words::{lists, words};
+use testimony_core::{Function, Value};
+
 use super::synonyms::{GET_AND_SET, PUT_IF_ABSENT, is_read, writes};
 use crate::account::words::{
     EXPECTED_VALUES, IF_ABSENT, OF_CONDITIONS, OF_FENCES, OF_LIFETIMES, OF_PREVIOUS, OPTIONS,
     OTHER_CONDITIONS, REPLACED_VALUES, VERSIONS,
 };
-use crate::models::function::Function;
 use crate::reading::definition::{Clause, Reading};
-use crate::reading::fields::{Named, Part, words};
-use crate::reading::outcomes::{is_plain_ack, is_zero, lists, truth};
-use crate::value::Value;
+use crate::reading::fields::{Named, Part};
+use crate::reading::outcomes::{is_zero, truth};
 
 /// How many updates are sampled to find out what a field holds.
 const SAMPLES_MAX: usize = 500;

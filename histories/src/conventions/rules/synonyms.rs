@@ -1,8 +1,6 @@
 //! Synonyms for the names of functions, and classes of functions such as reads and writes.
 
-use crate::events::event::Event;
-use crate::models::function::Function;
-use crate::value::Value;
+use testimony_core::{Event, Function, Value};
 
 /// The models' function for a synonym.
 pub(crate) fn known(word: &str) -> Option<Function> {

@@ -2,8 +2,7 @@
 //! number plus the number of threads. It is still the same client, and so still holds its locks.
 
 use rustc_hash::FxHashMap;
-
-use crate::events::event::Kind;
+use testimony_core::Kind;
 
 /// Threads are not inferred for a history with more processes than this.
 const PROCESSES_MAX: usize = 10_000;

@@ -1,9 +1,7 @@
 //! Values behind their versions, as Jepsen's test of etcd records them: a write of 5 is `[nil 5]`,
 //! and `[3 5]` when it has become version 3.
 
-use crate::events::event::Event;
-use crate::models::function::Function;
-use crate::value::Value;
+use testimony_core::{Event, Function, Value};
 
 /// Whether a call shows that values have the form `[version value]`: a read has `[nil nil]`, or an
 /// update `[nil v]`. A compare-and-set of `[nil v]` creates its key, and so shows nothing.

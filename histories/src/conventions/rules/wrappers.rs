@@ -3,15 +3,15 @@
 
 use std::sync::Arc;
 
+use testimony_core::{Event, Kind, Value};
+
 use super::roles::is_blank;
 use super::synonyms::finds;
 use crate::account::ledger::Ledger;
 use crate::account::{Concern, Doubt};
-use crate::events::event::{Event, Kind};
 use crate::reading::definition::{Entry, is_same_word};
 use crate::reading::fields::{Named, Part};
 use crate::reading::outcomes::Meaning;
-use crate::value::Value;
 
 /// The texts that programs return in place of null.
 const NOTHING: [&str; 11] = [
@@ -201,7 +201,7 @@ impl Shapes {
             line,
         }) = record
         {
-            let answer = crate::events::place::excerpt(&answer.to_string());
+            let answer = testimony_core::place::excerpt(&answer.to_string());
             for member in members {
                 let question = format!("the answer {answer} has the shape of no written value");
                 let otherwise = Entry::Unwrap(member);

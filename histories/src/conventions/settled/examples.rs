@@ -3,13 +3,13 @@
 use std::fmt::Write;
 use std::time::Duration;
 
+use testimony_core::place::excerpt;
+use testimony_core::{Event, Kind, Process, Value};
+
 use crate::account::Example;
 use crate::conventions::glance::Glance;
 use crate::conventions::is_read;
 use crate::conventions::unpacking::Events;
-use crate::events::event::{Event, Kind, Process};
-use crate::events::place::excerpt;
-use crate::value::Value;
 
 /// The limit on functions that get an example.
 const FUNCTIONS_MAX: usize = 12;

@@ -3,14 +3,11 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
+use testimony_core::{
+    Event, Function, Kind, Micro, Process, ReadError, ReadProblem, Recording, Value, Verb,
+};
 
 use super::is_nemesis;
-use crate::events::event::{Event, Kind, Process};
-use crate::events::recording::Recording;
-use crate::models::function::Function;
-use crate::models::micro::{Micro, Verb};
-use crate::reading::errors::{ReadError, ReadProblem};
-use crate::value::Value;
 
 /// The steps of one transaction.
 #[derive(Default)]

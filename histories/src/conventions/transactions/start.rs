@@ -1,14 +1,11 @@
 //! How a file of transactions starts: with Elle's first rows, or in the middle of a history.
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::models::micro::rows_of;
+use testimony_core::{Event, FirstValues, Function, Kind, Micro, Recording, Value, Verb};
 
 use super::rows::keep_events;
 use super::{is_nemesis, split_key};
-use crate::events::event::{Event, Kind};
-use crate::events::recording::Recording;
-use crate::models::function::Function;
-use crate::models::micro::{FirstValues, Micro, Verb, rows_of};
-use crate::value::Value;
 
 /// Elle's predicate test starts each database with an `init`, and trusts that every later read
 /// starts from its rows. They become the header's first values. An `init` that did not complete

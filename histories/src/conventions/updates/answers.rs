@@ -3,16 +3,15 @@
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::{Function, Value};
 
 use super::evidence::{Sampled, Written, ends_in};
 use super::inference::ClauseInference;
 use crate::account::words::{NOVELTY, OFFSETS};
 use crate::account::{Concern, Doubt};
 use crate::conventions::rules::roles::Role;
-use crate::models::function::Function;
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::outcomes::truth;
-use crate::value::Value;
 
 impl ClauseInference<'_> {
     /// Doubts a field that may say whether an element was new, or where it was appended. Returns

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::words::lists;
+use testimony_core::{Event, Kind, ReadError, Value};
 
 use super::evidence::{Sampled, ends_in};
 use super::inference::ClauseInference;
@@ -11,12 +13,9 @@ use crate::account::{Concern, Doubt};
 use crate::conventions::rules::clauses::{reply, yes_or_no};
 use crate::conventions::rules::roles::{Role, Usage, is_blank};
 use crate::conventions::rules::synonyms::{removes, writes};
-use crate::events::event::{Event, Kind};
 use crate::packed::Pair;
 use crate::reading::definition::{Clause, Entry};
-use crate::reading::errors::ReadError;
-use crate::reading::outcomes::{lists, truth};
-use crate::value::Value;
+use crate::reading::outcomes::truth;
 
 /// Whether a field may hold the version that a write expects, or the one that it made.
 pub(super) fn names_version(name: &str) -> bool {

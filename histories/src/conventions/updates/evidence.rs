@@ -1,15 +1,12 @@
 //! Compares the values of a field with those written to the same keys.
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::words::{lists, words};
+use testimony_core::{Event, Function, Value};
 
 use super::Updates;
 use crate::conventions::rules::roles::{Role, Usage, is_blank};
 use crate::conventions::rules::synonyms::{removes, writes};
-use crate::events::event::Event;
-use crate::models::function::Function;
-use crate::reading::fields::words;
-use crate::reading::outcomes::lists;
-use crate::value::Value;
 
 /// A value of a field, and the update that has it.
 pub(super) struct Sampled {

@@ -6,6 +6,8 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
+use testimony_core::words::words;
+use testimony_core::{Function, Kind, Model, ReadError, Value};
 
 use super::conditions::names_version;
 use super::evidence::{Evidence, Sampled, Written, ends_in, replaces_value};
@@ -21,15 +23,10 @@ use crate::conventions::rules::roles::{Role, Usage, previous_within};
 use crate::conventions::rules::synonyms::{
     GET_AND_SET, PUT_IF_ABSENT, adds, is_read, removes, writes,
 };
-use crate::events::event::Kind;
-use crate::models::function::Function;
-use crate::models::table::Model;
 use crate::packed::{Packed, Pair};
 use crate::reading::definition::{Clause, Entry};
-use crate::reading::errors::ReadError;
-use crate::reading::fields::{Part, words};
+use crate::reading::fields::Part;
 use crate::reading::outcomes::{Meaning, is_zero, truth, word_of};
-use crate::value::Value;
 
 /// The state for inferring which fields hold the conditions, replaced values and answers of
 /// updates.

@@ -6,6 +6,8 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
+use testimony_core::words::words;
+use testimony_core::{Kind, ReadError, Value};
 
 use super::conditions::names_version;
 use super::evidence::replaces_value;
@@ -13,10 +15,6 @@ use super::inference::ClauseInference;
 use crate::conventions::extras::Extras;
 use crate::conventions::rules::clauses::field;
 use crate::conventions::rules::roles::is_blank;
-use crate::events::event::Kind;
-use crate::reading::errors::ReadError;
-use crate::reading::fields::words;
-use crate::value::Value;
 
 /// A completed operation on one key.
 struct Versioned {

@@ -2,20 +2,17 @@
 
 use std::sync::Arc;
 
+use testimony_core::json::entries::Entries;
+use testimony_core::json::strings::Strings;
+use testimony_core::place::excerpt;
+use testimony_core::{Event, Function, Kind, Process, ReadProblem, Value, Verb};
+
 use super::syntax::{EdnSyntax, Form, FormKind, Parsed, SyntaxError};
 use crate::account::ledger::{Ledger, MetNames};
 use crate::conventions::{Pairs, is_transaction, unnamed_process};
-use crate::events::event::{Event, Kind, Process};
-use crate::events::place::excerpt;
-use crate::models::function::Function;
-use crate::models::micro::Verb;
 use crate::reading::definition::{Entry, Reading};
-use crate::reading::entries::Entries;
-use crate::reading::errors::ReadProblem;
 use crate::reading::fields::Part;
 use crate::reading::outcomes::{Meaning, NO_MATCH};
-use crate::reading::strings::Strings;
-use crate::value::Value;
 
 /// An event as it was parsed, before keys are split from values.
 #[derive(Debug)]

@@ -1,12 +1,11 @@
 //! The fast path for common EDN events, in one pass over their bytes: the usual keys, with whole
 //! numbers, keywords, plain strings and pairs of those. Other maps go to the general parser.
 
-use crate::events::event::{Kind, Process};
-use crate::events::place::index32;
-use crate::models::function::Function;
+use testimony_core::json::strings::Strings;
+use testimony_core::place::index32;
+use testimony_core::{Function, Kind, Process, Value};
+
 use crate::packed::Placed;
-use crate::reading::strings::Strings;
-use crate::value::Value;
 
 /// A longer map is no plain event. This also keeps its columns within 32 bits.
 const LENGTH_MAX: usize = 1 << 16;

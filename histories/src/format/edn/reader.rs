@@ -1,23 +1,21 @@
 //! A whole file of EDN: maps, bare or in a vector or list.
 
+use testimony_core::json::strings::Strings;
+use testimony_core::place::ordinal;
+use testimony_core::{
+    Columns, Event, Function, Header, Kind, Order, Place, Process, ReadError, ReadProblem, Value,
+};
+
 use super::events::{self, Keys};
-use super::plain;
 use super::syntax::{EdnSyntax, Form, Parsed, SyntaxError};
-use super::{EQUAL_TIMES, HEADER};
+use super::{EQUAL_TIMES, HEADER, plain};
 use crate::conventions::{Pairs, Raw, RecordShape, is_transaction};
-use crate::events::event::{Event, Kind, Process};
-use crate::events::place::{Place, ordinal};
-use crate::events::recording::{Columns, Header, Order};
 use crate::format::jsonl;
-use crate::models::function::Function;
 use crate::packed::Placed;
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::{Keyed, ReadOptions};
 use crate::reading::outcomes::{refuse, word_of};
 use crate::reading::relay;
-use crate::reading::strings::Strings;
 use crate::reading::window::{PartScanner, Starts, Window};
-use crate::value::Value;
 
 /// Reads a history. O(n) in its length.
 pub(crate) fn read(

@@ -5,10 +5,10 @@ mod atoms;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use crate::events::place::excerpt;
-use crate::reading::entries::Entries;
-use crate::reading::errors::ReadProblem;
-use crate::value::{DEPTH_MAX, Value};
+use testimony_core::json::entries::Entries;
+use testimony_core::place::excerpt;
+use testimony_core::value::DEPTH_MAX;
+use testimony_core::{ReadProblem, Value};
 
 /// A problem in a text, and its byte offset.
 #[derive(Debug)]

@@ -5,19 +5,17 @@
 
 use std::io;
 
+use testimony_core::json::lines;
+use testimony_core::value::json;
+use testimony_core::{Event, Function, Kind, Micro, Order, Process, Recording, Value};
+
 use super::{EQUAL_TIMES, HEADER};
-use crate::events::event::{Event, Kind, Process};
-use crate::events::recording::{Order, Recording};
-use crate::format::jsonl;
-use crate::models::function::Function;
-use crate::models::micro::Micro;
 use crate::reading::outcomes::NO_MATCH;
-use crate::value::{Value, json};
 
 /// Writes a recording.
 pub(crate) fn write(recording: &Recording, out: &mut impl io::Write) -> io::Result<()> {
     let mut text = Vec::from(HEADER);
-    jsonl::write_header(&mut text, &recording.header);
+    lines::write_header(&mut text, &recording.header);
     if recording.order == Order::Time {
         text.extend_from_slice(EQUAL_TIMES.as_bytes());
         text.push(b'\n');

@@ -1,13 +1,12 @@
 //! JSON lines that are still being written, or too long to be held: bytes in, events out.
 
+use testimony_core::json::strings::Strings;
+use testimony_core::{Header, Place, PlacedEvent, ReadError, ReadProblem, Warning};
+
 use super::line::{self, EventLine};
 use super::reader::{is_blank, is_torn, placed};
-use crate::events::place::Place;
-use crate::events::recording::{Header, PlacedEvent, Warning};
 use crate::reading::encoding::BYTE_ORDER_MARK;
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::gather::Latest;
-use crate::reading::strings::Strings;
 
 /// Reads JSON lines as they come. It holds the bytes that were fed and not yet read, and the short
 /// strings that recur; what it makes of a line, and what it refuses, is the same as for

@@ -3,16 +3,11 @@
 
 use std::sync::Arc;
 
-use super::syntax::{JsonSyntax, LineError, Parsed, duplicate};
-use crate::events::event::{Event, Kind, Process};
-use crate::events::place::{excerpt, ordinal};
-use crate::events::recording::{Columns, Header};
-use crate::models::function::Function;
-use crate::models::table::Model;
-use crate::reading::entries::Entries;
-use crate::reading::errors::ReadProblem;
-use crate::reading::strings::Strings;
-use crate::value::Value;
+use testimony_core::json::entries::Entries;
+use testimony_core::json::strings::Strings;
+use testimony_core::json::syntax::{JsonSyntax, LineError, Parsed, duplicate};
+use testimony_core::place::{excerpt, ordinal};
+use testimony_core::{Columns, Event, Function, Header, Kind, Model, Process, ReadProblem, Value};
 
 /// An event and where its parts stand.
 pub(crate) struct EventLine {

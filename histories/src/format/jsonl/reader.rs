@@ -1,14 +1,14 @@
 //! A whole JSON lines history: the header, the events, and a last line that may be torn.
 
+use testimony_core::json::strings::Strings;
+use testimony_core::json::syntax::{LineError, Parsed};
+use testimony_core::place::ordinal;
+use testimony_core::{Header, Order, Place, ReadError, ReadProblem, Recording, Warning};
+
 use super::line::{self, EventLine};
-use super::syntax::{LineError, Parsed};
-use crate::events::place::{Place, ordinal};
-use crate::events::recording::{Header, Order, Recording, Warning};
 use crate::reading::encoding::BYTE_ORDER_MARK;
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::gather::Gather;
 use crate::reading::options::ReadOptions;
-use crate::reading::strings::Strings;
 
 /// Reads a history. O(n) in its length.
 pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, ReadError> {

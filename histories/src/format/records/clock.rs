@@ -1,16 +1,15 @@
 //! Times as people write them: numbers in one unit for the whole file, or dates.
 
+use testimony_core::place::excerpt;
+use testimony_core::value::decimal::billionths;
+use testimony_core::{Place, ReadError, ReadProblem, Value, Warning};
+
 use crate::account::ledger::Ledger;
 use crate::account::{Concern, Doubt};
-use crate::events::place::{Place, excerpt};
-use crate::events::recording::Warning;
 use crate::reading::date;
 use crate::reading::definition::Entry;
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Unit;
 use crate::reading::outcomes::word_of;
-use crate::value::Value;
-use crate::value::decimal::billionths;
 
 /// A number in steps of a billionth.
 type Fine = i128;

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
+use testimony_core::Value;
 
 use super::layout::Layout;
 use super::record::Record;
@@ -13,7 +14,6 @@ use crate::account::ledger::Ledger;
 use crate::account::{Concern, Doubt};
 use crate::reading::definition::Entry;
 use crate::reading::fields::{Part, Unit};
-use crate::value::Value;
 
 /// An operation of the sample, with its time taken for its start.
 struct SampledSpan<'a> {

@@ -1,7 +1,10 @@
 //! Records of events: calls, and what became of them.
 
-use crate::models::table::Model;
+use testimony_core::Model;
 pub(super) mod returns;
+
+use testimony_core::place::excerpt;
+use testimony_core::{Event, Function, Kind, ReadError, ReadProblem, Value};
 
 use super::RecordCollector;
 use super::record::Record;
@@ -9,15 +12,10 @@ use crate::account::ledger::Why;
 use crate::conventions::{
     SuggestedOutcome, is_known, is_read, names_fault, removes, unnamed_process, writes,
 };
-use crate::events::event::{Event, Kind};
-use crate::events::place::excerpt;
-use crate::models::function::Function;
 use crate::packed::Placed;
 use crate::reading::definition::is_same_word;
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
 use crate::reading::outcomes::{Meaning, is_zero, says_swapped, truth, word_of};
-use crate::value::Value;
 
 /// The meaning of the word for an event's type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,18 +1,16 @@
 //! Infers from the first records of a file what the names of its fields do not tell.
 
 use rustc_hash::FxHashSet;
+use testimony_core::pairing::answers::{is_error_text, looks_like_failure};
+use testimony_core::{Function, Value};
 
 use super::event::invokes;
 use super::layout::Layout;
 use super::record::Record;
 use crate::account::unread::{may_hide_key, may_name_answer};
 use crate::conventions::{is_blank, writes};
-use crate::models::function::Function;
 use crate::reading::fields::{Named, Part};
-use crate::reading::outcomes::{
-    Meaning, is_error_text, is_no_error, is_zero, looks_like_failure, names_success, truth,
-};
-use crate::value::Value;
+use crate::reading::outcomes::{Meaning, is_no_error, is_zero, names_success, truth};
 
 /// How many records at the start of a file are used to infer its layout.
 pub(super) const SAMPLE: usize = 2_000;

@@ -1,19 +1,18 @@
 //! Records in JSON: a list of objects, alone or somewhere in an object, or one object after the
 //! other.
 
+use testimony_core::json::strings::Strings;
+use testimony_core::json::syntax::{JsonSyntax, LineError, duplicate};
+use testimony_core::place::excerpt;
+use testimony_core::{ReadError, ReadProblem, Value, Warning};
+
 use super::RecordCollector;
 use super::layout::{Field, Layout};
 use super::part::{Parser, RecordScanner};
 use super::record::{Cell, Record};
 use super::usual::{Found, UsualReader, UsualRecord};
-use crate::events::place::excerpt;
-use crate::events::recording::Warning;
-use crate::format::jsonl::{JsonSyntax, LineError, duplicate};
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
-use crate::reading::strings::Strings;
 use crate::reading::window::{Starts, Window};
-use crate::value::Value;
 
 /// Under which names an object keeps the records of a run.
 const LISTS: [&str; 8] = [

@@ -3,18 +3,16 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
+use testimony_core::place::index32;
+use testimony_core::{Function, Model, Place, Value};
 
 use super::record::{self, Cell, Record};
 use crate::account::DraftReading;
 use crate::account::ledger::MetNames;
 use crate::conventions::{Raw, of_store};
-use crate::events::place::{Place, index32};
-use crate::models::function::Function;
-use crate::models::table::Model;
 use crate::reading::definition::{Entry, Reading};
 use crate::reading::fields::{Named, Part, Unit, names_options};
 use crate::reading::outcomes::familiar_mark;
-use crate::value::Value;
 
 /// A field of a file. `a.b` is the member `b` of the field `a`.
 #[derive(Clone)]

@@ -1,21 +1,19 @@
 //! Records of whole operations, each with its start and its end.
 
+use testimony_core::pairing::answers::is_plain_ack;
+use testimony_core::{
+    Columns, Event, Function, Kind, Model, Place, Process, ReadError, ReadProblem, Value,
+};
+
 use super::RecordCollector;
 use super::clock::Moment;
 use super::layout::Layout;
 use super::record::Record;
 use crate::account::ledger::Why;
 use crate::conventions::{SuggestedOutcome, removes, writes};
-use crate::events::event::{Event, Kind, Process};
-use crate::events::place::Place;
-use crate::events::recording::Columns;
-use crate::models::function::Function;
-use crate::models::table::Model;
 use crate::packed::{NAMELESS, Pair, Placed};
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
-use crate::reading::outcomes::{Meaning, is_plain_ack};
-use crate::value::Value;
+use crate::reading::outcomes::Meaning;
 
 impl RecordCollector<'_, '_> {
     pub(super) fn take_operation(&mut self, record: &mut Record) -> Result<(), ReadError> {

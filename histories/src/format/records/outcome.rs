@@ -3,19 +3,17 @@
 
 use std::sync::Arc;
 
+use testimony_core::pairing::answers::{is_error_text, looks_like_failure};
+use testimony_core::{Function, Value, Warning};
+
 use super::layout::Layout;
 use super::record::Record;
 use crate::account::ledger::{Ledger, Why};
 use crate::account::{Concern, Doubt};
 use crate::conventions::{is_read, looks_up};
-use crate::events::recording::Warning;
-use crate::models::function::Function;
 use crate::reading::definition::Entry;
 use crate::reading::fields::Part;
-use crate::reading::outcomes::{
-    Meaning, is_error_text, is_no_error, is_vague, looks_like_failure, says_aborted, word_of,
-};
-use crate::value::Value;
+use crate::reading::outcomes::{Meaning, is_no_error, is_vague, says_aborted, word_of};
 
 /// The word of an error that is an empty record.
 pub(super) const EMPTY_ERROR: &str = "{}";

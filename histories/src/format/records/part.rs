@@ -3,12 +3,13 @@
 //! Each thread parses and arranges records by a copy of the layout. A record that would change the
 //! layout ends the part, and is left to the collector.
 
+use testimony_core::ReadError;
+
 use super::RecordCollector;
 use super::layout::Layout;
 use super::record::Record;
 use super::usual::{UsualReader, UsualRecord};
 use crate::conventions::RecordShape;
-use crate::reading::errors::ReadError;
 use crate::reading::relay;
 use crate::reading::window::{PartScanner, Starts, Window};
 

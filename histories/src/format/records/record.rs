@@ -2,18 +2,16 @@
 
 use std::sync::Arc;
 
+use testimony_core::event::Extra;
+use testimony_core::place::excerpt;
+use testimony_core::{Columns, Function, Place, Process, ReadError, ReadProblem, Value};
+
 use super::clock::Moment;
 use super::layout::Layout;
 use crate::conventions::{is_read, is_transaction, known, writes};
-use crate::events::event::{Extra, Process};
-use crate::events::place::{Place, excerpt};
-use crate::events::recording::Columns;
 use crate::format::jsonl::is_field;
-use crate::models::function::Function;
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::{Named, PARTS, Part};
 use crate::reading::outcomes::{is_zero, truth};
-use crate::value::Value;
 
 /// The content of one field.
 #[derive(Clone, Debug)]

@@ -8,20 +8,19 @@ pub(crate) mod writer;
 
 use std::borrow::Cow;
 
+use testimony_core::json::strings::Strings;
+use testimony_core::place::{excerpt, ordinal};
+use testimony_core::{Place, ReadError, ReadProblem, Value, Warning};
+
 use super::RecordCollector;
 use super::layout::{Layout, lacking};
 use super::part::Parser;
 use super::record::{self, Record};
 use super::usual::{Found, UsualReader, UsualRecord};
 use crate::conventions::Conventions;
-use crate::events::place::{Place, excerpt, ordinal};
-use crate::events::recording::Warning;
 use crate::format::records::table::writer::{COLUMNS, unmarked};
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::{Named, Part};
-use crate::reading::strings::Strings;
 use crate::reading::window::{Starts, Window};
-use crate::value::Value;
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
 

@@ -6,6 +6,10 @@
 
 use std::sync::Arc;
 
+use testimony_core::json::strings::Strings;
+use testimony_core::pairing::answers::{is_error_text, looks_like_failure};
+use testimony_core::{Columns, Event, Function, Kind, Place, Process, ReadError, Value};
+
 use super::RecordCollector;
 use super::clock::Moment;
 use super::event::{UsualKind, usual_kind};
@@ -14,17 +18,10 @@ use super::operation::argument_and_answer;
 use super::record::{node_named, process_named};
 use crate::account::ledger::Why;
 use crate::conventions::{RecordShape, is_read, writes};
-use crate::events::event::{Event, Kind, Process};
-use crate::events::place::Place;
-use crate::events::recording::Columns;
 use crate::format::jsonl::is_field;
-use crate::models::function::Function;
 use crate::packed::{Pair, Placed};
-use crate::reading::errors::ReadError;
 use crate::reading::fields::{Part, Unit};
-use crate::reading::outcomes::{Meaning, is_error_text, is_no_error, is_zero, looks_like_failure};
-use crate::reading::strings::Strings;
-use crate::value::Value;
+use crate::reading::outcomes::{Meaning, is_no_error, is_zero};
 
 /// The size of the caches for event types and for function names.
 const WORDS_MAX: usize = 16;

@@ -2,9 +2,9 @@
 //!
 //! Keys have no initial value here: 0 is written like any other.
 
+use testimony_core::{Micro, ReadError, Verb};
+
 use super::collector::{SessionCollector, expected, lines, token};
-use crate::models::micro::{Micro, Verb};
-use crate::reading::errors::ReadError;
 
 pub(super) fn step(line: &str) -> Option<Micro> {
     let mut words = line.split_whitespace();

@@ -1,9 +1,8 @@
 //! Cobra's logs: a file for each session, of records with a letter and big-endian numbers.
 
+use testimony_core::{Micro, ReadError, ReadProblem, Value, Verb};
+
 use super::collector::{Binary, SessionCollector};
-use crate::models::micro::{Micro, Verb};
-use crate::reading::errors::{ReadError, ReadProblem};
-use crate::value::Value;
 
 /// The writer ids in a read of a key that had its initial value, or none.
 const INITIAL: [i64; 2] = [0xbebe_ebee, 0xdead_beef];

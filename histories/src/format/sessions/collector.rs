@@ -1,16 +1,13 @@
 //! Collects the transactions of sessions, and makes events of them.
 
 use rustc_hash::FxHashSet;
+use testimony_core::place::{excerpt, ordinal};
+use testimony_core::{
+    Columns, Event, Function, Kind, Micro, Model, Order, Place, Process, ReadError, ReadProblem,
+    Recording, Value, Verb,
+};
 
-use crate::events::event::{Event, Kind, Process};
-use crate::events::place::{Place, excerpt, ordinal};
-use crate::events::recording::{Columns, Order, Recording};
-use crate::models::function::Function;
-use crate::models::micro::{Micro, Verb};
-use crate::models::table::Model;
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::Format;
-use crate::value::Value;
 
 /// A transaction of a session.
 pub(super) struct SessionTransaction {

@@ -1,12 +1,10 @@
 //! dbcop's three forms: the `history.bincode` of 2019, JSON, and text such as `[x:=1 y==2]`.
 
+use testimony_core::json::strings::Strings;
+use testimony_core::json::syntax::JsonSyntax;
+use testimony_core::{Micro, Place, ReadError, ReadProblem, Value, Verb};
+
 use super::collector::{Binary, SessionCollector, expected, lines, token};
-use crate::events::place::Place;
-use crate::format::jsonl::JsonSyntax;
-use crate::models::micro::{Micro, Verb};
-use crate::reading::errors::{ReadError, ReadProblem};
-use crate::reading::strings::Strings;
-use crate::value::Value;
 
 /// Whether a file starts as dbcop's bincode does: with five small numbers and the length of a name.
 pub(super) fn is_bincode(bytes: &[u8]) -> bool {

@@ -1,11 +1,9 @@
 //! The text of Plume, PolySI and IsoVista: `w(key,value,session,transaction)` on each line.
 
 use rustc_hash::FxHashMap;
+use testimony_core::{Micro, ReadError, Value, Verb};
 
 use super::collector::{SessionCollector, expected, lines, token};
-use crate::models::micro::{Micro, Verb};
-use crate::reading::errors::ReadError;
-use crate::value::Value;
 
 /// The transaction of a write that was aborted.
 const ABORTED: Value = Value::Int(-1);

@@ -1,14 +1,15 @@
 //! Decodes unambiguous rows directly, so that they need not be read again as whole events.
 
+use testimony_core::Kind;
+use testimony_core::compact::{self, Action, Fate, Placement, ValueId};
+use testimony_core::models::row::{Shape, Takes, Tells};
+use testimony_core::models::word::Word;
+use testimony_core::pairing::answers::denies;
+use testimony_core::pairing::vocabulary;
+
 use super::ColumnPairing;
-use crate::compact::{self, Action, Fate, Placement, ValueId};
-use crate::events::event::Kind;
 use crate::intake::batch::NumberedBatch;
 use crate::intake::row::{Datum, EventRow};
-use crate::models::row::{Shape, Takes, Tells};
-use crate::models::word::Word;
-use crate::pairing::vocabulary;
-use crate::reading::outcomes::denies;
 
 impl ColumnPairing {
     /// The call in a row; `None` if the row may be invalid and needs the general rules.

@@ -4,14 +4,12 @@
 
 use std::ops::Range;
 
+use testimony_core::json::strings::Strings;
+use testimony_core::pairing::answers::{is_error_text, looks_like_failure};
+use testimony_core::{Event, Function, Kind, Micro, Process, Value, Verb};
+
 use crate::conventions::Unpacker;
-use crate::events::event::{Event, Kind, Process};
 use crate::format::{edn, jsonl};
-use crate::models::function::Function;
-use crate::models::micro::{Micro, Verb};
-use crate::reading::outcomes::{is_error_text, looks_like_failure};
-use crate::reading::strings::Strings;
-use crate::value::Value;
 
 /// The events of a block of lines.
 #[derive(Default)]

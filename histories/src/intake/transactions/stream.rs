@@ -2,29 +2,27 @@
 
 use std::io::{self, Read};
 
-use super::builder::ColumnBuilder;
+use testimony_core::compact::Fate;
+use testimony_core::json::strings::Strings;
+use testimony_core::operations::processes::Processes;
+use testimony_core::pairing::ranks::{RankStep, Ranks};
+use testimony_core::transactions::builder::ColumnBuilder;
+use testimony_core::transactions::retrofit;
+use testimony_core::{
+    CompactHistory, Event, Header, Kind, Micro, Model, Order, Origin, Transactions, Value, Verb,
+    Warning,
+};
+
 use super::lines::{ClientLine, Line, Scanned};
-use super::retrofit;
 use crate::account::Account;
 use crate::account::order::{Called, Disagreements, Restarts};
-use crate::compact::transactions::{Span, Transactions};
-use crate::compact::{CompactHistory, Fate, NEVER};
 use crate::conventions::Settled;
-use crate::events::event::{Event, Kind};
-use crate::events::recording::{Header, Order, Warning};
 use crate::format::{edn, jsonl};
 use crate::intake::blocks::Blocks;
 use crate::intake::{CompactOptions, CompactRecording, Intake, ModelFrom, told_model};
-use crate::models::micro::{Micro, Verb};
-use crate::models::table::Model;
-use crate::operations::history::{Origin, Position};
-use crate::operations::processes::Processes;
-use crate::pairing::ranks::{RankStep, Ranked, Ranks};
 use crate::reading::options::Format;
 use crate::reading::relay;
-use crate::reading::strings::Strings;
 use crate::reading::window::PART;
-use crate::value::Value;
 
 /// Reads JSON lines or EDN with one event of a transaction on each line, many times faster than
 /// [`Transactions::of_recording`] and with the same result. The recording has no operations.
@@ -356,21 +354,4 @@ impl TransactionPairing {
         };
         Some((transactions, recording))
     }
-}
-
-impl Ranked for Vec<Span> {
-    fn set_called(&mut self, operation: u32, position: Position) {
-        self[operation as usize].called = position;
-    }
-
-    fn set_returned(&mut self, operation: u32, position: Position) {
-        self[operation as usize].returned = position;
-    }
-
-    fn has_returned(&self, operation: u32) -> bool {
-        self[operation as usize].returned != NEVER
-    }
-
-    /// Every level that respects real time keeps each client's order too, so links add nothing.
-    fn link(&mut self, _operation: u32, _earlier: u32) {}
 }

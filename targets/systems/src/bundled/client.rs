@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value as Json, json};
+use testimony_core::{Call, Ending, Reply};
 use testimony_engine::map_lock::{self, LockStep};
 use testimony_engine::workload::steps::only_reads;
 use testimony_engine::{BoxFuture, Client, ClientOptions, NodeName, ProcessId};
-use testimony_history::{Call, Ending, Reply};
 
 use super::errors::Certainty;
 use super::exchange::{Exchange, ExchangeResult, NodeRequest, TimeLimits, Unanswered};

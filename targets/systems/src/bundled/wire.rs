@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::{Map, Value as Json, json};
-use testimony_history::{Answer, Call, Function, Model, Reach, Value};
-
+use testimony_core::{Answer, Call, Function, Model, Reach, Value};
 use testimony_engine::json::{from_value as to_json, to_value as from_json};
 use testimony_engine::workload::{steps, watches};
 

@@ -1,7 +1,7 @@
 //! The lists and numbers of transactions as text. A comma precedes each element of a list, so a
 //! server appends by concatenation, and `,7` differs from the number `7`.
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::text;
 

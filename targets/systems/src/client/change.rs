@@ -1,6 +1,6 @@
 //! Computes an operation's new value from the old one, for systems that can only compare and set.
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::errors::CallError;
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use testimony_core::{Answer, Call, Ending, Reply, Value};
 use testimony_engine::NodeName;
 use testimony_engine::workload::steps::only_reads;
-use testimony_history::{Answer, Call, Ending, Reply, Value};
 
 /// Why a call has no answer, and whether it may have taken effect. An error that a system's table
 /// does not list counts as unknown.
@@ -60,7 +60,7 @@ pub(crate) fn reply(node: &NodeName, call: &Call, outcome: Result<Answered, Call
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::Function;
+    use testimony_core::Function;
 
     use super::*;
 

@@ -3,7 +3,7 @@
 //! Whole numbers are kept as their digits, texts as they are. A value that would come back as
 //! another one, such as the text `5`, is refused: a read of it would contradict what was written.
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 /// The text that stands for the value.
 ///

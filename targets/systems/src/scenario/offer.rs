@@ -1,11 +1,11 @@
 //! The workloads and faults that a described system can be tested with. Pure.
 
+use testimony_core::{Function, Model};
 use testimony_engine::NodeSource::{Containers, Running, Started};
 use testimony_engine::scenario::{Description, External, OwnSystem};
 use testimony_engine::{
     Draft, FaultKind, LabKind, Mix, RunProfile, TargetInfo, WorkloadDraft, WorkloadKind,
 };
-use testimony_history::{Function, Model};
 
 /// The target's name in plans.
 pub const NAME: &str = "own";

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use testimony_core::{Answer, Call, Ending};
 use testimony_engine::{Cluster, ClusterNode, Nanos, ProcessId, RunSpec};
-use testimony_history::{Answer, Call, Ending};
 
 use super::address::Address;
 use super::http::request::request;

@@ -1,11 +1,11 @@
 //! A call as the user's system sees it, and the shapes that its answer may have. Pure.
 
 use serde_json::Value as Json;
+use testimony_core::{Answer, Call, Function, Model, Value};
 use testimony_engine::json::to_value;
 use testimony_engine::workload::steps::{self, Access, Step};
 use testimony_engine::workload::watches;
 use testimony_engine::{ProcessId, WorkloadKind};
-use testimony_history::{Answer, Call, Function, Model, Value};
 
 use crate::client::text;
 

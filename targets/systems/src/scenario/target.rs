@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
+use testimony_core::Value;
 use testimony_engine::finding::{Convergence, ReplicaState};
 use testimony_engine::scenario::own_test::FaultRequest;
 use testimony_engine::scenario::{ClientProgram, Description, External, OwnSystem, Setup};
@@ -14,7 +15,6 @@ use testimony_engine::{
     NodeName, NodeSpec, NodeStatus, Plan, ProcessId, Program, Role, RunSpec, Target, TargetInfo,
     WorkloadKind,
 };
-use testimony_history::Value;
 use tokio::time::timeout;
 
 use super::conformance::{self, Finding};

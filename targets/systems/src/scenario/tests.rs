@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
+use testimony_core::{Answer, Call, Ending, Function, Model, Value};
 use testimony_engine::scenario::{Api, Description, Heard, Meaning, OwnSystem};
 use testimony_engine::{
     Client, ClientOptions, Cluster, ClusterNode, NodeName, ProcessId, Target, WorkloadKind,
 };
-use testimony_history::{Answer, Call, Ending, Function, Model, Value};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 

@@ -1,7 +1,7 @@
 //! Calls a process's client with short helper functions.
 
+use testimony_core::{Answer, Call, Ending, Function, Model, Reply, Value};
 use testimony_engine::{Client, ClientOptions, NodeName, ProcessId};
-use testimony_history::{Answer, Call, Ending, Function, Model, Reply, Value};
 
 use crate::cluster::{DEADLINE, Running};
 

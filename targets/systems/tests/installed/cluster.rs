@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::time::Duration;
 
+use testimony_core::{Answer, Call, Ending, Function, Model, Reply, Value};
 use testimony_engine::{
     ClientOptions, Cluster, ClusterNode, ClusterStatus, NodeName, ProcessId, Program, Target,
 };
-use testimony_history::{Answer, Call, Ending, Function, Model, Reply, Value};
 use testimony_systems::{TargetError, TargetOptions, target};
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, interval};

@@ -1,7 +1,7 @@
 //! Tests the client of etcd against the real server.
 
+use testimony_core::{Ending, Model, Value};
 use testimony_engine::{AdminAction, AdminError, NodeName};
-use testimony_history::{Ending, Model, Value};
 
 use crate::cluster::running;
 

@@ -1,7 +1,7 @@
 //! Each form of an operation gives the answer of the plain one, on the real servers.
 
+use testimony_core::{Answer, Call, Ending, Function, Model, Value};
 use testimony_engine::{Client, ClientOptions, NodeName, ProcessId};
-use testimony_history::{Answer, Call, Ending, Function, Model, Value};
 use tokio::time::{Duration, Instant, sleep};
 
 use crate::caller::pair;

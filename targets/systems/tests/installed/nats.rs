@@ -2,8 +2,8 @@
 
 use futures_util::future::join_all;
 use serde_json::Value as Json;
+use testimony_core::{Ending, Model, Reach, Value};
 use testimony_engine::{AdminAction, NodeName};
-use testimony_history::{Ending, Model, Reach, Value};
 
 use crate::caller::Caller;
 use crate::cluster::{DEADLINE, Running, running};

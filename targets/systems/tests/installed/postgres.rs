@@ -1,6 +1,6 @@
 //! Tests the client of Postgres against the real server.
 
-use testimony_history::{Model, Value};
+use testimony_core::{Model, Value};
 
 use crate::caller::{Caller, test_map};
 use crate::cluster::running;

@@ -1,6 +1,6 @@
 //! Tests the client of Redis against the real server.
 
-use testimony_history::{Model, Value};
+use testimony_core::{Model, Value};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufStream};
 use tokio::net::TcpStream;
 

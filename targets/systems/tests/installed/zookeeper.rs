@@ -1,6 +1,6 @@
 //! Tests the client of ZooKeeper against the real server.
 
-use testimony_history::{Model, Value};
+use testimony_core::{Model, Value};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 

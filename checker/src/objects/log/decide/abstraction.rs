@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::LogOp;
 use crate::objects::log::model::{LogAbstraction, LogOutput, LogState};

@@ -4,7 +4,7 @@
 //! operations say of one offset must agree, in any mix of operations.
 
 use rustc_hash::FxHashMap;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::LogOp;
 use crate::objects::log::model::{Log, LogInput, LogOutput};

@@ -8,7 +8,7 @@
 //! the greedy has a choice, and may choose wrongly.
 
 use rustc_hash::FxHashMap;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::LogOp;
 use super::contents::LogContents;

@@ -7,7 +7,7 @@
 //! needed than that, and those called first can take the places of the others.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::LogOp;
 use super::growth::null_is_an_element;

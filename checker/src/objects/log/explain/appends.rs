@@ -1,7 +1,7 @@
 //! Counts the appends to a log that may have, or must have, taken effect before an operation.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Answer, Call, Function, Operation, Outcome, Position, Value};
+use testimony_core::{Answer, Call, Function, Operation, Outcome, Position, Value};
 
 /// The times of a history's appends, both in total and for selected elements.
 pub(super) struct Appends<'a> {

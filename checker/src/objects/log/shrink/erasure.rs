@@ -9,7 +9,7 @@
 mod tests;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
+use testimony_core::{Answer, Call, Function, Operation, Outcome, Value};
 
 use super::folding::is_append;
 use crate::sorting::Sorting;

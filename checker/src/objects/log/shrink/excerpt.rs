@@ -11,7 +11,7 @@ mod clash;
 
 use std::ops::Range;
 
-use testimony_history::{Function, Outcome, Value};
+use testimony_core::{Function, Outcome, Value};
 
 use super::folding::{is_append, offset, value, whole};
 use crate::spec::operations::{Recorded, open, select};

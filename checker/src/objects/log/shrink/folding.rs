@@ -16,7 +16,7 @@
 //! offset are interchangeable.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Answer, Call, Function, Outcome, Position, Value};
+use testimony_core::{Answer, Call, Function, Outcome, Position, Value};
 
 use crate::shrink::reductions::{ELIDED, Folded};
 use crate::sorting::Sorting;

@@ -41,7 +41,7 @@ mod lane;
 mod moves;
 mod plain;
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::QueueOp;
 use crate::decide::agenda::Agenda;

@@ -4,7 +4,7 @@
 //! Values that are there from the start are enqueued at places of their own before all events.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::spare::assign_unknown_dequeues;
 use super::{QueueOp, spare};

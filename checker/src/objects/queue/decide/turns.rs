@@ -12,7 +12,7 @@
 //! them.
 
 use rustc_hash::FxHashMap;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::{QueueOp, judge, repeated};
 use crate::decide::hints::PartitionResult;

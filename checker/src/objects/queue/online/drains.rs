@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Answer, Call, Function, Origin, Outcome, Value};
+use testimony_core::{Answer, Call, Function, Origin, Outcome, Value};
 
 use crate::online::{EventId, Lost, StreamSize, Ticket, Violation, Watched};
 

@@ -50,7 +50,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use rustc_hash::FxHasher;
-use testimony_history::{Answer, Call, Value};
+use testimony_core::{Answer, Call, Value};
 
 use crate::objects::queue::model::{Queue, QueueInput, QueueOutput};
 use crate::online::follow::{Follow, Place};

@@ -14,7 +14,7 @@
 use std::ops::Range;
 
 use rustc_hash::FxHashSet;
-use testimony_history::{Function, Outcome, Position, Value};
+use testimony_core::{Function, Outcome, Position, Value};
 
 use crate::spec::operations::{Recorded, select};
 

@@ -1,7 +1,7 @@
 //! Turns a conflict that the zones found in a history in columns into input for the shrinker.
 
-use testimony_history::compact::CompactHistory;
-use testimony_history::{Answer, Call, Operation, RecordedHistory};
+use testimony_core::compact::CompactHistory;
+use testimony_core::{Answer, Call, Operation, RecordedHistory};
 
 use crate::objects::register::shrink::{AS_WRITE, as_write};
 use crate::objects::register::zones::Conflict;

@@ -8,7 +8,7 @@
 #[cfg(test)]
 mod tests;
 
-use testimony_history::compact::{Action, CompactHistory, Fate, Row, ValueId};
+use testimony_core::compact::{Action, CompactHistory, Fate, Row, ValueId};
 
 use crate::decide::keys::Keys;
 use crate::parallel;

@@ -10,7 +10,7 @@
 //! does prove that its value had been written.
 
 use rustc_hash::FxHashMap;
-use testimony_history::RecordedHistory;
+use testimony_core::RecordedHistory;
 
 use super::versions::KeyVersions;
 use crate::consistency::findings::Findings;

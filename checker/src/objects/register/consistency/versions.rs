@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Operation, Value};
+use testimony_core::{Operation, Value};
 
 use crate::consistency::examination::Answers;
 use crate::consistency::time::{DAWN, Moment, NEVER, Span};
@@ -322,7 +322,7 @@ impl Makers {
     /// The version that an operation observed, or observes if it takes effect.
     fn observation(&mut self, op: &KeyedCellOp) -> VersionObservation {
         let seen = match &op.outcome {
-            testimony_history::Outcome::Completed(output) => Some(output),
+            testimony_core::Outcome::Completed(output) => Some(output),
             _ => None,
         };
         match (&op.input.input, seen) {
@@ -477,7 +477,7 @@ fn made(op: &KeyedCellOp) -> Option<Made<'_>> {
     const NOTHING: &Value = &Value::Null;
     let had_no_effect = matches!(
         op.outcome,
-        testimony_history::Outcome::Completed(CellOutput::NotSwapped(_) | CellOutput::Was(false))
+        testimony_core::Outcome::Completed(CellOutput::NotSwapped(_) | CellOutput::Was(false))
     );
     match &op.input.input {
         _ if had_no_effect => None,

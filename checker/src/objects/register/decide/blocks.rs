@@ -7,7 +7,7 @@
 //! left out if not.
 
 use rustc_hash::FxHashMap;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::CellOp;
 use crate::decide::timeline::{NEVER, Timeline};

@@ -2,7 +2,7 @@
 //! [zones](crate::objects::register::zones).
 
 use rustc_hash::FxHashMap;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::CellOp;
 use crate::decide::hints::Decided;

@@ -2,8 +2,8 @@
 //! value.
 
 use rustc_hash::FxHashMap;
-use testimony_history::Value;
-use testimony_history::compact::NEVER;
+use testimony_core::Value;
+use testimony_core::compact::NEVER;
 
 use super::CellOp;
 use crate::objects::register::model::{CellInput as In, CellOutput as Out};

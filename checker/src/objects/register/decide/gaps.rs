@@ -19,7 +19,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::CellOp;
 use super::blocks::{Block, BlockRole, Blocks, Built, build};

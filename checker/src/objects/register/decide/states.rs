@@ -6,7 +6,7 @@
 //! may grow into that text, so it stays distinct too.
 
 use rustc_hash::FxHashSet;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::{CellOp, appends, mentioned};
 use crate::decide::stretch::MOST_STATES;

@@ -8,7 +8,7 @@
 
 use std::borrow::Cow;
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::{CellOp, adds};
 use crate::objects::register::model::{CellInput, CellOutput};

@@ -9,7 +9,7 @@
 //! The new history has the same orders as the old, and writes each value once.
 
 use rustc_hash::FxHashMap;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::CellOp;
 use crate::objects::register::model::{CellInput, CellOutput};

@@ -18,7 +18,7 @@
 //! Where texts are appended to, values grow out of others; then all are left as they are.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::{CellOp, appends};
 use crate::objects::register::model::{CellInput, CellOutput};

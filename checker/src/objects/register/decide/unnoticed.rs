@@ -18,7 +18,7 @@
 //! only where there is nothing: it is taken for "create if absent", and all such are alike. (Not so
 //! if an unknown compare-and-set may leave nothing: junk would be safe from it, another value not.)
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::{CellOp, appends, mentioned};
 use crate::objects::register::model::{CellInput, CellOutput, RegisterAbstraction};

@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Position, Value};
+use testimony_core::{Position, Value};
 
 use super::CellOp;
 use crate::decide::hints::close;

@@ -7,7 +7,7 @@
 //! operations are left out, which loses contradictions and invents none.
 
 use rustc_hash::FxHashMap;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::CellOp;
 use super::writers::UniqueObservations;

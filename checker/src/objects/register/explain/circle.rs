@@ -1,6 +1,6 @@
 //! Explains a cycle in the order of a cell's values, in sentences and as edges between operations.
 
-use testimony_history::{Answer, Call, Operation, Outcome};
+use testimony_core::{Answer, Call, Operation, Outcome};
 
 use super::effects::made;
 use super::{Before, CycleStep, Group, Precedence, edge};

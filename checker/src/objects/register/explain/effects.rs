@@ -1,6 +1,6 @@
 //! The values that operations write and read in a cell.
 
-use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
+use testimony_core::{Answer, Call, Function, Operation, Outcome, Value};
 
 use crate::spec::operations::answer;
 

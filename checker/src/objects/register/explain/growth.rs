@@ -3,13 +3,12 @@
 
 use std::sync::Arc;
 
-use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
+use testimony_core::{Answer, Call, Function, Operation, Outcome, Value};
 
 use crate::explain::words::Words;
 use crate::explain::words::values::first_difference;
 use crate::spec::explanation::{CycleEdge, Explanation, Why};
-use crate::spec::operations::answer;
-use crate::spec::operations::precedes;
+use crate::spec::operations::{answer, precedes};
 
 /// Explains an illegal history of appends and reads, if two of its operations contradict each
 /// other.
@@ -232,7 +231,7 @@ fn explain_pair(
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::Model;
+    use testimony_core::Model;
 
     use super::*;
     use crate::objects::tests::lines::{history, wording};

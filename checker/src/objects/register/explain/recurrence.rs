@@ -6,15 +6,14 @@
 //! operations that can have made it, no order explains it. Such contradictions are left where
 //! updates have an unknown outcome: each of these explains one wrong answer.
 
-use testimony_history::{Answer, Call, Operation, Value};
+use testimony_core::{Answer, Call, Operation, Value};
 
 use super::effects::{made, pair, seen};
 use crate::explain::scene::times;
 use crate::explain::words::{Words, short};
 use crate::sorting::sorted_once;
 use crate::spec::explanation::Explanation;
-use crate::spec::operations::answer;
-use crate::spec::operations::precedes;
+use crate::spec::operations::{answer, precedes};
 
 /// A sequence of non-overlapping operations that alternately show a value present and absent.
 struct Alternation<'a> {
@@ -156,7 +155,7 @@ mod tests {
     use prerequisites::history_seeds;
     use rand::{RngExt, SeedableRng};
     use rand_chacha::ChaCha8Rng;
-    use testimony_history::Model;
+    use testimony_core::Model;
 
     use super::*;
     use crate::objects::tests::lines::{history, wording};

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::collections::vec_deque::Iter;
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 /// A moment in the register's time. No two events have one moment.
 pub(crate) type RegisterMoment = u64;

@@ -1,7 +1,7 @@
 //! Represents a text by a polynomial hash, so that an append is a multiplication and an addition.
 
-use testimony_history::Value;
-use testimony_history::compact::{Action, Fate, ValueId};
+use testimony_core::Value;
+use testimony_core::compact::{Action, Fate, ValueId};
 
 use crate::objects::object::rows::KeyRows;
 use crate::search::lazy::Row;

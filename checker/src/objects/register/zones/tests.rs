@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rand::seq::SliceRandom;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::*;
 use crate::objects::register::model::{Cell, CellInput, CellOutput};

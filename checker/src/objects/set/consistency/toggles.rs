@@ -5,7 +5,7 @@
 //! may have been the stale one.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Outcome, Value};
+use testimony_core::{Outcome, Value};
 
 use super::{KeyedSetOp, says};
 use crate::consistency::staleness::Stale;

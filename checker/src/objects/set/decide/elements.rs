@@ -1,7 +1,7 @@
 //! Which operation of a set is about which element, and what it says of it.
 
 use rustc_hash::FxHashMap;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::SetOp;
 use crate::objects::set::model::{Set, SetInput, SetOutput};

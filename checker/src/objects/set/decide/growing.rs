@@ -11,7 +11,7 @@
 //! their points. There is an order exactly if no operation returns before its earliest point.
 //! O(n log n), and the length of all reads.
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::SetOp;
 use super::elements::{Elements, SetEffect, effect};

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Position, Value};
+use testimony_core::{Position, Value};
 
 use super::SetOp;
 use crate::decide::stretch::{MOST_STATES, Stretch};

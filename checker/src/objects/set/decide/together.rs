@@ -29,7 +29,7 @@ mod outlook;
 mod shelf;
 
 use rustc_hash::FxHashMap;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::SetOp;
 use super::elements::{Elements, SetEffect, effect};

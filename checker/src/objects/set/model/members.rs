@@ -4,7 +4,7 @@ use std::hash::{BuildHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use rustc_hash::FxBuildHasher;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use crate::spec::values::owned_bytes;
 

@@ -8,7 +8,7 @@
 //! removal, the right one last, unless one that was open came last. The rest goes on as before.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Function, Outcome, Position, Value};
+use testimony_core::{Function, Outcome, Position, Value};
 
 use crate::spec::operations::{Recorded, select, unanswered};
 use crate::spec::values::canonical;

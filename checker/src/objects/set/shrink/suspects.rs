@@ -3,7 +3,7 @@
 //! differ in such a way that neither can have been first.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Call, Function, Outcome, Position, Value};
+use testimony_core::{Call, Function, Outcome, Position, Value};
 
 use crate::spec::operations::Recorded;
 use crate::spec::partition::narrow;
@@ -380,7 +380,8 @@ mod tests {
 
     use rand::{Rng, RngExt, SeedableRng};
     use rand_chacha::ChaCha8Rng;
-    use testimony_history::{Answer, Model, Operation, ReadOptions, read};
+    use testimony_core::{Answer, Model, Operation};
+    use testimony_history::{ReadOptions, read};
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! Random histories with a chosen mix of operations, so that a certain algorithm has to judge them.
 
 use rand::{Rng, RngExt};
-use testimony_history::{History, Model, Outcome, RecordedHistory, Value};
+use testimony_core::{History, Model, Outcome, RecordedHistory, Value};
 
 use crate::simulated::schedule::CallChooser;
 use crate::simulated::{Fault, Schedule, simulate};

@@ -5,7 +5,7 @@
 //! reads agree, except in additions of unknown outcome that may have taken effect among them.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{CompactHistory, Position, Value};
+use testimony_core::{CompactHistory, Position, Value};
 
 use super::KeyHistory;
 use crate::promises::one_pass::census::{DIVERGED, EXCUSED, LOST, NEVER_SENT};

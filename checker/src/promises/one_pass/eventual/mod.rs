@@ -4,8 +4,8 @@ mod counters;
 mod registers;
 mod sets;
 
-use testimony_history::compact::{Action, Fate};
-use testimony_history::{CompactHistory, Contents, Promise};
+use testimony_core::compact::{Action, Fate};
+use testimony_core::{CompactHistory, Contents, Promise};
 
 use super::census::{ACKNOWLEDGED, DIVERGED, EXCUSED, LOST, NEVER_SENT, Spread};
 use super::final_reads::FinalStretch;

@@ -5,8 +5,8 @@
 //! unknown outcome excuses a disagreement, since it may have taken effect between the reads.
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::{Action, Fate, ValueId};
-use testimony_history::{CompactHistory, Value};
+use testimony_core::compact::{Action, Fate, ValueId};
+use testimony_core::{CompactHistory, Value};
 
 use super::KeyHistory;
 use crate::explain::words::values::short;

@@ -6,8 +6,8 @@
 //! showed it before.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::compact::{Action, Fate, Row, ValueId};
-use testimony_history::{CompactHistory, Position, Promise, Value};
+use testimony_core::compact::{Action, Fate, Row, ValueId};
+use testimony_core::{CompactHistory, Position, Promise, Value};
 
 use super::{KeyHistory, NEVER_READ};
 use crate::explain::words::values::short;

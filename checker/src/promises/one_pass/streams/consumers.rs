@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::{Action, Fate};
+use testimony_core::compact::{Action, Fate};
 
 use super::contents::{Address, Shown, StreamContents};
 use super::moves::ConsumerMoves;

@@ -5,8 +5,8 @@ use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::{Action, Fate, ValueId};
-use testimony_history::{CompactHistory, Function, Value};
+use testimony_core::compact::{Action, Fate, ValueId};
+use testimony_core::{CompactHistory, Function, Value};
 
 use super::polls::{batches, message, name};
 use super::{ABORTED, CONFLICTING, DUPLICATED, StreamRule};

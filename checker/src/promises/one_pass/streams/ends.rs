@@ -1,7 +1,7 @@
 //! The final contents of the streams: lost messages and commits.
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::{Action, Fate, ValueId};
+use testimony_core::compact::{Action, Fate, ValueId};
 
 use super::consumers::PollProgress;
 use super::contents::{Address, Shown, StreamContents};

@@ -4,7 +4,7 @@
 //! explains one jump between two polls, in each stream that it is about.
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::Fate;
+use testimony_core::compact::Fate;
 
 /// One consumer's polls and assigns that may have moved its cursor, in one stream or in all.
 #[derive(Clone, Copy, Default)]

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use testimony_history::{CompactHistory, Value};
+use testimony_core::{CompactHistory, Value};
 
 use crate::promises::one_pass::inspection::{answer, key};
 use crate::spec::values::items;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::{Action, Fate};
-use testimony_history::{CompactHistory, Value};
+use testimony_core::compact::{Action, Fate};
+use testimony_core::{CompactHistory, Value};
 
 use super::evidence::{deed, excerpt};
 use super::progress::RevisionProgress;

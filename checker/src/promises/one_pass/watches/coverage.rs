@@ -4,7 +4,7 @@ use std::collections::BinaryHeap;
 use std::ops::Range;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::CompactHistory;
+use testimony_core::CompactHistory;
 
 use super::changes::Revised;
 use super::evidence::{deed, excerpt};

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::compact::Action;
-use testimony_history::{CompactHistory, Function, Value};
+use testimony_core::compact::Action;
+use testimony_core::{CompactHistory, Function, Value};
 
 use super::shapes::{
     KeyChange, KeyRange, Notice, Placing, answer_of, changes_of, listed, named, placing,

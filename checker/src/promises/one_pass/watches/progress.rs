@@ -2,8 +2,8 @@
 //! outdated one.
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::{Action, Fate};
-use testimony_history::{CompactHistory, Value};
+use testimony_core::compact::{Action, Fate};
+use testimony_core::{CompactHistory, Value};
 
 use super::evidence::{deed, excerpt};
 use super::shapes::{Placing, answer_of, is_reader, listed, placing, read_revision};

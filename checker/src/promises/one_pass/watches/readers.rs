@@ -1,6 +1,6 @@
 //! Follows each watch and each read through its answer.
 
-use testimony_history::compact::Action;
+use testimony_core::compact::Action;
 
 use super::changes::StoreChanges;
 use super::coverage::WatchSpan;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use testimony_history::compact::{Action, Fate, Row, ValueId};
-use testimony_history::{CompactHistory, Value};
+use testimony_core::compact::{Action, Fate, Row, ValueId};
+use testimony_core::{CompactHistory, Value};
 
 use crate::explain::words::values::short;
 use crate::promises::one_pass::inspection::{operations, row};

@@ -10,8 +10,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::Value;
-use testimony_history::compact::Action;
+use testimony_core::Value;
+use testimony_core::compact::Action;
 
 use super::changes::{OpenUpdate, Revised};
 use super::evidence::{AccusedKey, deed, excerpt};

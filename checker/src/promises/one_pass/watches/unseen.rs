@@ -8,8 +8,8 @@ use std::cell::OnceCell;
 use std::ops::RangeInclusive;
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::Action;
-use testimony_history::{CompactHistory, Value};
+use testimony_core::compact::Action;
+use testimony_core::{CompactHistory, Value};
 
 use super::changes::{OpenUpdate, Revised, StoreChanges};
 use super::coverage::{WatchIndex, WatchSpan, spanning};

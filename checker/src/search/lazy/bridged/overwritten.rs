@@ -7,7 +7,7 @@
 //! value.
 
 use rustc_hash::FxHashMap;
-use testimony_history::Position;
+use testimony_core::Position;
 
 use crate::search::lazy::Row;
 use crate::search::lazy::arithmetic::{Arithmetic, Formula};

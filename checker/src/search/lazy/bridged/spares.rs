@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::NEVER;
+use testimony_core::compact::NEVER;
 
 use crate::search::lazy::Row;
 use crate::search::lazy::arithmetic::Formula;

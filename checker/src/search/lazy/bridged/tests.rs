@@ -3,7 +3,7 @@
 use prerequisites::history_seeds;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_history::compact::NEVER;
+use testimony_core::compact::NEVER;
 
 use super::*;
 use crate::spec::budget::Budget;

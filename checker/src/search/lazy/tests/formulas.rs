@@ -4,7 +4,7 @@ use prerequisites::history_seeds;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_history::{
+use testimony_core::{
     Answer as RecordedAnswer, Call, CompactHistory, Function, History, Model as Kind, Operation,
     Origin, Outcome, RecordedHistory, Value,
 };

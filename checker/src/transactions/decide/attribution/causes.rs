@@ -4,9 +4,9 @@
 //! An open read found nothing, and several versions could be the cause, such as two deletes of its
 //! key.
 
-use testimony_history::compact::absences::Absence;
-use testimony_history::compact::transactions::NONE;
-use testimony_history::{Level, Precedence, Rule, Transactions};
+use testimony_core::compact::absences::Absence;
+use testimony_core::compact::transactions::NONE;
+use testimony_core::{Level, Precedence, Rule, Transactions};
 
 /// Finds the versions that can explain each read that found nothing, at one isolation level.
 pub(crate) struct Causes<'a> {

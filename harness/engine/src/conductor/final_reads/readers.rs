@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use testimony_history::{Ending, Function, Value};
+use testimony_core::{Ending, Function, Value};
 
 use super::FinalReads;
 use crate::cluster::node::NodeName;

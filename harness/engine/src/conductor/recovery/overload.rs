@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use testimony_history::Ending;
+use testimony_core::Ending;
 
 use crate::plan::RunSpec;
 
@@ -81,7 +81,7 @@ impl Overload {
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::Answer;
+    use testimony_core::Answer;
 
     use super::*;
 

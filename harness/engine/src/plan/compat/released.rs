@@ -1,7 +1,7 @@
 //! Accessors, kept for compatibility, for the data that a plan stores among its `settings`. New
 //! code uses [`RunSpec`].
 
-use testimony_history::{Header, Level, Promise, Property};
+use testimony_core::{Header, Level, Promise, Property};
 
 use super::{SYSTEM, description, property, put_description, table};
 use crate::plan::Plan;

@@ -9,7 +9,7 @@ fn target() -> TargetInfo {
     TargetInfo {
         name: "store".into(),
         labs: vec!["sim".into()],
-        models: vec![testimony_history::Model::Kv],
+        models: vec![testimony_core::Model::Kv],
         faults: FaultKind::of_crashes().collect(),
         ..TargetInfo::default()
     }

@@ -1,6 +1,6 @@
 //! Says which of the keys for real servers a plan's lab, system and workload can obey.
 
-use testimony_history::Model;
+use testimony_core::Model;
 
 use super::RunSpec;
 use crate::labs::{Capability, NodeSource};

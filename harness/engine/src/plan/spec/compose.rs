@@ -155,7 +155,7 @@ fn one_or_more<'de, D: Deserializer<'de>, T: DeserializeOwned>(
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::Model;
+    use testimony_core::Model;
 
     use crate::{Draft, LabKind, Plan, RunSpec, TargetInfo};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use testimony_history::Function;
+use testimony_core::Function;
 
 use super::RunSpec;
 use crate::fault::{Fault, FaultKind, PlannedInjection};

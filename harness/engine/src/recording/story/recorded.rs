@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use testimony_history::{Answer, Call, Ending, Event, Kind, Process};
+use testimony_core::{Answer, Call, Ending, Event, Kind, Process};
 
 use super::{Happening, Moment, call_in_words, ending_in_words};
 use crate::cluster::node::{NodeName, ProcessId};

@@ -1,7 +1,7 @@
 //! Counts transactions by shape. A database that aborts every multi-key update still answers reads
 //! and single statements, and that history keeps every level.
 
-use testimony_history::{Function, Micro, Value};
+use testimony_core::{Function, Micro, Value};
 
 use super::{RunSummary, Shortcoming};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use testimony_history::{Event, InjectionState, Kind, Process, Value};
+use testimony_core::{Event, InjectionState, Kind, Process, Value};
 
 use super::RunSummary;
 use crate::plan::Plan;

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use testimony_history::Model;
+use testimony_core::Model;
 
 use super::{Recovery, RunSummary, Trouble, commits};
 use crate::plan::{Plan, RunSpec, Script};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use testimony_history::Model;
+use testimony_core::Model;
 
 use crate::scenario::access::{ClientProgram, command};
 use crate::units::pattern::LinePattern;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use testimony_history::{Ending, Reply, Value};
+use testimony_core::{Ending, Reply, Value};
 
 use super::Secrets;
 
@@ -60,7 +60,7 @@ fn with_texts(value: &Value, change: &dyn Fn(&Arc<str>) -> Arc<str>) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use testimony_history::Answer;
+    use testimony_core::Answer;
 
     use super::*;
 

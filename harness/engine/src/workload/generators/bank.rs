@@ -1,6 +1,6 @@
 //! Draws the transactions of `bank`: transfers between accounts, and reads of all balances.
 
-use testimony_history::{Call, Function, Header, Transfer, Value};
+use testimony_core::{Call, Function, Header, Transfer, Value};
 
 use super::transactions::{key_name, keyless};
 use crate::chance::Chance;

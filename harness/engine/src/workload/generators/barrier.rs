@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use testimony_history::{Answer, Call, Ending, Function, Value};
+use testimony_core::{Answer, Call, Ending, Function, Value};
 
 use crate::cluster::node::ProcessId;
 use crate::units::nanos::Nanos;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use testimony_history::{Answer, Call, Ending, Function, Value};
+use testimony_core::{Answer, Call, Ending, Function, Value};
 
 use super::live_keys::LiveKeys;
 use crate::chance::Chance;

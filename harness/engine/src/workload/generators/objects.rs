@@ -17,14 +17,14 @@ pub(in crate::workload) mod locks;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use testimony_history::{Answer, Call, Ending, Function, Value};
+use key::{Key, KeyKind};
+use testimony_core::{Answer, Call, Ending, Function, Value};
 
 use crate::chance::Chance;
 use crate::cluster::node::ProcessId;
 use crate::units::nanos::Nanos;
 use crate::workload::generator::{Generator, count_past, keyed, note_key};
 use crate::workload::params::WorkloadParams;
-use key::{Key, KeyKind};
 
 /// How long a key is spared from updates at most while it is read back.
 const HOLD: Duration = Duration::from_millis(300);

@@ -1,7 +1,7 @@
 //! Draws the operations on one object that lives for the whole run: a set or a counter that only
 //! has to converge, a source of ids, or an echo service.
 
-use testimony_history::{Call, Function, Value};
+use testimony_core::{Call, Function, Value};
 
 use crate::chance::Chance;
 use crate::cluster::node::ProcessId;

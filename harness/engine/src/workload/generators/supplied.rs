@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use testimony_history::{Answer, Call, Ending, Value};
+use testimony_core::{Answer, Call, Ending, Value};
 
 use super::live_keys::LiveKeys;
 use crate::chance::Chance;

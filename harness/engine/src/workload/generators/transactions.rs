@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use testimony_history::{Call, Ending, Function, Micro, Value, Verb};
+use testimony_core::{Call, Ending, Function, Micro, Value, Verb};
 
 use crate::chance::Chance;
 use crate::cluster::node::ProcessId;

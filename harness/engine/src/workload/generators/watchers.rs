@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use testimony_history::{Answer, Call, Ending, Function, Value};
+use testimony_core::{Answer, Call, Ending, Function, Value};
 
 use crate::chance::Chance;
 use crate::cluster::node::ProcessId;

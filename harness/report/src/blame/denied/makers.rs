@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use testimony_history::compact::{Action, Fate, Row, ValueId};
-use testimony_history::{
+use testimony_core::compact::{Action, Fate, Row, ValueId};
+use testimony_core::{
     Answer, Call, CompactHistory, Contents, Function, Model, Operation, Outcome, Value,
 };
 

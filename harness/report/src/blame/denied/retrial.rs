@@ -4,7 +4,7 @@
 //! tells whether the failed one is needed.
 
 use testimony_checker::{Budget, Counterexample, decide_recorded};
-use testimony_history::{
+use testimony_core::{
     Answer, Call, CompactHistory, History, Operation, Outcome, RecordedHistory, Value,
 };
 

@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use testimony_history::{Event, Function, Kind, Process};
+use testimony_core::{Event, Function, Kind, Process};
 
 /// How an operation ended, as a drawing tells them apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]

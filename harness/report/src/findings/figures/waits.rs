@@ -1,8 +1,8 @@
 //! Measures how long the clients of a run waited for the next completion.
 
 use serde::Serialize;
+use testimony_core::{Call, Event, Function, Kind, Process};
 use testimony_engine::workload::steps::only_reads;
-use testimony_history::{Call, Event, Function, Kind, Process};
 
 use crate::words::phrase::{self, Instants};
 

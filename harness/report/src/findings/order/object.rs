@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use testimony_history::compact::Action;
-use testimony_history::{Answer, Call, Contents, Function, Model, Operation, Outcome, Value};
+use testimony_core::compact::Action;
+use testimony_core::{Answer, Call, Contents, Function, Model, Operation, Outcome, Value};
 
 use crate::words::phrase;
 

@@ -1,6 +1,6 @@
 //! Support for `replay --stop-at`: the numbered operations of a counterexample, and the command.
 
-use testimony_history::{Function, Outcome};
+use testimony_core::{Function, Outcome};
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::report::Report;

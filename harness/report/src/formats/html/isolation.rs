@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use testimony_checker::transactions::{Assessment, Contradiction, Standing};
 use testimony_checker::{Judgement, Verdict};
-use testimony_history::{Level, Precedence, Recording};
+use testimony_core::{Level, Precedence, Recording};
 
 use crate::evidence::contradiction_lines;
 use crate::findings::property::{in_a_word, level_rows, names};

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde_json::{Map, Value as Json, json};
 use testimony_checker::transactions::{Assessment, Contradiction, Dependency};
-use testimony_history::{Level, Outcome};
+use testimony_core::{Level, Outcome};
 
 use crate::findings::property::names;
 use crate::words::phrase;

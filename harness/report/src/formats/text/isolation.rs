@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use testimony_checker::transactions::Assessment;
 use testimony_checker::{Judgement, Verdict, Witness};
-use testimony_history::{Level, Recording, Rule, Transactions};
+use testimony_core::{Level, Recording, Rule, Transactions};
 
 use crate::findings::property::{level_rows, names};
 use crate::formats::text::Layout;

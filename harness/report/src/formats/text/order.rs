@@ -1,6 +1,6 @@
 //! The order that explains a linearizable history, on a terminal.
 
-use testimony_history::Event;
+use testimony_core::Event;
 
 use crate::findings::order::Order;
 use crate::formats::text::Layout;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use testimony_checker::{ConfirmedBy, Counterexample, Judgement};
-use testimony_history::{Function, Model};
+use testimony_core::{Function, Model};
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::report::{Report, Timings};

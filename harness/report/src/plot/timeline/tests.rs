@@ -1,7 +1,7 @@
 //! The drawing keeps the order that its caption claims.
 
 use proptest::collection::vec;
-use testimony_history::{Answer, Call, Function, Operation, Origin, Outcome};
+use testimony_core::{Answer, Call, Function, Operation, Origin, Outcome};
 
 use super::timeline;
 use crate::plot::canvas::sheet::Sheet;

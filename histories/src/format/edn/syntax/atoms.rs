@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
+use testimony_core::Value;
+
 use super::{Form, FormKind};
 use crate::reading::date;
-use crate::value::Value;
 
 /// A number: `12`, `-1.5E-3`, `12N`, `1.5M`, `1/3`, `0xff`.
 pub(super) fn number(token: &str) -> Option<FormKind<'static>> {

@@ -1,15 +1,13 @@
 //! Completions that do not repeat their call: they name only its id, or only its client.
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::place::excerpt;
+use testimony_core::{Function, ReadError, ReadProblem, Value};
 
 use super::{EventWord, invokes};
-use crate::events::place::excerpt;
 use crate::format::records::record::Record;
-use crate::models::function::Function;
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
 use crate::reading::outcomes::word_of;
-use crate::value::Value;
 
 /// The id by which a completion refers to its call, with the client if completions name it.
 #[derive(Clone, PartialEq, Eq, Hash)]

@@ -7,12 +7,9 @@ use std::borrow::Cow;
 use std::io;
 
 use rustc_hash::FxHashMap;
+use testimony_core::{Event, Function, Kind, Process, Recording, Value};
 
-use crate::events::event::{Event, Kind, Process};
-use crate::events::recording::Recording;
 use crate::format::records::table::is_plain;
-use crate::models::function::Function;
-use crate::value::Value;
 
 /// The names of the columns.
 pub(crate) const COLUMNS: &str = "index,process,f,key,value,old,new,answer,actual,outcome,call_time_ns,\

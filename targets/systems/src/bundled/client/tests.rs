@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::Value as Json;
+use testimony_core::{Answer, Call, Ending, Function, Model, Reach, Reply, Value};
 use testimony_engine::{ClientOptions, ProcessId};
-use testimony_history::{Answer, Call, Ending, Function, Model, Reach, Reply, Value};
 use tokio::io::BufStream;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::time::Instant;

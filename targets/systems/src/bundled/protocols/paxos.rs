@@ -6,12 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use testimony_consensus::bug::Bug;
+use testimony_core::Model;
 use testimony_engine::FaultKind::{
     Bridge, Flapping, Halves, IsolateLeader, KillAll, KillLeader, KillVoter, Membership, OneWay,
     PauseLeader, SlowLinks, SnapshotNow, TransferLeader,
 };
 use testimony_engine::{FaultKind, RunProfile, SpanRange, TargetInfo, WorkloadDraft, WorkloadKind};
-use testimony_history::Model;
 
 use super::planted::{self, faults};
 use crate::bundled::{settings, with_elections};

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use testimony_consensus::bug::Bug;
+use testimony_core::Model;
 use testimony_engine::FaultKind::{
     Bridge, DropConnections, Flapping, Halves, IsolateLeader, KillAll, KillLeader, KillMinority,
     KillOne, KillVoter, Membership, OneWay, PauseLeader, RollingRestart, SlowLinks, SnapshotNow,
@@ -14,7 +15,6 @@ use testimony_engine::FaultKind::{
 use testimony_engine::{
     FaultKind, Mix, RunProfile, SpanRange, TargetInfo, WorkloadDraft, WorkloadKind,
 };
-use testimony_history::Model;
 
 use super::planted::{self, faults};
 use crate::bundled::settings;

@@ -6,12 +6,12 @@
 use std::collections::BTreeSet;
 
 use testimony_consensus::bug::Bug;
+use testimony_core::Model;
 use testimony_engine::FaultKind::{
     ClockSkew, DiskFailure, IsolateLeader, KillAll, KillLeader, KillMinority, KillOne, KillSite,
     Membership, PauseLeader, PauseOne, RollingRestart, SlowDisk, SnapshotNow, TransferLeader,
 };
 use testimony_engine::{FaultKind, NemesisDraft, RunProfile, SpanRange, TargetInfo};
-use testimony_history::Model;
 
 use super::planted;
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use testimony_core::{Call, Function, Micro, Model, Value, Verb};
 use testimony_engine::{Plan, ProcessId, WorkloadKind};
-use testimony_history::{Call, Function, Micro, Model, Value, Verb};
 use tokio::sync::oneshot::Receiver;
 use tokio::time::{Instant, sleep, timeout};
 

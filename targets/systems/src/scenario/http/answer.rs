@@ -1,10 +1,10 @@
 //! Turns the HTTP answers of the user's system into answers of a history. Pure.
 
 use serde_json::{Value as Json, json};
+use testimony_core::{Answer, Call, Function, Model, Value};
 use testimony_engine::WorkloadKind;
 use testimony_engine::json::parse;
 use testimony_engine::scenario::{Heard, Meaning, Operation, Place};
-use testimony_history::{Answer, Call, Function, Model, Value};
 
 use crate::scenario::question::{self, value};
 

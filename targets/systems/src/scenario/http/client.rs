@@ -4,10 +4,10 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use reqwest::header::{CONTENT_TYPE, LOCATION};
+use testimony_core::{Call, Ending, Reply, Value};
 use testimony_engine::scenario::{Description, Heard, Meaning, RAW_ANSWER};
 use testimony_engine::workload::steps::only_reads;
 use testimony_engine::{BoxFuture, Client, ClientOptions, NodeName, ProcessId, WorkloadKind};
-use testimony_history::{Call, Ending, Reply, Value};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::answer;

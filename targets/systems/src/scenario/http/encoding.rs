@@ -3,8 +3,8 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value as Json;
+use testimony_core::Value;
 use testimony_engine::scenario::{Description, Heard, Operation, Place};
-use testimony_history::Value;
 
 use crate::scenario::question::{Question, plain};
 
@@ -63,8 +63,8 @@ pub(super) fn decoded(mut heard: Heard, operation: &Operation, system: &Descript
 
 #[cfg(test)]
 mod tests {
+    use testimony_core::{Call, Function};
     use testimony_engine::{Draft, ProcessId};
-    use testimony_history::{Call, Function};
 
     use super::*;
 

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use serde_json::Value as Json;
+use testimony_core::{Call, Function, Model, Value};
 use testimony_engine::finding::ReplicaState;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::scenario::{DigestLookup, Heard, Meaning, Operation, Place};
-use testimony_history::{Call, Function, Model, Value};
 use tokio::time::timeout;
 
 use super::client::OwnClient;

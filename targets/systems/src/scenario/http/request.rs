@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
+use testimony_core::Value;
 use testimony_engine::json::{from_value, to_value};
 use testimony_engine::scenario::secrets::percent_encoded;
 use testimony_engine::scenario::{Operation, Requests, VARIABLE};
-use testimony_history::Value;
 
 use crate::scenario::question::{Question, plain};
 
@@ -93,8 +93,8 @@ pub(super) fn variable(text: &str) -> Value {
 
 #[cfg(test)]
 mod tests {
+    use testimony_core::{Call, Function};
     use testimony_engine::{Draft, ProcessId};
-    use testimony_history::{Call, Function};
 
     use super::*;
 

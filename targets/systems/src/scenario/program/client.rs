@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use testimony_core::{Call, Reply};
 use testimony_engine::{BoxFuture, Client, NodeName, ProcessId};
-use testimony_history::{Call, Reply};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 

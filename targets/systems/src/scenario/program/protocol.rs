@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value as Json, json};
+use testimony_core::{Answer, Call, Function};
 use testimony_engine::json::{from_value, parse};
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{NodeStatus, ProcessId, Role, RunSpec, WorkloadKind};
-use testimony_history::{Answer, Call, Function};
 
 use crate::scenario::address::Address;
 use crate::scenario::question::{self, Question, excerpt};
@@ -176,8 +176,8 @@ fn status(told: &Json) -> Result<NodeStatus, &'static str> {
 
 #[cfg(test)]
 mod tests {
+    use testimony_core::Value;
     use testimony_engine::WorkloadKind::{Counter, Kv, Lock, Log, Register, Set};
-    use testimony_history::Value;
 
     use super::*;
 

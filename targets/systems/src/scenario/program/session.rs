@@ -5,12 +5,12 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use serde_json::Value as Json;
+use testimony_core::Call;
 use testimony_engine::finding::ReplicaState;
 use testimony_engine::finding::own::is_banner;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::target::host::{Conversation, Host};
 use testimony_engine::{NodeName, NodeStatus, ProcessId, RunSpec, WorkloadKind, span};
-use testimony_history::Call;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -7,7 +7,7 @@
 use std::ops::Range;
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Function, Position, Value};
+use testimony_core::{Function, Position, Value};
 
 use crate::objects::log::shrink::folding::{is_append, offset, whole};
 use crate::spec::operations::{Recorded, answer};

@@ -2,7 +2,7 @@
 
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_history::{Model as Kind, RecordedHistory};
+use testimony_core::{Model as Kind, RecordedHistory};
 
 use super::*;
 use crate::objects::tests::excerpts::ExcerptTally;

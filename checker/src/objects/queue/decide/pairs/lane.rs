@@ -1,7 +1,7 @@
 //! The enqueues and the dequeues of a queue, each in the order of their calls.
 
 use rustc_hash::FxHashMap;
-use testimony_history::Value;
+use testimony_core::Value;
 
 use crate::decide::timeline::{NEVER, Timeline};
 use crate::objects::queue::decide::QueueOp;

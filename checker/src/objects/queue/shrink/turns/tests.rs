@@ -2,7 +2,7 @@
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_history::Model as Kind;
+use testimony_core::Model as Kind;
 
 use super::*;
 use crate::objects::tests::excerpts::ExcerptTally;

@@ -3,7 +3,7 @@
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_history::{Answer, Call, Function, History, Model, RecordedHistory, Value};
+use testimony_core::{Answer, Call, Function, History, Model, RecordedHistory, Value};
 
 use super::*;
 use crate::spec::verdict::{PartitionWitness, Witness};

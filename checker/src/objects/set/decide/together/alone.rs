@@ -1,6 +1,6 @@
 //! Searches each element of a set alone, with every whole read as a `contains` of that element.
 
-use testimony_history::Value;
+use testimony_core::Value;
 
 use super::{NONE, Reads, WholeRead};
 use crate::decide::timeline::{NEVER, Timeline};

@@ -1,6 +1,6 @@
 //! Tracks one key in use: what was lately seen in it, and whether its updates were read.
 
-use testimony_history::{Answer, Call, Ending, Function, Value};
+use testimony_core::{Answer, Call, Ending, Function, Value};
 
 use crate::chance::Chance;
 use crate::units::nanos::Nanos;

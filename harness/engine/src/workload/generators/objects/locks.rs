@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use testimony_history::{Call, Ending, Function, Value};
+use testimony_core::{Call, Ending, Function, Value};
 
 use super::Objects;
 use super::key::KeyKind;

@@ -1,0 +1,454 @@
+//! JSON, read from one line in a single pass and without looking back.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use crate::events::place::excerpt;
+use crate::json::entries::Entries;
+use crate::json::strings::Strings;
+use crate::read_error::{ReadError, ReadProblem};
+use crate::value::{DEPTH_MAX, Value};
+
+/// A problem in a line, and its byte offset.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct LineError {
+    pub at: usize,
+    pub problem: ReadProblem,
+}
+
+#[doc(hidden)]
+pub type Parsed<T> = Result<T, LineError>;
+
+/// The text of one line, read up to `at`.
+#[doc(hidden)]
+pub struct JsonSyntax<'a, 's> {
+    text: &'a str,
+    pub at: usize,
+    depth: usize,
+    strings: &'s mut Strings,
+}
+
+impl<'a, 's> JsonSyntax<'a, 's> {
+    pub fn new(text: &'a str, strings: &'s mut Strings) -> Self {
+        JsonSyntax {
+            text,
+            at: 0,
+            depth: 0,
+            strings,
+        }
+    }
+
+    /// Reads an object: calls `field` with each key, just before its value.
+    pub fn object(
+        &mut self,
+        mut field: impl FnMut(&mut Self, usize, &str) -> Parsed<()>,
+    ) -> Parsed<()> {
+        self.members(|syntax| {
+            let at = syntax.at;
+            let key = syntax.key()?;
+            field(syntax, at, &key)
+        })
+    }
+
+    /// Reads a key, and stops just before its value.
+    pub fn key(&mut self) -> Parsed<Cow<'a, str>> {
+        let key = self.string("a key")?;
+        self.expect(b':', "a colon")?;
+        self.at_next();
+        Ok(key)
+    }
+
+    /// Skips the next key and its colon if it is `key`, which must need no escape. Returns whether
+    /// it was.
+    #[inline]
+    pub fn has_key(&mut self, key: &str) -> bool {
+        let rest = self.text.as_bytes()[self.at..].strip_prefix(b"\"");
+        let rest = rest.and_then(|rest| rest.strip_prefix(key.as_bytes()));
+        let has_key = rest.is_some_and(|rest| rest.starts_with(b"\":"));
+        if has_key {
+            self.at += key.len() + 3;
+            self.at_next();
+        }
+        has_key
+    }
+
+    /// Reads an object: calls `member` at the start of each key.
+    #[inline]
+    pub fn members(&mut self, mut member: impl FnMut(&mut Self) -> Parsed<()>) -> Parsed<()> {
+        self.enter()?;
+        if self.next() == Some(b'}') {
+            return self.leave();
+        }
+        loop {
+            self.at_next();
+            member(self)?;
+            match self.next() {
+                Some(b',') => self.at += 1,
+                Some(b'}') => return self.leave(),
+                _ => return Err(self.unexpected("an object", "a comma or }")),
+            }
+        }
+    }
+
+    /// Reads any value.
+    pub fn value(&mut self) -> Parsed<Value> {
+        match self.next() {
+            Some(b'"') => Ok(Value::Str(Arc::from(self.string("a value")?))),
+            Some(b'1'..=b'9') if let Some(number) = self.short_number() => Ok(number),
+            Some(b'-' | b'0'..=b'9') => self.number(),
+            Some(b'[') => self.list(),
+            Some(b'{') => self.map(),
+            Some(b't') => self.word("true", Value::Bool(true)),
+            Some(b'f') => self.word("false", Value::Bool(false)),
+            Some(b'n') => self.word("null", Value::Null),
+            _ => Err(self.unexpected("a value", "a value")),
+        }
+    }
+
+    /// Reads a value of which the same text is likely to recur.
+    #[inline]
+    pub fn recurring(&mut self) -> Parsed<Value> {
+        match self.next() {
+            Some(b'"') => {}
+            Some(b'1'..=b'9') if let Some(number) = self.short_number() => return Ok(number),
+            _ => return self.value(),
+        }
+        let text = self.string("a value")?;
+        Ok(Value::Str(self.strings.shared(&text)))
+    }
+
+    /// The shared copy of a text.
+    pub fn shared(&mut self, text: &str) -> Arc<str> {
+        self.strings.shared(text)
+    }
+
+    /// Nothing but white space may follow.
+    pub fn end(&mut self) -> Parsed<()> {
+        match self.next() {
+            None => Ok(()),
+            Some(_) => Err(self.error(ReadProblem::Trailing)),
+        }
+    }
+
+    pub fn error(&self, problem: ReadProblem) -> LineError {
+        LineError {
+            at: self.at,
+            problem,
+        }
+    }
+
+    /// Reads a string of an object; `what` names it where it is missing.
+    #[inline(always)]
+    pub fn string(&mut self, what: &'static str) -> Parsed<Cow<'a, str>> {
+        self.expect(b'"', what)?;
+        let start = self.at;
+        let length = self.plain_length();
+        self.at += length;
+        let plain = &self.text[start..self.at];
+        match self.peek() {
+            Some(b'"') => {
+                self.at += 1;
+                Ok(Cow::Borrowed(plain))
+            }
+            _ => self.escaped(plain.to_owned()).map(Cow::Owned),
+        }
+    }
+
+    /// The number of bytes up to a quote, a backslash or a control character.
+    fn plain_length(&self) -> usize {
+        let rest = &self.text.as_bytes()[self.at..];
+        let special = rest
+            .iter()
+            .position(|byte| matches!(byte, b'"' | b'\\' | ..0x20));
+        special.unwrap_or(rest.len())
+    }
+
+    /// The rest of a string, from its first escape on.
+    #[inline(never)]
+    fn escaped(&mut self, mut text: String) -> Parsed<String> {
+        loop {
+            match self.peek() {
+                Some(b'"') => {
+                    self.at += 1;
+                    return Ok(text);
+                }
+                Some(b'\\') => text.push(self.escape()?),
+                _ => return Err(self.unexpected("a string", "no control character in a string")),
+            }
+            let length = self.plain_length();
+            text.push_str(&self.text[self.at..self.at + length]);
+            self.at += length;
+        }
+    }
+
+    fn escape(&mut self) -> Parsed<char> {
+        let start = self.at;
+        self.at += 1;
+        let plain = match self.peek() {
+            Some(b'n') => '\n',
+            Some(b't') => '\t',
+            Some(b'r') => '\r',
+            Some(b'b') => '\u{8}',
+            Some(b'f') => '\u{c}',
+            Some(byte @ (b'"' | b'\\' | b'/')) => char::from(byte),
+            Some(b'u') => return self.unicode(start),
+            _ => return Err(self.unexpected("an escape", "an escape: one of \"\\/bfnrtu")),
+        };
+        self.at += 1;
+        Ok(plain)
+    }
+
+    /// `\uXXXX`, or two of them that make one character.
+    fn unicode(&mut self, start: usize) -> Parsed<char> {
+        let first = self.unit()?;
+        if let Some(plain) = char::from_u32(first) {
+            return Ok(plain);
+        }
+        let lone = LineError {
+            at: start,
+            problem: ReadProblem::Expected {
+                expected: "a pair of surrogates",
+                found: "half of one".into(),
+            },
+        };
+        if !(0xd800..0xdc00).contains(&first) {
+            return Err(lone);
+        }
+        for expected in [b'\\', b'u'] {
+            match self.peek() {
+                None => return Err(self.unexpected("an escape", "an escape")),
+                Some(byte) if byte == expected => self.at += 1,
+                Some(_) => return Err(lone),
+            }
+        }
+        self.at -= 1;
+        let second = self.unit()?;
+        if !(0xdc00..0xe000).contains(&second) {
+            return Err(lone);
+        }
+        let code = 0x1_0000 + ((first - 0xd800) << 10) + (second - 0xdc00);
+        char::from_u32(code).ok_or(lone)
+    }
+
+    /// The four hexadecimal digits after a `u`.
+    fn unit(&mut self) -> Parsed<u32> {
+        self.at += 1;
+        let mut unit = 0;
+        for _ in 0..4 {
+            let digit = self.peek().and_then(|byte| char::from(byte).to_digit(16));
+            let Some(digit) = digit else {
+                return Err(self.unexpected("an escape", "a hexadecimal digit"));
+            };
+            unit = unit * 16 + digit;
+            self.at += 1;
+        }
+        Ok(unit)
+    }
+
+    /// A whole number from 1 on with at most 18 digits, as nearly all are.
+    #[inline]
+    fn short_number(&mut self) -> Option<Value> {
+        let rest = &self.text.as_bytes()[self.at..];
+        let mut number = 0_i64;
+        let mut digits = 0;
+        while let Some(digit @ b'0'..=b'9') = rest.get(digits) {
+            number = number
+                .wrapping_mul(10)
+                .wrapping_add(i64::from(digit - b'0'));
+            digits += 1;
+        }
+        let is_whole = !matches!(rest.get(digits), Some(b'.' | b'e' | b'E'));
+        if !is_whole || digits > 18 {
+            return None;
+        }
+        self.at += digits;
+        Some(Value::Int(number))
+    }
+
+    fn number(&mut self) -> Parsed<Value> {
+        let start = self.at;
+        let negative = self.peek() == Some(b'-');
+        self.at += usize::from(negative);
+        let digits = self.at;
+        self.digits()?;
+        if self.text.as_bytes()[digits] == b'0' && self.at > digits + 1 {
+            self.at = digits + 1;
+            return Err(self.unexpected("a number", "no digit after a leading 0"));
+        }
+        if !matches!(self.peek(), Some(b'.' | b'e' | b'E')) {
+            return Ok(whole(&self.text[start..self.at]));
+        }
+        if self.peek() == Some(b'.') {
+            self.at += 1;
+            self.digits()?;
+        }
+        if matches!(self.peek(), Some(b'e' | b'E')) {
+            self.at += 1;
+            self.at += usize::from(matches!(self.peek(), Some(b'+' | b'-')));
+            self.digits()?;
+        }
+        Ok(Value::Number(Arc::from(&self.text[start..self.at])))
+    }
+
+    fn digits(&mut self) -> Parsed<()> {
+        let rest = &self.text.as_bytes()[self.at..];
+        let length = rest
+            .iter()
+            .position(|byte| !byte.is_ascii_digit())
+            .unwrap_or(rest.len());
+        self.at += length;
+        if length == 0 {
+            return Err(self.unexpected("a number", "a digit"));
+        }
+        Ok(())
+    }
+
+    fn list(&mut self) -> Parsed<Value> {
+        let mut items = Vec::new();
+        self.items(|syntax| {
+            items.push(syntax.value()?);
+            Ok(())
+        })?;
+        Ok(Value::List(items.into()))
+    }
+
+    /// Reads a list: calls `item` at the start of each.
+    pub(crate) fn items(&mut self, mut item: impl FnMut(&mut Self) -> Parsed<()>) -> Parsed<()> {
+        self.enter()?;
+        if self.next() == Some(b']') {
+            return self.leave();
+        }
+        loop {
+            item(self)?;
+            match self.next() {
+                Some(b',') => self.at += 1,
+                Some(b']') => return self.leave(),
+                _ => return Err(self.unexpected("a list", "a comma or ]")),
+            }
+        }
+    }
+
+    fn map(&mut self) -> Parsed<Value> {
+        let mut entries = Entries::default();
+        self.object(|syntax, at, key| {
+            let key = syntax.shared(key);
+            let value = syntax.value()?;
+            if entries.push(Arc::clone(&key), value) {
+                Ok(())
+            } else {
+                Err(duplicate(at, &key))
+            }
+        })?;
+        Ok(Value::Map(entries.list.into()))
+    }
+
+    fn word(&mut self, word: &'static str, value: Value) -> Parsed<Value> {
+        let rest = &self.text.as_bytes()[self.at..];
+        let same = rest
+            .iter()
+            .zip(word.as_bytes())
+            .take_while(|(a, b)| a == b)
+            .count();
+        if same == word.len() {
+            self.at += same;
+            return Ok(value);
+        }
+        if same == rest.len() {
+            self.at += same;
+        }
+        Err(self.unexpected("a value", "a value"))
+    }
+
+    /// Enters the list or object whose bracket is next.
+    fn enter(&mut self) -> Parsed<()> {
+        if self.depth == DEPTH_MAX {
+            return Err(self.error(ReadProblem::TooDeep));
+        }
+        self.depth += 1;
+        self.at += 1;
+        Ok(())
+    }
+
+    fn leave(&mut self) -> Parsed<()> {
+        self.depth -= 1;
+        self.at += 1;
+        Ok(())
+    }
+
+    #[inline]
+    pub fn expect(&mut self, byte: u8, what: &'static str) -> Parsed<()> {
+        if self.next() != Some(byte) {
+            return Err(self.unexpected("an object", what));
+        }
+        self.at += 1;
+        Ok(())
+    }
+
+    fn peek(&self) -> Option<u8> {
+        self.text.as_bytes().get(self.at).copied()
+    }
+
+    /// The next byte that is no white space.
+    pub fn next(&mut self) -> Option<u8> {
+        while let Some(byte) = self.peek() {
+            if !matches!(byte, b' ' | b'\t' | b'\r' | b'\n') {
+                return Some(byte);
+            }
+            self.at += 1;
+        }
+        None
+    }
+
+    /// Skips white space, and returns the offset of the next byte.
+    pub fn at_next(&mut self) -> usize {
+        self.next();
+        self.at
+    }
+
+    /// The error for an unexpected character, or for a text that ends in the middle of `what`.
+    #[cold]
+    pub fn unexpected(&self, what: &'static str, expected: &'static str) -> LineError {
+        let problem = match self.text[self.at..].chars().next() {
+            None => ReadProblem::Unfinished(what),
+            Some(found) => ReadProblem::Expected {
+                expected,
+                found: format!("{found:?}").into(),
+            },
+        };
+        self.error(problem)
+    }
+}
+
+#[doc(hidden)]
+pub fn duplicate(at: usize, key: &str) -> LineError {
+    LineError {
+        at,
+        problem: ReadProblem::DuplicateKey(excerpt(key)),
+    }
+}
+
+/// A whole number, as an integer if it fits.
+fn whole(digits: &str) -> Value {
+    digits
+        .parse()
+        .map_or_else(|_| Value::Number(Arc::from(digits)), Value::Int)
+}
+
+impl Value {
+    /// The value that a JSON text says.
+    ///
+    /// # Errors
+    /// Names the place of the first byte that is no JSON.
+    pub fn parse(text: &str) -> Result<Self, ReadError> {
+        let mut strings = Strings::default();
+        let mut syntax = JsonSyntax::new(text, &mut strings);
+        let value = syntax
+            .value()
+            .and_then(|value| syntax.end().map(|()| value));
+        value.map_err(|error| ReadError {
+            place: crate::events::place::Place::of(text.as_bytes(), error.at),
+            problem: error.problem,
+        })
+    }
+}

@@ -1,0 +1,111 @@
+//! Numbers and texts that are written alike: `523` was written, and `"523"` is what a store such as
+//! Redis gives back.
+
+use std::collections::HashSet;
+
+use crate::events::event::{Answer, Call};
+use crate::models::function::Function;
+use crate::operations::history::{Operation, Outcome, RecordedHistory};
+use crate::value::Value;
+
+/// Converts every number in the history to a string. Returns `None` unless some number also occurs
+/// as a string. If a map has additions, numeric strings become numbers instead, since only numbers
+/// can be added to.
+///
+/// ```
+/// # use testimony_core as testimony_history;
+/// use testimony_history::{Answer, Call, Function, History, spelled_alike};
+///
+/// let call = |f, value| Call { f, key: None, value };
+/// let mut history = History::builder();
+/// let write = history.invoke(0, call(Function::Write, Some(5.into())));
+/// history.complete(write, Answer::default());
+/// let read = history.invoke(0, call(Function::Read, None));
+/// history.complete(read, Answer { value: Some("5".into()), ..Answer::default() });
+/// let history = history.finish();
+///
+/// let alike = spelled_alike(&history).expect("5 and \"5\" are written alike");
+/// assert_eq!(alike.operations()[0].input.value, Some("5".into()));
+/// ```
+pub fn spelled_alike(history: &RecordedHistory) -> Option<RecordedHistory> {
+    let mut spellings = Spellings::default();
+    for operation in history.operations() {
+        let answer = match &operation.outcome {
+            Outcome::Completed(answer) => Some(answer),
+            Outcome::Failed | Outcome::Unknown => None,
+        };
+        spellings.has_read_lists |=
+            answer.is_some_and(|answer| matches!(answer.value, Some(Value::List(_))));
+        let told = answer.map(|answer| [&answer.value, &answer.actual, &answer.result]);
+        let told = told.into_iter().flatten().flatten();
+        operation
+            .input
+            .value
+            .iter()
+            .chain(told)
+            .for_each(|value| spellings.note(value));
+    }
+    // A read with an argument reads a log at an offset, which must stay a number. Leave such a
+    // history alone.
+    let by_offset =
+        |op: &Operation<Call, Answer>| op.input.f == Function::Read && op.input.value.is_some();
+    let has_offsets = history.operations().iter().any(by_offset);
+    if has_offsets || spellings.numbers.is_disjoint(&spellings.texts) {
+        return None;
+    }
+    let adds = |op: &Operation<Call, Answer>| op.input.f == Function::Add;
+    // `add` is arithmetic unless reads return lists, which shows that the object is a set.
+    let counts = history.operations().iter().any(adds) && !spellings.has_read_lists;
+    let respelt = if counts { number_of } else { text_of };
+    let call = |call: Call| Call {
+        value: call.value.map(|value| respelt(&value)),
+        ..call
+    };
+    let answer = |answer: Answer| Answer {
+        value: answer.value.map(|value| respelt(&value)),
+        actual: answer.actual.map(|value| respelt(&value)),
+        ..answer
+    };
+    Some(history.clone().map(call, answer))
+}
+
+#[derive(Default)]
+struct Spellings {
+    numbers: HashSet<String>,
+    texts: HashSet<String>,
+    has_read_lists: bool,
+}
+
+impl Spellings {
+    fn note(&mut self, value: &Value) {
+        match value {
+            Value::Int(_) | Value::Number(_) => {
+                self.numbers.insert(value.canonical().to_string());
+            }
+            Value::Str(text) => {
+                self.texts.insert(text.to_string());
+            }
+            Value::List(parts) => parts.iter().for_each(|part| self.note(part)),
+            _ => {}
+        }
+    }
+}
+
+fn text_of(value: &Value) -> Value {
+    match value {
+        Value::Int(_) | Value::Number(_) => Value::str(&value.canonical().to_string()),
+        Value::List(parts) => Value::list(parts.iter().map(text_of)),
+        other => other.clone(),
+    }
+}
+
+fn number_of(value: &Value) -> Value {
+    match value {
+        Value::Str(text) => match text.parse::<i64>() {
+            Ok(number) if number.to_string() == **text => Value::Int(number),
+            _ => value.clone(),
+        },
+        Value::List(parts) => Value::list(parts.iter().map(number_of)),
+        other => other.clone(),
+    }
+}

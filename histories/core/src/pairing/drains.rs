@@ -1,0 +1,292 @@
+//! Expands the `drain` of a queue into successive dequeues.
+//!
+//! Tests of queues end with it: `drain` is called, and returns `[0,1]`. Each element left at some
+//! moment between the two, in the order told. So a drain is as many dequeues, which all last as
+//! long as it did, each after the one before it ([`Operation::after`]). Dequeues at its return
+//! would accuse a correct queue whose other clients dequeued meanwhile; dequeues without an order
+//! would miss a queue that is out of order. That the queue was empty in the end it does not say:
+//! another client may have enqueued, and most drains stop at the first error.
+//!
+//! A drain that never returned may have taken every element that was possibly enqueued and not
+//! certainly dequeued, so it becomes that many dequeues of unknown outcome. These may take effect
+//! at any later time, so only the first such drain of each queue needs them.
+//!
+//! This is done where events are paired, so that every format knows it, while the recording, and
+//! what it is converted to, keep the drain as it is.
+
+use rustc_hash::FxHashMap;
+
+use crate::compact::CompactHistory;
+use crate::events::event::{Answer, Call};
+use crate::events::place::index32;
+use crate::models::function::Function;
+use crate::operations::history::{Operation, Origin, Outcome, Position, RecordedHistory};
+use crate::value::Value;
+
+type Op = Operation<Call, Answer>;
+
+/// The ascending numbers of the operations that are drains. Until they are expanded, each is one
+/// operation whose answer lists the elements that it took.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct Drains(Vec<u32>);
+
+impl Drains {
+    /// Notes that this operation is a drain.
+    pub fn note(&mut self, operation: u32) {
+        self.0.push(operation);
+    }
+
+    /// Whether the history has no drains.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Replaces each drain by dequeues. Queues begin as `initial`. `indices` are those of all
+    /// events, so that the new events can get unused ones. O(n log n).
+    pub(crate) fn unfold(
+        &self,
+        operations: Vec<Op>,
+        initial: Option<&Value>,
+        indices: impl Iterator<Item = u64>,
+    ) -> Vec<Op> {
+        let taken = self.taken(&operations, initial);
+        let places = Places::of(&operations, &self.0, &taken);
+        let mut unfolded = Unfolded {
+            operations: Vec::with_capacity(operations.len()),
+            last: Vec::with_capacity(operations.len()),
+            unused: first_unused(indices),
+        };
+        let mut drains = self.0.iter().zip(taken).peekable();
+        for (number, mut operation) in operations.into_iter().enumerate() {
+            operation.called = places.moved(operation.called);
+            operation.returned = operation.returned.map(|at| places.moved(at));
+            operation.after = operation
+                .after
+                .and_then(|earlier| unfolded.last[earlier as usize]);
+            match drains.next_if(|(drain, _)| **drain as usize == number) {
+                None => unfolded.push(operation),
+                Some((_, taken)) => unfolded.drain(&operation, taken),
+            }
+        }
+        unfolded.operations
+    }
+
+    /// Like [`Drains::unfold`], for a compact history of `events` events. It expands all
+    /// operations, which is affordable because histories with drains are small.
+    pub fn unfold_columns(
+        &self,
+        history: &CompactHistory,
+        initial: Option<&Value>,
+        events: u32,
+    ) -> CompactHistory {
+        let runs = history.origins.index_runs(events);
+        let indices = runs.flat_map(|(run, index)| {
+            (0..u64::from(run.end - run.start)).map(move |further| index.wrapping_add(further))
+        });
+        let operations = history.expand().into_operations();
+        let unfolded = self.unfold(operations, initial, indices);
+        let unfolded =
+            RecordedHistory::from_operations(unfolded).of_clients(history.clients.clone());
+        CompactHistory::of(history.model(), &unfolded)
+    }
+
+    /// How many dequeues each drain becomes.
+    fn taken(&self, operations: &[Op], initial: Option<&Value>) -> Vec<u32> {
+        let drains = self.0.iter().map(|&drain| &operations[drain as usize]);
+        let is_unknown = |op: &Op| op.outcome == Outcome::Unknown;
+        let mut left = if drains.clone().any(is_unknown) {
+            self.left(operations, initial)
+        } else {
+            FxHashMap::default()
+        };
+        let taken = |drain: &Op| match &drain.outcome {
+            Outcome::Completed(answer) => elements(answer.value.as_ref()).len(),
+            Outcome::Failed => 1,
+            Outcome::Unknown => left.remove(&drain.input.key).unwrap_or_default(),
+        };
+        drains.map(taken).map(index32).collect()
+    }
+
+    /// How many elements of each queue no dequeue certainly took. An element that was delivered
+    /// twice does not make up for another one.
+    fn left(&self, operations: &[Op], initial: Option<&Value>) -> FxHashMap<Option<Value>, usize> {
+        let mut queues: FxHashMap<&Option<Value>, Copies> = FxHashMap::default();
+        let mut drains = self.0.iter().peekable();
+        for (operation, number) in operations.iter().zip(0..) {
+            let drains = drains.next_if(|&&drain| drain == number).is_some();
+            let (values, side) = match &operation.outcome {
+                Outcome::Failed => continue,
+                _ if operation.input.f == Function::Enqueue => {
+                    (operation.input.value.iter().collect(), ENQUEUED)
+                }
+                Outcome::Completed(answer) if drains => (elements(answer.value.as_ref()), DEQUEUED),
+                Outcome::Completed(answer) => (
+                    answer
+                        .value
+                        .iter()
+                        .filter(|value| **value != Value::Null)
+                        .collect(),
+                    DEQUEUED,
+                ),
+                Outcome::Unknown => (Vec::new(), DEQUEUED),
+            };
+            let copies = queues.entry(&operation.input.key).or_insert_with(|| {
+                let mut copies = FxHashMap::default();
+                count(&mut copies, elements(initial), ENQUEUED);
+                copies
+            });
+            count(copies, values, side);
+        }
+        let left = |copies: Copies| {
+            let taken = |&[came, went]: &[usize; 2]| if came == 0 { went } else { went.min(came) };
+            let came: usize = copies.values().map(|counts| counts[ENQUEUED]).sum();
+            came.saturating_sub(copies.values().map(taken).sum())
+        };
+        let queues = queues.into_iter();
+        queues
+            .map(|(key, copies)| (key.clone(), left(copies)))
+            .collect()
+    }
+}
+
+/// How often each value came into a queue, and how often it went.
+type Copies = FxHashMap<Value, [usize; 2]>;
+const ENQUEUED: usize = 0;
+const DEQUEUED: usize = 1;
+
+fn count(copies: &mut Copies, values: Vec<&Value>, side: usize) {
+    for value in values {
+        copies.entry(value.canonical()).or_default()[side] += 1;
+    }
+}
+
+/// The elements of a list. A null is skipped, since it marks the absence of an element.
+fn elements(list: Option<&Value>) -> Vec<&Value> {
+    let items: &[Value] = match list {
+        Some(Value::List(items)) => items,
+        _ => &[],
+    };
+    let items = items.iter();
+    items.filter(|element| **element != Value::Null).collect()
+}
+
+/// Shifts the positions of events to make room for the calls and returns of the new dequeues.
+struct Places(Vec<Widening>);
+
+/// The call or the return of a drain, and how far the events after it move.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Widening {
+    place: Position,
+    room: u32,
+}
+
+impl Places {
+    fn of(operations: &[Op], drains: &[u32], taken: &[u32]) -> Self {
+        let mut wider: Vec<Widening> = Vec::new();
+        for (&drain, taken) in drains.iter().zip(taken) {
+            let drain = &operations[drain as usize];
+            let places = [Some(drain.called), drain.returned];
+            let places = places.into_iter().flatten();
+            wider.extend(places.map(|place| Widening {
+                place,
+                room: taken.saturating_sub(1),
+            }));
+        }
+        wider.sort_unstable();
+        let mut sum: u32 = 0;
+        for Widening { room, .. } in &mut wider {
+            sum = sum.checked_add(*room).expect(TOO_MANY);
+            *room = sum;
+        }
+        Places(wider)
+    }
+
+    fn moved(&self, place: Position) -> Position {
+        let before = self.0.partition_point(|widening| widening.place < place);
+        let room = before.checked_sub(1).map_or(0, |last| self.0[last].room);
+        place.checked_add(room).expect(TOO_MANY)
+    }
+}
+
+const TOO_MANY: &str = "a history holds at most 2^32 events";
+
+struct Unfolded {
+    operations: Vec<Op>,
+    /// For each original operation, the new one that an `after` link to it must point to.
+    last: Vec<Option<u32>>,
+    unused: u64,
+}
+
+impl Unfolded {
+    fn push(&mut self, operation: Op) {
+        self.last.push(Some(index32(self.operations.len())));
+        self.operations.push(operation);
+    }
+
+    fn drain(&mut self, drain: &Op, taken: u32) {
+        let mut after = drain.after;
+        let first = self.operations.len();
+        let mut found = match &drain.outcome {
+            Outcome::Completed(answer) => elements(answer.value.as_ref()),
+            Outcome::Failed | Outcome::Unknown => Vec::new(),
+        }
+        .into_iter();
+        for place in 0..taken {
+            let outcome = match &drain.outcome {
+                Outcome::Completed(_) => Outcome::Completed(Answer {
+                    value: found.next().cloned(),
+                    ..Answer::default()
+                }),
+                other => other.clone(),
+            };
+            let dequeue = Op {
+                input: Call {
+                    f: Function::Dequeue,
+                    ..drain.input.clone()
+                },
+                called: drain.called + place,
+                // The dequeues return in reverse order, so that no prefix of the events has an open
+                // dequeue that is linked after one which has returned.
+                returned: drain.returned.map(|at| at + (taken - 1 - place)),
+                after,
+                call: self.named(drain.call, place),
+                end: drain.end.map(|end| self.named(end, place)),
+                process: drain.process,
+                outcome,
+            };
+            // A dequeue of unknown outcome may never happen, so nothing is linked after it.
+            if matches!(dequeue.outcome, Outcome::Completed(_)) {
+                after = Some(index32(first) + place);
+            }
+            self.operations.push(dequeue);
+        }
+        self.last.push(after);
+    }
+
+    /// The origin of an event of a drain's dequeue. Only the first dequeue keeps the drain's index.
+    fn named(&mut self, event: Origin, place: u32) -> Origin {
+        if place == 0 {
+            return event;
+        }
+        let index = self.unused;
+        self.unused += 1;
+        Origin { index, ..event }
+    }
+}
+
+/// The start of a range of 2^33 indices that no event uses.
+fn first_unused(indices: impl Iterator<Item = u64>) -> u64 {
+    const ROOM: u64 = 1 << 33;
+    let mut indices: Vec<u64> = indices.collect();
+    indices.sort_unstable();
+    let mut next = u64::MAX;
+    for &index in indices.iter().rev() {
+        let above = index.saturating_add(1);
+        if next.saturating_sub(above) >= ROOM {
+            return above;
+        }
+        next = index;
+    }
+    0
+}

@@ -1,0 +1,154 @@
+//! Detects answers that were recorded in the wrong field.
+//!
+//! People put the answer of `contains` under `value`, as for a read. Ignoring it could let a broken
+//! system pass, since nothing contradicts a missing answer. Our own format says where each answer
+//! belongs, so such an event is refused.
+
+use std::sync::Arc;
+
+use super::{AT_RESULT, AT_VALUE, Complaint, excerpt, steps, told};
+use crate::events::event::{Event, Process};
+use crate::models::function::Function;
+use crate::models::row::{Shape, Tells};
+use crate::models::table::Model;
+use crate::pairing::answers::{denies, is_plain_ack};
+use crate::pairing::errors::HistoryProblem;
+use crate::pairing::vocabulary::Invocation;
+use crate::value::Value;
+
+/// The complaint about an `ok` completion whose answer is in the wrong field, if it is.
+#[doc(hidden)]
+pub fn misplaced(model: Model, invocation: &Invocation<'_>, event: &Event) -> Option<Complaint> {
+    let call = invocation.call;
+    if let Some(denial) = denial(model, invocation, event) {
+        return Some(denial);
+    }
+    let result = || told(event.result.as_ref());
+    let unasked = || {
+        let value = told(event.value.as_ref());
+        value.filter(|value| !repeats(invocation, event, value))
+    };
+    let (place, field, answer, shape) = match model.tells(&call.f, call.value.is_some()) {
+        // A null in `value` is an answer, so only a missing field is suspect.
+        Tells::Value(shape) if event.value.is_none() => (AT_RESULT, "value", result()?, shape),
+        Tells::Element if event.result.is_none() => (AT_VALUE, "result", unasked()?, Shape::Any),
+        Tells::Result(shape) if is_untold(event.result.as_ref()) => {
+            (AT_VALUE, "result", unasked()?, shape)
+        }
+        Tells::Comparison if event.swapped.is_none() => match (&event.value, &event.result) {
+            (Some(truth @ Value::Bool(_)), _) => (AT_VALUE, "swapped", truth.clone(), Shape::Truth),
+            (_, Some(truth @ Value::Bool(_))) => {
+                (AT_RESULT, "swapped", truth.clone(), Shape::Truth)
+            }
+            _ => return None,
+        },
+        _ => return None,
+    };
+    let problem = HistoryProblem::MisplacedAnswer {
+        f: model.function(&event.f).unwrap_or_else(|| call.f.clone()),
+        field,
+        expected: shape.expected(),
+        right: corrected_event(invocation, event, field, &shape.like(answer)),
+    };
+    Some(Complaint::at(place, problem))
+}
+
+/// An update that is `ok`, and whose answer says otherwise where the model would not look.
+fn denial(model: Model, invocation: &Invocation<'_>, event: &Event) -> Option<Complaint> {
+    let call = invocation.call;
+    let is_passed_over = match model.tells(&call.f, call.value.is_some()) {
+        // A model of the user's own judges every answer.
+        _ if model == Model::Own => false,
+        // A `remove` that found nothing has happened all the same.
+        Tells::Nothing => call.f != Function::Remove,
+        Tells::Comparison => event.swapped == Some(true),
+        _ => call.f == Function::Txn,
+    };
+    let is_denial = |answer: &&Value| {
+        is_passed_over && denies(answer) && !repeats(invocation, event, &answer.canonical())
+    };
+    let in_value = event
+        .value
+        .as_ref()
+        .filter(|value| **value == Value::Bool(false));
+    let (place, found) = match event.result.as_ref().filter(is_denial) {
+        Some(found) => (AT_RESULT, found),
+        None => (AT_VALUE, in_value.filter(is_denial)?),
+    };
+    let f = call.f.clone();
+    let found = excerpt(found);
+    Some(Complaint::at(
+        place,
+        HistoryProblem::DeniedSuccess { f, found },
+    ))
+}
+
+/// Whether a completion has an informative answer that the model does not judge.
+#[doc(hidden)]
+pub fn is_unjudged(
+    tells: Tells,
+    value: Option<&Value>,
+    result: Option<&Value>,
+    swapped: Option<bool>,
+) -> bool {
+    let says_more = |answer: &Value| {
+        !is_plain_ack(answer) && *answer != Value::Bool(true) && Some(answer) != value
+    };
+    match tells {
+        Tells::Comparison => false,
+        Tells::Element | Tells::Result(_) => swapped == Some(false),
+        Tells::Nothing | Tells::Value(_) => swapped == Some(false) || result.is_some_and(says_more),
+    }
+}
+
+fn is_untold(value: Option<&Value>) -> bool {
+    value.is_none_or(|value| *value == Value::Null)
+}
+
+/// Whether the value of a completion may be the argument of its call once more.
+fn repeats(invocation: &Invocation<'_>, event: &Event, value: &Value) -> bool {
+    let call = invocation.call;
+    call.value.as_ref() == Some(value)
+        || invocation.unused.map(Value::canonical).as_ref() == Some(value)
+        || (event.f == Function::Decrement && call.value == steps(value, -1))
+}
+
+/// The completion as it should be, as far as it is judged.
+fn corrected_event(
+    invocation: &Invocation<'_>,
+    event: &Event,
+    field: &str,
+    answer: &Value,
+) -> Box<str> {
+    let process = match &event.process {
+        Process::Client(number) => Value::from(*number),
+        Process::Named(name) => Value::Str(Arc::clone(name)),
+    };
+    let argument = match (&event.f, &invocation.call.value) {
+        (Function::Increment, Some(Value::Int(1)))
+        | (Function::Decrement, Some(Value::Int(-1))) => None,
+        (Function::Decrement, Some(sum)) => steps(sum, -1),
+        (_, argument) => argument.clone(),
+    };
+    let argument = if field == "value" { None } else { argument };
+    let parts = [
+        ("process", Some(process)),
+        ("type", Some(event.kind.name().into())),
+        ("f", Some(event.f.name().into())),
+        ("key", event.key.as_ref().map(short)),
+        ("value", argument.as_ref().map(short)),
+        (field, Some(short(answer))),
+    ];
+    let parts = parts.into_iter();
+    let entries = parts.filter_map(|(name, value)| Some((Arc::from(name), value?)));
+    Value::Map(entries.collect()).to_string().into()
+}
+
+/// Shortens a value for a message. The result is still valid JSON, since people copy it.
+fn short(value: &Value) -> Value {
+    let text = value.to_string();
+    match excerpt(value) {
+        whole if *whole == *text => value.clone(),
+        beginning => Value::Str(beginning.into()),
+    }
+}

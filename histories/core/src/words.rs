@@ -1,0 +1,54 @@
+//! Takes apart the names and the errors that people write, so that any spelling can be compared.
+
+/// The words of a name in small letters: `startTimeMs`, `start_time_ms` and `Start time (ms)` have
+/// the same.
+#[doc(hidden)]
+pub fn words(name: &str) -> Vec<String> {
+    let mut words = vec![String::new()];
+    let mut before = ' ';
+    for letter in name.chars() {
+        let begins = letter.is_uppercase() && before.is_lowercase();
+        if begins || !letter.is_alphanumeric() {
+            words.push(String::new());
+        }
+        if letter.is_alphanumeric()
+            && let Some(word) = words.last_mut()
+        {
+            word.extend(letter.to_lowercase());
+        }
+        before = letter;
+    }
+    words.retain(|word| !word.is_empty());
+    words
+}
+
+/// A word in small letters, without what separates its parts.
+#[doc(hidden)]
+pub fn letters(word: &str) -> String {
+    let letters = word.chars().filter(|next| next.is_alphanumeric());
+    letters.flat_map(char::to_lowercase).collect()
+}
+
+/// Whether a list of words with spaces between them has this one.
+#[doc(hidden)]
+pub fn lists(list: &str, word: &str) -> bool {
+    list.split(' ').any(|listed| listed == word)
+}
+
+#[doc(hidden)]
+pub fn has_any(letters: &str, list: &str) -> bool {
+    list.split(' ').any(|listed| letters.contains(listed))
+}
+
+/// The status code that a word is or begins with: `503`, `HTTP 503`, `503 Service Unavailable`.
+#[doc(hidden)]
+pub fn code(word: &str) -> Option<u64> {
+    first(word).parse().ok()
+}
+
+#[doc(hidden)]
+pub fn first(word: &str) -> String {
+    let word = word.trim().to_lowercase();
+    let mut words = word.split([' ', '(']).filter(|word| *word != "http");
+    words.next().unwrap_or_default().to_owned()
+}
