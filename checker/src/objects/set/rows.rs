@@ -36,15 +36,15 @@ impl OnRows for Set {
         let mut points = Vec::with_capacity(grouped.len());
         for ops in grouped.chunk_by(|&op, &next| element_of(op) == element_of(next)) {
             rows.clear();
-            rows.extend(ops.iter().map(|&op| {
+            for &op in ops {
                 let row = key.row(op);
                 let label = formulas[action_number(row)][truths.number(row)];
-                Row {
+                rows.push(Row {
                     called: row.called,
                     returned: row.returned,
                     label,
-                }
-            }));
+                });
+            }
             let initial = starts_present[element_of(ops[0])].into();
             let bit = Arithmetic {
                 initial,

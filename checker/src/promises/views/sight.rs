@@ -109,17 +109,23 @@ impl<'a> Sight<'a> {
         let stretch = self.graph.updates(self.facts.key.number, self.floor, end);
         let visits = stretch.len().min(among.len());
         self.graph.attempt.visit(visits);
+
+        // Walk the shorter of the two lists.
+        let mut seen = Vec::new();
         if among.len() <= stretch.len() {
-            let recent = among
-                .iter()
-                .filter(|&&update| self.place(update) >= self.floor);
-            return recent
-                .copied()
-                .filter(|&update| self.sees(update))
-                .collect();
+            for &update in among {
+                if self.place(update) >= self.floor && self.sees(update) {
+                    seen.push(update);
+                }
+            }
+        } else {
+            for &update in stretch {
+                if self.sees(update) && among.binary_search(&update).is_ok() {
+                    seen.push(update);
+                }
+            }
         }
-        let is_seen = |&update: &u32| self.sees(update) && among.binary_search(&update).is_ok();
-        stretch.iter().copied().filter(is_seen).collect()
+        seen
     }
 
     /// The key's other updates that the operation sees, or does not see if `seen` is false, in

@@ -139,8 +139,7 @@ impl VersionSearch<'_, '_> {
     /// Orders two chains of a key: as the graph forces, or else by a guess. Backtracks if both
     /// orders close a cycle.
     fn order_pair(&mut self, [a, b]: [Chain; 2], may_guess: bool) -> Result<(), Setback> {
-        let is_forward = |[from, to]: [u32; 2]| self.order.rank(from) < self.order.rank(to);
-        if self.has_anti_edges && self.edges([a, b]).all(is_forward) {
+        if self.has_anti_edges && self.is_in_order([a, b]) {
             return Ok(());
         }
         let chosen = self.standing.get(&[a.last, b.last]).copied();
@@ -159,6 +158,17 @@ impl VersionSearch<'_, '_> {
             (None, _) => {}
         }
         Ok(())
+    }
+
+    /// Whether the present order already has one chain before another.
+    fn is_in_order(&self, chains: [Chain; 2]) -> bool {
+        // `all` would be compiled in another codegen unit, which slows the search by a tenth.
+        for [from, to] in self.edges(chains) {
+            if self.order.rank(from) >= self.order.rank(to) {
+                return false;
+            }
+        }
+        true
     }
 
     /// The edges that put one chain before another.
