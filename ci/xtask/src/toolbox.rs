@@ -109,8 +109,10 @@ pub(crate) fn timed_output(
 }
 
 /// Run a tool in the workspace's folder, with its progress shown, and fail if it fails.
-pub(crate) fn stdout_of(tool: &str, arguments: &[&str]) -> Result<String> {
-    let output = command(tool)
+pub(crate) fn stdout_of(tool: impl AsRef<OsStr>, arguments: &[&str]) -> Result<String> {
+    let mut command = command(&tool);
+    let tool = tool.as_ref().display();
+    let output = command
         .current_dir(root())
         .args(arguments)
         .stderr(Stdio::inherit())

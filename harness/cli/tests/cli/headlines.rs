@@ -6,9 +6,6 @@ use serde_json::Value as Json;
 
 use crate::program::{text_of, typed};
 
-/// How many seeds are run for each planted bug.
-const SEEDS: u64 = if cfg!(feature = "slow-tests") { 12 } else { 2 };
-
 /// A call that did not certainly fail. One without an answer never returns.
 struct Operation {
     /// Such as `p3 write k1 7`, with the answer of a read as its value.
@@ -203,12 +200,25 @@ fn check_story(turn: &Json, all: &[Operation]) {
 
 #[test]
 fn every_claim_of_a_headline_is_in_the_history_and_in_the_counterexample() {
+    check_planted_bugs(0..2);
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    #[test]
+    fn the_claims_of_headlines_hold_for_further_seeds() {
+        super::check_planted_bugs(2..12);
+    }
+}
+
+/// Runs each planted bug with these seeds, and checks all that its reports claim.
+fn check_planted_bugs(seeds: std::ops::Range<u64>) {
     let bugs = "local-reads stale-leader-read ack-before-majority ack-before-fsync half-quorum";
     let mut read = 0;
     let mut kinds = std::collections::BTreeSet::new();
     for (bug, seed) in bugs
         .split(' ')
-        .flat_map(|bug| (0..SEEDS).map(move |seed| (bug, seed)))
+        .flat_map(|bug| seeds.clone().map(move |seed| (bug, seed)))
     {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let at = folder.path();
@@ -233,7 +243,7 @@ fn every_claim_of_a_headline_is_in_the_history_and_in_the_counterexample() {
         kinds.insert(plain(&verdict["harm"]["kind"]));
     }
     assert!(
-        read > 2 * SEEDS && kinds.contains("lost") && kinds.contains("stale"),
+        read > 2 * (seeds.end - seeds.start) && kinds.contains("lost") && kinds.contains("stale"),
         "{read} {kinds:?}"
     );
 }

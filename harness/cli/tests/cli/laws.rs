@@ -1,7 +1,20 @@
 //! The laws of `docs/appendix/promises.md`, for every model with each of its promises and levels.
 //!
 //! The rows come from the tables themselves, and a new model does not compile without its system.
-//! Every case starts the binary, so without `slow-tests` the laws get one seed and a few rows.
+//! Every case starts the binary, so only the slow tests try all rows and seeds.
+
+/// Makes a quick test and a slow test of each law.
+macro_rules! test_laws {
+    ($($law:ident,)*) => {
+        mod quick {
+            $(#[test] fn $law() { super::$law(super::Extent::Quick); })*
+        }
+        #[cfg(feature = "slow-tests")]
+        mod slow {
+            $(#[test] fn $law() { super::$law(super::Extent::Thorough); })*
+        }
+    };
+}
 
 mod clients;
 mod history;
@@ -24,8 +37,14 @@ use history::{Operation, Outcome, clock};
 use system::{ALIEN, Names, System};
 use trial::{Judged, NAMES, Row, STRANGER, Trial, append};
 
-/// Whether the laws are tried on all rows and with all their seeds.
-const IS_THOROUGH: bool = cfg!(feature = "slow-tests");
+/// How widely a law is tried.
+#[derive(Clone, Copy, PartialEq)]
+enum Extent {
+    /// A few rows, with one seed.
+    Quick,
+    /// All rows, with all the seeds of the law.
+    Thorough,
+}
 
 const PASS: i32 = 0;
 const VIOLATION: i32 = 1;
@@ -45,10 +64,10 @@ const ALONE: Load = Load {
 /// Why a law is broken. The history that shows it is the last that was judged.
 type Law = Result<(), String>;
 
-/// The rows that this build tries and this machine can judge.
-fn rows() -> Vec<Row> {
+/// The rows of this extent that this machine can judge.
+fn rows(extent: Extent) -> Vec<Row> {
     let mut rows = Row::all();
-    if !IS_THOROUGH {
+    if extent == Extent::Quick {
         rows.retain(|row| row.is_in_default_run());
     } else if !crate::example::has_python() {
         prerequisites::skip_without("python3", "the rows of model programs need it");
@@ -59,11 +78,11 @@ fn rows() -> Vec<Row> {
 }
 
 /// Tries a law on every row, and fails with the first breach of each row.
-fn holds_for_every_row(seeds: u32, law: impl Fn(&Trial<'_>) -> Law) {
+fn holds_for_every_row(extent: Extent, seeds: u32, law: impl Fn(&Trial<'_>) -> Law) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let at = folder.path();
-    let seeds = if IS_THOROUGH { seeds } else { 1 };
-    let breaches = Vec::from_iter(rows().into_iter().filter_map(|row| {
+    let seeds = if extent == Extent::Thorough { seeds } else { 1 };
+    let breaches = Vec::from_iter(rows(extent).into_iter().filter_map(|row| {
         prerequisites::seeds(seeds).find_map(|seed| {
             let breach = law(&Trial { row, seed, at }).err()?;
             let history = text_of(at, "history.jsonl");
@@ -134,10 +153,9 @@ fn reordered(trial: &Trial<'_>) -> (System, Vec<Operation>) {
     (system, operations)
 }
 
-#[test]
-fn a_correct_system_is_never_accused_and_can_pass() {
+fn a_correct_system_is_never_accused_and_can_pass(extent: Extent) {
     let passes = std::cell::RefCell::new(BTreeMap::new());
-    holds_for_every_row(2, |trial| {
+    holds_for_every_row(extent, 2, |trial| {
         let (_, right) = trial.record(TROUBLED, NAMES);
         let tick = [1, 4 * STEP][usize::from(trial.seed % 2 == 1)];
         let judged = trial.judge_with(&right, &clock(tick), &[]);
@@ -154,9 +172,8 @@ fn a_correct_system_is_never_accused_and_can_pass() {
     assert!(never.is_empty(), "{never:?}");
 }
 
-#[test]
-fn a_clients_calls_keep_their_order_under_equal_times_and_a_clock_error() {
-    holds_for_every_row(2, |trial| {
+fn a_clients_calls_keep_their_order_under_equal_times_and_a_clock_error(extent: Extent) {
+    holds_for_every_row(extent, 2, |trial| {
         let (_, operations) = reordered(trial);
         let exact = trial.judge(&operations);
         let tied = trial.judge_with(&operations, &clock(i64::MAX), &[]);
@@ -166,9 +183,8 @@ fn a_clients_calls_keep_their_order_under_equal_times_and_a_clock_error() {
     });
 }
 
-#[test]
-fn a_session_outlasts_a_time_out_on_another_key() {
-    holds_for_every_row(2, |trial| {
+fn a_session_outlasts_a_time_out_on_another_key(extent: Extent) {
+    holds_for_every_row(extent, 2, |trial| {
         let (mut system, mut operations) = reordered(trial);
         let before = trial.judge(&operations);
         let mut chance = trial.chance("time-outs");
@@ -196,9 +212,8 @@ fn a_session_outlasts_a_time_out_on_another_key() {
     });
 }
 
-#[test]
-fn a_failed_call_changes_no_verdict() {
-    holds_for_every_row(1, |trial| {
+fn a_failed_call_changes_no_verdict(extent: Extent) {
+    holds_for_every_row(extent, 1, |trial| {
         let (mut system, mut histories) = right_and_wrong(trial, NAMES);
         let (_, swapped) = reordered(trial);
         histories.push(swapped);
@@ -226,9 +241,8 @@ fn a_failed_call_changes_no_verdict() {
     });
 }
 
-#[test]
-fn an_unknown_update_excuses_nothing_on_another_key_or_before_its_call() {
-    holds_for_every_row(1, |trial| {
+fn an_unknown_update_excuses_nothing_on_another_key_or_before_its_call(extent: Extent) {
+    holds_for_every_row(extent, 1, |trial| {
         let (mut system, histories) = right_and_wrong(trial, NAMES);
         let call = system.call(system.functions()[0], "w", &mut trial.chance("unknown"));
         let keyed = |key| {
@@ -262,9 +276,8 @@ fn an_unknown_update_excuses_nothing_on_another_key_or_before_its_call() {
     });
 }
 
-#[test]
-fn an_unknown_update_takes_effect_once() {
-    holds_for_every_row(1, |trial| {
+fn an_unknown_update_takes_effect_once(extent: Extent) {
+    holds_for_every_row(extent, 1, |trial| {
         let Some(mut operations) = twice::applied(trial) else {
             return Ok(());
         };
@@ -290,14 +303,13 @@ fn an_unknown_update_takes_effect_once() {
     });
 }
 
-#[test]
-fn an_impossible_answer_never_passes_and_other_names_and_times_change_no_verdict() {
+fn an_impossible_answer_never_passes_and_other_names_and_times_change_no_verdict(extent: Extent) {
     let renamed = Names {
         keys: ["ü/9", "b \"b\"", "0"],
         first_value: -7_000,
         processes: [71, 3, 18],
     };
-    holds_for_every_row(1, |trial| {
+    holds_for_every_row(extent, 1, |trial| {
         let (_, usual) = right_and_wrong(trial, NAMES);
         let (_, renamed) = right_and_wrong(trial, renamed);
         assert!(usual.len() > 1, "{}", trial.row.header());
@@ -320,10 +332,9 @@ fn an_impossible_answer_never_passes_and_other_names_and_times_change_no_verdict
     });
 }
 
-#[test]
-fn a_counterexample_gives_the_same_verdict_and_sentence() {
+fn a_counterexample_gives_the_same_verdict_and_sentence(extent: Extent) {
     let counterexamples = Cell::new(0);
-    holds_for_every_row(1, |trial| {
+    holds_for_every_row(extent, 1, |trial| {
         let (_, mut histories) = right_and_wrong(trial, NAMES);
         let (_, swapped) = reordered(trial);
         histories[0] = swapped;
@@ -341,25 +352,24 @@ fn a_counterexample_gives_the_same_verdict_and_sentence() {
     });
     // Every row has at least one impossible answer, and only a few of those stay undecided.
     assert!(
-        counterexamples.get() >= rows().len() / 2,
+        counterexamples.get() >= rows(extent).len() / 2,
         "only {} histories were violations",
         counterexamples.get()
     );
 }
 
-#[test]
-fn the_limits_of_time_and_memory_hold() {
+fn the_limits_of_time_and_memory_hold(extent: Extent) {
     let long = Load {
         calls: 400,
         trouble: 0,
         ..TROUBLED
     };
-    holds_for_every_row(1, |trial| {
+    holds_for_every_row(extent, 1, |trial| {
         let (_, right) = trial.record(long, NAMES);
         let judged = trial.judge_with(&right, &clock(1), &["--time-limit", "0s"]);
         require(judged.code == UNDECIDED, "no time", &judged)?;
         // The limit of memory needs a file of several megabytes, which is slow to write and read.
-        if trial.seed > 0 || !IS_THOROUGH {
+        if trial.seed > 0 || extent == Extent::Quick {
             return Ok(());
         }
         // A file of a few megabytes is read under any limit, so spaces make this one longer.
@@ -376,4 +386,16 @@ fn the_limits_of_time_and_memory_hold() {
         let judged = trial.check("long.jsonl", &["--memory-limit", "1MB"]);
         require(judged.code == UNDECIDED, "a megabyte", &judged)
     });
+}
+
+test_laws! {
+    a_correct_system_is_never_accused_and_can_pass,
+    a_clients_calls_keep_their_order_under_equal_times_and_a_clock_error,
+    a_session_outlasts_a_time_out_on_another_key,
+    a_failed_call_changes_no_verdict,
+    an_unknown_update_excuses_nothing_on_another_key_or_before_its_call,
+    an_unknown_update_takes_effect_once,
+    an_impossible_answer_never_passes_and_other_names_and_times_change_no_verdict,
+    a_counterexample_gives_the_same_verdict_and_sentence,
+    the_limits_of_time_and_memory_hold,
 }

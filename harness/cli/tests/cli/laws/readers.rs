@@ -9,8 +9,8 @@ use super::history::{Operation, clock};
 use super::spelling::{READERS, Reader, Spelling};
 use super::trial::{Judged, NAMES, Row, Trial};
 use super::{
-    ALONE, IS_THOROUGH, PASS, UNDECIDED, VIOLATION, holds_for_every_row, require,
-    require_same_verdict, right_and_wrong,
+    ALONE, Extent, PASS, UNDECIDED, VIOLATION, holds_for_every_row, require, require_same_verdict,
+    right_and_wrong,
 };
 use crate::program::file;
 
@@ -94,9 +94,8 @@ fn has_duration(row: Row) -> bool {
     })
 }
 
-#[test]
-fn no_reader_drops_an_answer_and_no_name_or_unit_changes_a_verdict() {
-    holds_for_every_row(1, |trial| {
+fn no_reader_drops_an_answer_and_no_name_or_unit_changes_a_verdict(extent: Extent) {
+    holds_for_every_row(extent, 1, |trial| {
         let reading = Reading::of(trial);
         let (_, histories) = right_and_wrong(trial, NAMES);
         let compared = trial.chance(&trial.row.header()).index(histories.len());
@@ -118,10 +117,9 @@ fn no_reader_drops_an_answer_and_no_name_or_unit_changes_a_verdict() {
 }
 
 /// The history is that of a store which was not empty, on a coarse clock.
-#[test]
-fn following_a_hint_never_accuses_a_correct_system() {
+fn following_a_hint_never_accuses_a_correct_system(extent: Extent) {
     let followed = Cell::new(0);
-    holds_for_every_row(1, |trial| {
+    holds_for_every_row(extent, 1, |trial| {
         let mut reading = Reading::of(trial);
         // These models have no initial value, or an option of their own for an excerpt.
         if matches!(trial.row.model, Model::Mutex | Model::Own | Model::Txn)
@@ -156,6 +154,11 @@ fn following_a_hint_never_accuses_a_correct_system() {
         }
         Ok(())
     });
-    let least = if IS_THOROUGH { 5 } else { 1 };
+    let least = if extent == Extent::Thorough { 5 } else { 1 };
     assert!(followed.get() >= least, "{followed:?}");
+}
+
+test_laws! {
+    no_reader_drops_an_answer_and_no_name_or_unit_changes_a_verdict,
+    following_a_hint_never_accuses_a_correct_system,
 }

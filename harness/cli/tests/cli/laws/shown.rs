@@ -12,7 +12,7 @@ use super::clients::{Load, STEP};
 use super::history::{FINAL, Operation, Outcome};
 use super::spelling::{READERS, Reader, Spelling};
 use super::trial::{NAMES, Row, Trial};
-use super::{Law, holds_for_every_row};
+use super::{Extent, Law, holds_for_every_row};
 use crate::program::file;
 
 const LOAD: Load = Load {
@@ -371,11 +371,10 @@ fn check_reports(setup: &Setup<'_>, histories: &[Vec<Operation>]) -> Result<usiz
     Ok(cases.len())
 }
 
-#[test]
-fn the_operations_as_shown_contradict_each_other_and_are_the_files_own() {
+fn the_operations_as_shown_contradict_each_other_and_are_the_files_own(extent: Extent) {
     let turn = Cell::new(0);
     let violations = READERS.map(|_| Cell::new(0));
-    holds_for_every_row(1, |trial| {
+    holds_for_every_row(extent, 1, |trial| {
         // Over three seeds each model meets every reader, and each promise or level one of them.
         let row = trial.row;
         let is_plain = row.promise.is_none() && row.level.is_none() && !row.model.needs_program();
@@ -397,4 +396,8 @@ fn the_operations_as_shown_contradict_each_other_and_are_the_files_own() {
         violations.iter().filter(|count| count.get() == 0).count() <= 1,
         "{violations:?}"
     );
+}
+
+test_laws! {
+    the_operations_as_shown_contradict_each_other_and_are_the_files_own,
 }
