@@ -92,13 +92,12 @@ enum Chore {
     Json,
     /// Regenerate the example of a violation in the README and the manual, with its pictures.
     Readme,
-    /// Compare the processor time of `cargo build --release` and `cargo test --workspace` with that
-    /// of an earlier commit.
+    /// Compare the cost of builds with an earlier commit: from an empty target folder, after an
+    /// edit, and on any number of cores.
     ///
-    /// Each starts from an empty target folder, so this takes up to 45 minutes on two cores. Run
-    /// nothing else meanwhile.
+    /// This takes half an hour on two cores. Run nothing else meanwhile.
     BuildCost {
-        /// The commit to compare with. Only against the default, release 0.1.3, do limits apply.
+        /// The commit to compare with. Only against the default, release 0.1.4, do limits apply.
         #[arg(long, default_value = build_cost::BASELINE, value_name = "COMMIT")]
         against: String,
     },

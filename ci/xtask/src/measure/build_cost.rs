@@ -1,80 +1,155 @@
-//! Compares the processor time of the README's two commands with that of an earlier commit.
+//! Compares what builds cost with an earlier commit: from an empty folder, and after an edit.
 
+mod chain;
+
+use std::fs;
 use std::path::Path;
 use std::process::Stdio;
-use std::time::Instant;
-use std::{fmt, fs};
 
 use anyhow::{Context, Result, anyhow, ensure};
-use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
 use crate::toolbox::{self, print, say};
 
-/// The commit against which build costs are limited: release 0.1.3.
-pub(crate) const BASELINE: &str = "e33c78f6";
+/// The commit against which build costs are limited: release 0.1.4.
+pub(crate) const BASELINE: &str = "f843b12e";
 
-/// The arguments of cargo in the README's two commands.
-const BUILD: &str = "build --release";
-const TEST: &str = "test --workspace --no-fail-fast";
-/// The most CPU time that the build and the tests may take, as a multiple of their time at
-/// [`BASELINE`].
-const BUILD_RATIO_MAX: f64 = 1.2;
-const TEST_RATIO_MAX: f64 = 1.2;
+/// With one job, the timings of a crate are all of its work, on any number of cores.
+const RELEASE: &str = "build --release --timings --jobs=1";
+const ALL_TESTS: &str = "test --workspace --no-run";
 
-/// What a command took, in seconds.
-#[derive(Serialize, Deserialize)]
-struct Cost {
-    processor: f64,
-    clock: f64,
-    failed: bool,
+/// The most that a figure may be, as a multiple of that at [`BASELINE`].
+const COLD_BUILD_MAX: f64 = 1.2;
+const CHAIN_MAX: f64 = 0.5;
+const OWN_TESTS_MAX: f64 = 0.25;
+
+/// A change of one constant.
+struct Edit {
+    what: &'static str,
+    /// The text before the constant's value. It finds the file, which may have moved.
+    declaration: &'static str,
+    package: &'static str,
+    all_tests_max: f64,
 }
 
-impl fmt::Display for Cost {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let processor = self.processor;
-        let clock = self.clock;
-        let ending = if self.failed { ", and failed" } else { "" };
-        write!(
-            f,
-            "{processor:.0} s of processor time, {clock:.0} s on the clock{ending}"
-        )
-    }
+const EDITS: [Edit; 2] = [
+    Edit {
+        what: "a reader",
+        declaration: "const TITLES_MAX: usize = ",
+        package: "testimony-history",
+        all_tests_max: 0.25,
+    },
+    Edit {
+        what: "a hunt's draw",
+        declaration: "const STARTS_WITH_KILL_PERCENT: u32 = ",
+        package: "testimony-engine",
+        // Seven crates use the engine, and an incremental build that changes nothing still costs a
+        // fifth of a full one.
+        all_tests_max: 0.35,
+    },
+];
+
+/// A figure in seconds, of the earlier commit and of the working tree.
+struct Row {
+    what: String,
+    seconds: [f64; 2],
+    ratio_max: f64,
 }
 
-/// Runs both commands in `commit` and in the working tree, each from an empty target folder.
-/// It fails if one of them fails in the working tree, or costs too much beside the baseline.
+/// Measures `commit` and the working tree side by side, and prints the table. Against the baseline,
+/// it fails if a figure is beyond its limit.
 pub(crate) fn compare(commit: &str) -> Result<()> {
     let hash = hash_of(commit)?;
     let old = clone_of(&hash)?;
     let new = copy_of_working_tree()?;
-    let old = old.path();
-    let new = new.path();
-    for sources in [old, new] {
-        ensure!(!cost_of(sources, "fetch")?.failed, "`cargo fetch` failed");
-    }
-    let is_limited = hash.starts_with(BASELINE);
-    let mut problems = Vec::new();
-    let mut judge = |arguments: &str, [then, now]: [Cost; 2], ratio_max: f64| {
-        let ratio = now.processor / then.processor;
-        print(&format!("cargo {arguments}: {ratio:.2} times"));
-        print(&format!("  {commit}: {then}\n  this tree: {now}"));
-        if now.failed {
-            problems.push(format!("`cargo {arguments}` failed"));
-        } else if is_limited && ratio > ratio_max {
-            problems.push(format!(
-                "`cargo {arguments}` may take {ratio_max} times the processor time of {commit} \
-                 (ci/docs/building.md)"
-            ));
+    let rows = measure([old.path(), new.path()])?;
+
+    print(&format!(
+        "| processor time | | in {commit} | ratio | limit |"
+    ));
+    print("|---|--:|--:|--:|--:|");
+    let mut too_high = Vec::new();
+    for row in rows {
+        let [then, now] = row.seconds;
+        let ratio = now / then;
+        print(&format!(
+            "| {} | {now:.0} s | {then:.0} s | {ratio:.2} | {} |",
+            row.what, row.ratio_max
+        ));
+        if hash.starts_with(BASELINE) && ratio > row.ratio_max {
+            too_high.push(row.what);
         }
-    };
-    let builds = toolbox::side_by_side([old, new], |sources| cost_of(sources, BUILD))?;
-    judge(BUILD, builds, BUILD_RATIO_MAX);
-    // Tests that start clusters would disturb each other, so these run one after the other.
-    let tests = [tests_of_commit(old, &hash)?, cost_of(new, TEST)?];
-    judge(TEST, tests, TEST_RATIO_MAX);
-    ensure!(problems.is_empty(), "{}", problems.join("; "));
+    }
+    ensure!(
+        too_high.is_empty(),
+        "beyond the limit (see ci/docs/building.md): {}",
+        too_high.join("; ")
+    );
     Ok(())
+}
+
+fn measure(trees: [&Path; 2]) -> Result<Vec<Row>> {
+    let in_both = |arguments: &str| toolbox::side_by_side(trees, |tree| cost_of(tree, arguments));
+    in_both("fetch")?;
+    // A constant that has gone is to be noticed before the builds.
+    for edit in &EDITS {
+        toolbox::side_by_side(trees, |tree| edit.file_in(tree))?;
+    }
+
+    let mut rows = vec![
+        Row {
+            what: "`cargo build --release`, from an empty `target`".to_owned(),
+            seconds: in_both(RELEASE)?,
+            ratio_max: COLD_BUILD_MAX,
+        },
+        Row {
+            what: "its longest chain".to_owned(),
+            seconds: toolbox::side_by_side(trees, chain::measure)?,
+            ratio_max: CHAIN_MAX,
+        },
+        Row {
+            what: "building all tests, from an empty `target`".to_owned(),
+            seconds: in_both(ALL_TESTS)?,
+            ratio_max: COLD_BUILD_MAX,
+        },
+    ];
+
+    for edit in &EDITS {
+        let own_tests = format!("test --package={} --no-run", edit.package);
+        for (whose, arguments, ratio_max) in [
+            ("its crate's", &*own_tests, OWN_TESTS_MAX),
+            ("all", ALL_TESTS, edit.all_tests_max),
+        ] {
+            // One crate's tests may need other features of its dependencies than all tests do.
+            in_both(arguments)?;
+            toolbox::side_by_side(trees, |tree| edit.apply(tree))?;
+            rows.push(Row {
+                what: format!("building {whose} tests, after an edit of {}", edit.what),
+                seconds: in_both(arguments)?,
+                ratio_max,
+            });
+        }
+    }
+    Ok(rows)
+}
+
+impl Edit {
+    /// Adds one to the constant.
+    fn apply(&self, tree: &Path) -> Result<()> {
+        let file = tree.join(self.file_in(tree)?);
+        let text = fs::read_to_string(&file).with_context(|| file.display().to_string())?;
+        let edited = text.replace(self.declaration, &format!("{}1 + ", self.declaration));
+        fs::write(&file, edited).with_context(|| file.display().to_string())
+    }
+
+    fn file_in(&self, tree: &Path) -> Result<String> {
+        let search = ["grep", "-lF", self.declaration, "--", "*.rs", ":!ci"];
+        let files = git_in(tree, &search).with_context(|| {
+            let declaration = self.declaration;
+            format!("no file has `{declaration}`; name another constant in build_cost.rs")
+        })?;
+        Ok(files.lines().next().unwrap_or_default().to_owned())
+    }
 }
 
 fn hash_of(commit: &str) -> Result<String> {
@@ -84,28 +159,6 @@ fn hash_of(commit: &str) -> Result<String> {
         anyhow!("there is no commit {commit}; check its name, or run `git fetch --unshallow`")
     })?;
     Ok(hash.trim().to_owned())
-}
-
-/// The cost of an earlier commit's tests. Measuring takes long, so it is cached for each commit and
-/// compiler.
-fn tests_of_commit(sources: &Path, hash: &str) -> Result<Cost> {
-    let compiler = toolbox::stdout_of("rustc", &["--version"])?;
-    let version = compiler.split(' ').nth(1).unwrap_or_default();
-    let folder = toolbox::target_folder().join("build-cost");
-    let kept = folder.join(format!("{}-rust-{version}.json", &hash[..8]));
-    if let Ok(cost) = serde_json::from_slice(&fs::read(&kept).unwrap_or_default()) {
-        say(&format!(
-            "the time of the earlier commit's tests comes from {}; delete it to measure again",
-            kept.display()
-        ));
-        return Ok(cost);
-    }
-    let cost = cost_of(sources, TEST)?;
-    if !cost.failed {
-        fs::create_dir_all(&folder)?;
-        fs::write(&kept, serde_json::to_string(&cost)?)?;
-    }
-    Ok(cost)
 }
 
 fn clone_of(hash: &str) -> Result<TempDir> {
@@ -139,30 +192,26 @@ fn git_in(folder: &Path, arguments: &[&str]) -> Result<String> {
     toolbox::stdout_of("git", &[&["-C", &folder], arguments].concat())
 }
 
-/// Runs cargo from an empty target folder, and measures its CPU time with the shell's `times`,
-/// which works on every system.
-fn cost_of(sources: &Path, arguments: &str) -> Result<Cost> {
-    let target = sources.join("target");
-    if target.exists() {
-        fs::remove_dir_all(&target)?;
-    }
+/// Runs cargo, and measures its processor time with the shell's `times`, which works on every
+/// system.
+fn cost_of(sources: &Path, arguments: &str) -> Result<f64> {
     say(&format!("cargo {arguments}, in {}", sources.display()));
     let script = format!("cargo {arguments} --locked >&2; code=$?; times; exit $code");
     let mut shell = toolbox::command("sh");
     shell.current_dir(sources).args(["-c", &script]);
-    // The cargo that runs xtask has set these from this tree's configuration.
-    for variable in ["CFLAGS", "PROPTEST_RNG_SEED"] {
+    // The cargo that runs xtask has set the first two from this tree's configuration, and the
+    // others would override the tree's own.
+    for variable in [
+        "CFLAGS",
+        "PROPTEST_RNG_SEED",
+        "CARGO_TARGET_DIR",
+        "CARGO_INCREMENTAL",
+    ] {
         shell.env_remove(variable);
     }
-    shell
-        .env_remove("CARGO_TARGET_DIR")
-        .stderr(Stdio::inherit());
-    #[expect(clippy::disallowed_methods, reason = "the time is the result")]
-    let begun = Instant::now();
-    let output = shell.output().context("sh could not be started")?;
-    Ok(Cost {
-        processor: toolbox::cpu_seconds(&String::from_utf8_lossy(&output.stdout))?,
-        clock: begun.elapsed().as_secs_f64(),
-        failed: !output.status.success(),
-    })
+
+    let output = shell.stderr(Stdio::inherit()).output();
+    let output = output.context("sh could not be started")?;
+    ensure!(output.status.success(), "`cargo {arguments}` failed");
+    toolbox::cpu_seconds(&String::from_utf8_lossy(&output.stdout))
 }
