@@ -38,24 +38,24 @@
 //! A test builds histories with [`History::builder`], and a run records one with a [`Recorder`].
 
 pub mod account;
-pub mod conventions;
-pub mod format;
-pub mod intake;
-mod packed;
+mod columns;
+mod decode;
+mod interpret;
+mod parse;
 mod reading;
 
-pub use format::edn;
+pub use parse::edn;
 pub use testimony_core::{
     builder, compact, event, history, online, pairing, place, reach, recorder, recording, value,
 };
 
-pub use conventions::Conventions;
-pub use format::jsonl::EventReader;
-pub use format::records::table::writer::write_csv;
-pub use format::{FailedCas, Format, Keyed, ReadOptions, read, read_by, write};
-pub use intake::{
+pub use columns::{
     CompactError, CompactOptions, CompactRecording, ModelFrom, read_compact, read_compact_by,
 };
+pub use interpret::Conventions;
+pub use parse::jsonl::EventReader;
+pub use parse::records::table::writer::write_csv;
+pub use parse::{FailedCas, Format, Keyed, ReadOptions, read, read_by, write};
 pub use reading::definition::{Clause, Entry, Reading};
 pub use reading::fields::{Part, Unit};
 pub use reading::outcomes::Meaning;
@@ -67,3 +67,18 @@ pub use testimony_core::{
     RecordedHistory, Recorder, Recording, Reply, Rule, Stamp, Transaction, Transactions, Transfer,
     Value, Verb, Warning, spelled_alike,
 };
+
+/// The conventions of foreign recorders, and what a user can say about them.
+pub mod conventions {
+    pub use crate::interpret::*;
+}
+
+/// The file formats, and reading and writing in any of them.
+pub mod format {
+    pub use crate::parse::*;
+}
+
+/// Reading a large history: in blocks and on several threads, straight into columns.
+pub mod intake {
+    pub use crate::columns::*;
+}

@@ -1,11 +1,7 @@
-//! The parts that the readers of all formats share: readings, options, encodings.
+//! How a file is to be read: the user's options and reading, and the familiar names and words.
 
-pub(crate) mod date;
 pub(crate) mod definition;
-pub(crate) mod encoding;
 pub(crate) mod fields;
 pub(crate) mod gather;
 pub(crate) mod options;
 pub(crate) mod outcomes;
-pub(crate) mod relay;
-pub(crate) mod window;

@@ -5,7 +5,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::value::decimal::billionths;
 use testimony_core::{Event, Process, Value};
 
-use crate::reading::date;
+use crate::decode::date;
 
 /// A field with more blocks of equal values than this does not number test runs.
 const BLOCKS_MAX: usize = 10_000;

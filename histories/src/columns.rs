@@ -1,0 +1,381 @@
+//! Reading a large history: in blocks and on several threads, straight into columns.
+//!
+//! [`read_compact`] means the same as [`read`](crate::read()) followed by
+//! [`Recording::history`](crate::Recording::history), and differs only in what it keeps: no events
+//! but those of processes with names, such as the nemesis. Memory is that of the columns and of a
+//! few blocks, whatever the length of the file.
+
+mod batch;
+mod blocks;
+mod foreign;
+mod pairing;
+mod repeats;
+mod row;
+mod rules;
+mod scanner;
+mod transactions;
+
+use std::io::{self, Read};
+
+use testimony_core::json::strings::Strings;
+use testimony_core::{
+    CompactHistory, Event, Header, HistoryError, Model, Place, ReadError, ReadProblem,
+    Transactions, Warning,
+};
+
+use crate::account::Account;
+use crate::decode::encoding::{BYTE_ORDER_MARK, DETECTION_BYTES, Saved};
+use crate::decode::relay;
+use crate::interpret::Conventions;
+use crate::parse::jsonl::{below_zero, header, is_blank, placed};
+use crate::parse::{self, detection};
+use crate::reading::options::{Format, ReadOptions};
+use blocks::Blocks;
+pub use foreign::{read_account, read_events};
+use pairing::ColumnPairing;
+use scanner::Scanner;
+pub use testimony_core::micros_of;
+pub use transactions::scan_transactions;
+
+/// How to read a large history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CompactOptions {
+    /// How to read the file.
+    pub read: ReadOptions,
+    /// The model to judge against. `None` takes it from the header, or else from the functions
+    /// called.
+    pub model: Option<Model>,
+    /// How many threads read, the calling one included; at least 1.
+    pub threads: usize,
+    /// How many bytes are read at a time; at least 1.
+    pub block: usize,
+}
+
+impl Default for CompactOptions {
+    fn default() -> Self {
+        CompactOptions {
+            read: ReadOptions::default(),
+            model: None,
+            threads: 1,
+            block: 1 << 20,
+        }
+    }
+}
+
+/// A history file, read into columns.
+#[derive(Clone, Debug)]
+pub struct CompactRecording {
+    /// The description of the recording.
+    pub header: Header,
+    /// The operations of the clients.
+    pub history: CompactHistory,
+    /// Where the history's model comes from.
+    pub model_from: ModelFrom,
+    /// The events of everything that is no client, in order, each behind its line (from 1).
+    pub nemesis: Vec<(u32, Event)>,
+    /// How many events there are.
+    pub events: u64,
+    /// How many operations completed.
+    pub completed: u64,
+    /// Warnings about input that the reader skipped or found odd.
+    pub warnings: Vec<Warning>,
+}
+
+/// A history file that has been read, with facts about how it was interpreted.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Intake {
+    /// The recording that was read.
+    pub recording: CompactRecording,
+    /// Whether the format can state an initial value, so that objects start empty if none is given.
+    pub tells_initial: bool,
+    /// Whether the file's events are ordered by timestamps, whose clocks may have been apart.
+    pub is_by_clocks: bool,
+    /// How the file was interpreted; `None` for an unambiguous format without user instructions.
+    pub account: Option<Account>,
+    /// The file's transactions, if [`Conventions::transactions_in_columns`] allowed and the file is
+    /// a usual one. The recording then has no operations.
+    pub transactions: Option<Transactions>,
+    /// Whether each event is known to have a line to itself, and to need no other line.
+    pub is_by_lines: bool,
+}
+
+impl Intake {
+    /// A recording whose format states each part.
+    pub fn stated(recording: CompactRecording) -> Self {
+        Intake {
+            recording,
+            tells_initial: true,
+            is_by_clocks: false,
+            account: None,
+            transactions: None,
+            is_by_lines: false,
+        }
+    }
+}
+
+/// Where the model of a history comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ModelFrom {
+    /// The caller gave the model in the reader's options.
+    Options,
+    /// The file's header names the model.
+    Header,
+    /// The model was inferred from the functions that clients called.
+    Functions,
+}
+
+/// Why a file makes no history.
+#[derive(Debug, thiserror::Error)]
+pub enum CompactError {
+    /// The source failed.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// The file cannot be read.
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    /// The file's events contradict each other or the model.
+    #[error(transparent)]
+    History(#[from] HistoryError),
+    /// Neither the options nor the header name a model, and the functions called suggest none.
+    #[error("the file names no model")]
+    NoModel,
+    /// The file names no model, and calls a function that no model has.
+    #[error("{place}: no model has the operation {name:?}")]
+    UnknownOperation {
+        /// Where the function is first called.
+        place: Place,
+        /// The function's name.
+        name: Box<str>,
+    },
+}
+
+/// Reads a history in any format. O(n) in its length.
+///
+/// `open` gives the file from its beginning. It is called once, and again only if the functions
+/// called late in a file without a model suggest another one than those called early, or its
+/// header names [`Model::Own`], or a long file of a foreign format has an error or a code page.
+/// [`Conventions::transactions_in_columns`] adds one call, and so do JSON lines with times below
+/// zero, which are read as a whole.
+///
+/// JSON lines are read in blocks, without an allocation for each event. Other JSON, CSV and EDN are
+/// read in parts and wait packed. Files in further formats are read as a whole first.
+///
+/// # Errors
+/// Those of `open` and of what it gives; else the same error, at the same place, as
+/// [`read`](crate::read()) and [`Recording::history`](crate::Recording::history).
+///
+/// ```
+/// use testimony_history::{CompactOptions, read_compact};
+///
+/// let file = br#"{"testimony":1,"model":"register"}
+/// {"process":0,"type":"invoke","f":"write","value":1}
+/// {"process":0,"type":"ok","f":"write"}
+/// "#;
+/// let recording = read_compact(|| Ok(&file[..]), &CompactOptions::default())?;
+/// assert_eq!(recording.history.len(), 1);
+/// assert_eq!(recording.completed, 1);
+/// # Ok::<(), testimony_history::CompactError>(())
+/// ```
+pub fn read_compact<R: Read + Send>(
+    open: impl FnMut() -> io::Result<R>,
+    options: &CompactOptions,
+) -> Result<CompactRecording, CompactError> {
+    read_compact_by(open, options, &Conventions::new()).map(|intake| intake.recording)
+}
+
+/// Reads a history in any format under the user's conventions. O(n) in its length.
+///
+/// # Errors
+/// As [`read_compact`].
+pub fn read_compact_by<R: Read + Send>(
+    mut open: impl FnMut() -> io::Result<R>,
+    options: &CompactOptions,
+    conventions: &Conventions,
+) -> Result<Intake, CompactError> {
+    let mut open = || Ok(Box::new(open()?) as Box<dyn Read + Send>);
+    let is_as_stated = !parse::rereads(&options.read, conventions) && conventions.clock_error == 0;
+    if conventions.takes_transactions
+        && is_as_stated
+        && let Some(intake) = transactions::scan(&mut open()?, options)
+    {
+        return Ok(intake);
+    }
+    match read_once(&mut open, options, conventions, None)? {
+        Attempt::Read(intake) => Ok(*intake),
+        Attempt::Suggests(model) => {
+            match read_once(&mut open, options, conventions, Some(model))? {
+                Attempt::Read(intake) => Ok(*intake),
+                // The file changed between the two attempts.
+                Attempt::Suggests(_) => Err(CompactError::NoModel),
+            }
+        }
+    }
+}
+
+enum Attempt {
+    Read(Box<Intake>),
+    /// The functions suggest another model than the one that was tried.
+    Suggests(Model),
+}
+
+/// Makes one attempt to read the file, which may end by suggesting another model. It is not
+/// generic, so that it is compiled in this crate, for speed, and not with each caller.
+fn read_once<'a>(
+    open: &mut dyn FnMut() -> io::Result<Box<dyn Read + Send + 'a>>,
+    options: &CompactOptions,
+    conventions: &Conventions,
+    suggested: Option<Model>,
+) -> Result<Attempt, CompactError> {
+    let mut source = open()?;
+    let mut start = beginning(&mut source)?;
+    let is_plain = Saved::of(&start) == Saved::Plainly;
+    let told = options.read.format;
+    let format = told.or_else(|| detection::detect(&start, conventions));
+    if is_plain && format.is_none() {
+        return Err(detection::no_history(&start).into());
+    }
+    // The scanner knows only the words of the bundled models.
+    let is_own = options.model.or(suggested) == Some(Model::Own);
+    let is_as_stated = !options.read.sort_by_time && !parse::rereads(&options.read, conventions);
+    if is_plain && !is_own && format == Some(Format::JsonLines) && is_as_stated {
+        let marked = if start.starts_with(BYTE_ORDER_MARK) {
+            BYTE_ORDER_MARK.len()
+        } else {
+            0
+        };
+        let mut lines = JsonLines::start((&start[marked..]).chain(source), options)?;
+        if conventions.clock_error > 0 {
+            lines.header.set_clock_error(conventions.clock_error);
+        }
+        match lines.read(options, suggested) {
+            // Negative times are shifted by the file's first time, which a block does not know. So
+            // start again and read the file as a whole.
+            Err(CompactError::Read(error)) if below_zero(&error.problem).is_some() => {
+                source = open()?;
+                start = beginning(&mut source)?;
+            }
+            read => return read,
+        }
+    }
+    let mut conventions = conventions.clone();
+    conventions.model = conventions.model.or(options.model);
+    conventions.drops_extras = true;
+    conventions.threads = options.threads;
+    conventions.block = Some(options.block);
+    let told = foreign::read(start, source, open, &options.read, &conventions)?;
+    foreign::pair(told, options, conventions.takes_transactions)
+        .map(|intake| Attempt::Read(Box::new(intake)))
+}
+
+/// Reads enough of the start of a file to detect its format.
+fn beginning(source: &mut dyn Read) -> io::Result<Vec<u8>> {
+    let mut start = Vec::new();
+    loop {
+        let wanted = u64::try_from(DETECTION_BYTES).unwrap_or(u64::MAX);
+        let enough = detection::content(&start).len() >= DETECTION_BYTES;
+        if enough || (&mut *source).take(wanted).read_to_end(&mut start)? == 0 {
+            return Ok(start);
+        }
+    }
+}
+
+fn told_model(header: &Header, options: &CompactOptions) -> Option<(Model, ModelFrom)> {
+    let given = options.model.map(|model| (model, ModelFrom::Options));
+    given.or(header.model.map(|model| (model, ModelFrom::Header)))
+}
+
+/// A file of JSON lines behind its header.
+struct JsonLines<R> {
+    header: Header,
+    /// The line of the header.
+    line: u32,
+    /// Whether the header has no newline, and nothing follows.
+    unfinished: bool,
+    /// The bytes after the header in its block.
+    rest: Vec<u8>,
+    blocks: Blocks<R>,
+}
+
+impl<R: Read + Send> JsonLines<R> {
+    fn start(source: R, options: &CompactOptions) -> Result<Self, CompactError> {
+        let mut blocks = Blocks::of(source, options.block);
+        let mut line = 0_u32;
+        while let Some(mut block) = blocks.next()? {
+            let mut at = 0;
+            while at < block.len() {
+                line = line.saturating_add(1);
+                let newline = memchr::memchr(b'\n', &block[at..]);
+                let end = newline.map_or(block.len(), |newline| at + newline);
+                let text = &block[at..end];
+                at = end + 1;
+                if is_blank(text) {
+                    continue;
+                }
+                let header = header(text, &mut Strings::default());
+                return Ok(JsonLines {
+                    header: header.map_err(|error| placed(line, error))?,
+                    line,
+                    unfinished: newline.is_none(),
+                    rest: block.split_off(at.min(block.len())),
+                    blocks,
+                });
+            }
+        }
+        Err(CompactError::Read(ReadError {
+            place: Place { line: 1, column: 1 },
+            problem: ReadProblem::Empty,
+        }))
+    }
+
+    fn read(
+        self,
+        options: &CompactOptions,
+        suggested: Option<Model>,
+    ) -> Result<Attempt, CompactError> {
+        let told = told_model(&self.header, options);
+        if let Some((Model::Own, _)) = told {
+            return Ok(Attempt::Suggests(Model::Own));
+        }
+        let first = Scanner::default().scan(self.rest);
+        let guess = || suggested.or_else(|| first.words().suggested_model());
+        let model = told.map(|(model, _)| model).or_else(guess);
+        let model = model.unwrap_or(Model::Register);
+        let mut pairing = ColumnPairing::new(model, self.header.initial.clone(), self.line)
+            .with_clock_error(self.header.clock_error());
+        pairing.take_lines(first)?;
+        // Starting a thread takes longer than reading a short history.
+        let threads = if self.blocks.has_ended {
+            1
+        } else {
+            options.threads
+        };
+        relay::run(
+            &mut relay::scanners(threads, Scanner::default),
+            self.blocks.all(),
+            |scanner, block| block.map(|text| scanner.scan(text)),
+            |_, batch| Ok::<(), CompactError>(pairing.take_lines(batch?)?),
+        )?;
+        let closed = pairing.close();
+        let model_from = match told {
+            Some((_, from)) => from,
+            None => match closed.called.suggested_model() {
+                Some(suggested) if suggested == model => ModelFrom::Functions,
+                Some(suggested) => return Ok(Attempt::Suggests(suggested)),
+                None => return Err(CompactError::NoModel),
+            },
+        };
+        let line = self.line;
+        let unfinished = self.unfinished.then_some(Warning::NoFinalNewline { line });
+        let recording = CompactRecording {
+            header: self.header,
+            history: closed.history?,
+            model_from,
+            nemesis: closed.nemesis,
+            events: u64::from(closed.events),
+            completed: closed.completed,
+            warnings: unfinished.into_iter().chain(closed.warnings).collect(),
+        };
+        Ok(Attempt::Read(Box::new(Intake::stated(recording))))
+    }
+}

@@ -1,0 +1,264 @@
+//! A file of a foreign format, read in parts and paired straight into columns.
+
+use std::io::{self, Read};
+
+use testimony_core::events::words::Words;
+use testimony_core::place::excerpt;
+use testimony_core::{CompactHistory, Event, Model, Process, ReadError, ReadProblem, Recording};
+
+use super::pairing::ColumnPairing;
+use super::scanner::Scanner;
+use super::{
+    CompactError, CompactOptions, CompactRecording, Intake, ModelFrom, beginning, told_model,
+    transactions,
+};
+use crate::account::Account;
+use crate::decode::encoding::Saved;
+use crate::decode::relay;
+use crate::decode::window::{AHEAD, Window};
+use crate::interpret::{Conventions, Events, Settled, Silent, Unpacker};
+use crate::parse::jsonl::EventLine;
+use crate::parse::{self, ParsedFile, detection};
+use crate::reading::options::ReadOptions;
+
+/// How many events are paired at a time. Their rows still fit a processor's own cache.
+const BATCH: usize = 4096;
+
+type Source<'a> = Box<dyn Read + Send + 'a>;
+
+/// Reads a file that begins with `start` and goes on in `source`.
+pub(super) fn read<'a>(
+    mut start: Vec<u8>,
+    mut source: Source<'a>,
+    open: &mut dyn FnMut() -> io::Result<Source<'a>>,
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Result<ParsedFile, CompactError> {
+    let format = options
+        .format
+        .or_else(|| detection::detect(&start, conventions));
+    let is_long = (&mut source).take(AHEAD as u64).read_to_end(&mut start)? == AHEAD;
+    if let Some(format) = format.filter(|format| parse::is_read_in_parts(*format))
+        && is_long
+        && Saved::of(&start[..AHEAD]) == Saved::Plainly
+    {
+        let read = Window::over(&start, &mut source)
+            .and_then(|mut text| parse::read_window(format, &mut text, options, conventions));
+        match read {
+            Ok(settled) => return Ok(ParsedFile::Settled(Box::new(settled))),
+            Err(error) if error.problem == ReadProblem::OutOfMemory => return Err(error.into()),
+            // A window also gives up on valid but unusual input, so read the whole file instead.
+            Err(_) => {
+                source = open()?;
+                start = Vec::new();
+            }
+        }
+    }
+    source.read_to_end(&mut start)?;
+    Ok(parse::parse_file(&start, options, conventions)?)
+}
+
+fn read_from<'a, R: Read + Send + 'a>(
+    mut open: impl FnMut() -> io::Result<R>,
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Result<ParsedFile, CompactError> {
+    let mut open = || Ok(Box::new(open()?) as Source<'a>);
+    let mut source = open()?;
+    read(
+        beginning(&mut source)?,
+        source,
+        &mut open,
+        options,
+        conventions,
+    )
+}
+
+/// Reads a file in any format, and returns the events that `keeps` asks for, each with its line.
+/// JSON, CSV and EDN of objects take little memory for the other events.
+///
+/// # Errors
+/// As [`read_compact`](super::read_compact), but for those of pairing.
+pub fn read_events<R: Read + Send>(
+    open: impl FnMut() -> io::Result<R>,
+    options: &ReadOptions,
+    conventions: &Conventions,
+    keeps: &dyn Fn(&Event, u32) -> bool,
+) -> Result<Vec<(Event, u32)>, CompactError> {
+    let recording = match read_from(open, options, conventions)? {
+        ParsedFile::Stated(recording) => *recording,
+        ParsedFile::Settled(mut settled) => {
+            settled.unpack(&|placed| keeps(&placed.event, placed.line))?;
+            settled.recording
+        }
+    };
+    let events = recording.events.into_iter().zip(recording.lines);
+    Ok(events.filter(|(event, line)| keeps(event, *line)).collect())
+}
+
+/// How a file is read, and the model that it is then a history of. It pairs nothing, so it also
+/// answers for a file that fits no model. `None` if the format states what each part is.
+///
+/// # Errors
+/// As [`read_compact`](super::read_compact), but for those of pairing.
+pub fn read_account<R: Read + Send>(
+    open: impl FnMut() -> io::Result<R>,
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Result<Option<(Account, Option<Model>)>, CompactError> {
+    let mut conventions = conventions.clone();
+    conventions.drops_extras = true;
+    let ParsedFile::Settled(settled) = read_from(open, options, &conventions)? else {
+        return Ok(None);
+    };
+    let model = conventions.model.or(settled.recording.header.model);
+    Ok(Some((settled.account, model.or(settled.suggested))))
+}
+
+/// Pairs the events of a file that has been read.
+pub(super) fn pair(
+    told: ParsedFile,
+    options: &CompactOptions,
+    takes_transactions: bool,
+) -> Result<Intake, CompactError> {
+    let mut settled = match told {
+        ParsedFile::Settled(settled) => *settled,
+        ParsedFile::Stated(recording) => {
+            let suggested = Words::of(&recording.events).suggested_model();
+            let (model, model_from) =
+                model_of(&recording, options, suggested).ok_or(CompactError::NoModel)?;
+            return of_recording(*recording, model, model_from).map(Intake::stated);
+        }
+    };
+    let model = model_of(&settled.recording, options, settled.suggested);
+    let (model, model_from) = model.ok_or_else(|| match &settled.unknown_function {
+        Some((f, place)) => CompactError::UnknownOperation {
+            place: *place,
+            name: excerpt(f.name()),
+        },
+        None => CompactError::NoModel,
+    })?;
+    let in_columns = takes_transactions && model == Model::Txn && !settled.is_unpacked();
+    let scanned = if in_columns {
+        transactions::of_events(&settled, model_from, options.threads)
+    } else {
+        None
+    };
+    let (transactions, recording) = match scanned {
+        Some((transactions, recording)) => (Some(transactions), recording),
+        // Batch rows hold only the functions of the bundled object models, so pair whole events
+        // instead.
+        None if settled.is_unpacked() || matches!(model, Model::Own | Model::Txn) => {
+            settled.unpack_all()?;
+            (
+                None,
+                of_recording(std::mem::take(&mut settled.recording), model, model_from)?,
+            )
+        }
+        None => (
+            None,
+            in_batches(&mut settled, model, model_from, options.threads)?,
+        ),
+    };
+    Ok(Intake {
+        tells_initial: settled.tells_initial,
+        is_by_clocks: settled.is_by_clocks,
+        account: Some(settled.account),
+        transactions,
+        ..Intake::stated(recording)
+    })
+}
+
+fn model_of(
+    recording: &Recording,
+    options: &CompactOptions,
+    suggested: Option<Model>,
+) -> Option<(Model, ModelFrom)> {
+    let suggested = suggested.map(|model| (model, ModelFrom::Functions));
+    told_model(&recording.header, options).or(suggested)
+}
+
+fn in_batches(
+    settled: &mut Settled,
+    model: Model,
+    model_from: ModelFrom,
+    threads: usize,
+) -> Result<CompactRecording, CompactError> {
+    let Recording { header, order, .. } = &settled.recording;
+    let mut pairing = ColumnPairing::new(model, header.initial.clone(), 0)
+        .with_order(*order)
+        .with_clock_error(header.clock_error());
+    let silent = take_all(&std::mem::take(&mut settled.events), &mut pairing, threads)?;
+    let closed = pairing.close();
+    let mut recording = std::mem::take(&mut settled.recording);
+    recording.warnings.extend(silent.warning());
+    recording.warnings.extend(closed.warnings);
+    Ok(CompactRecording {
+        header: recording.header,
+        history: closed.history?,
+        model_from,
+        nemesis: closed.nemesis,
+        events: closed.events.into(),
+        completed: closed.completed,
+        warnings: recording.warnings,
+    })
+}
+
+/// Unpacks all events in batches on several threads, and pairs them in order. Returns the count of
+/// failed compare-and-sets that may be mismatches.
+fn take_all(
+    events: &Events,
+    pairing: &mut ColumnPairing,
+    threads: usize,
+) -> Result<Silent, ReadError> {
+    let threads = threads.min(events.len() / BATCH);
+    let mut all = Silent::default();
+    relay::run(
+        &mut relay::scanners(threads, || (Scanner::default(), events.unpacker())),
+        events.ranges(BATCH),
+        |(scanner, unpacker), positions| scanner.unpack(unpacker, positions),
+        |(_, unpacker), (batch, silent)| {
+            all.add(silent?);
+            pairing.take(batch, &|_, row| recall(unpacker, row.start))
+        },
+    )?;
+    Ok(all)
+}
+
+/// The event at a position, which has been unpacked before.
+fn recall(events: &Unpacker<'_>, position: usize) -> EventLine {
+    let mut found = None;
+    let _ = events.each(position..position + 1, |_, placed| {
+        found = Some(EventLine {
+            event: placed.event.clone(),
+            columns: placed.columns,
+            indexed: true,
+            time: placed.columns.event,
+        });
+    });
+    found.expect("it was unpacked without an error")
+}
+
+fn of_recording(
+    recording: Recording,
+    model: Model,
+    model_from: ModelFrom,
+) -> Result<CompactRecording, CompactError> {
+    let (history, oddities) = recording.history(model)?;
+    let history = CompactHistory::of(model, &history);
+    let named = |event: &Event| matches!(event.process, Process::Named(_));
+    let events = recording.events.len() as u64;
+    let nemesis = recording.lines.into_iter().zip(recording.events);
+    let mut warnings = recording.warnings;
+    warnings.extend(oddities);
+    let happened = history.rows().iter().filter(|row| row.fate.happened());
+    Ok(CompactRecording {
+        header: recording.header,
+        completed: happened.count() as u64,
+        history,
+        model_from,
+        nemesis: nemesis.filter(|(_, event)| named(event)).collect(),
+        events,
+        warnings,
+    })
+}

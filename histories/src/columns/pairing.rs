@@ -1,0 +1,437 @@
+//! Pairs scanned rows into operations. This is the part of reading that must follow file order.
+//!
+//! The rules are those of `vocabulary.rs` and `pairing.rs`, cached once for the model. A row that
+//! certainly fits them is taken at once. Any other is parsed again as a whole event and checked by
+//! the rules themselves, so that errors have the same text and place.
+
+mod certain;
+
+use compact::ValueId;
+use rustc_hash::FxHashMap;
+use testimony_core::compact::{self, Fate};
+use testimony_core::events::words::Words;
+use testimony_core::json::strings::Strings;
+use testimony_core::models::word::Word;
+use testimony_core::operations::processes::Processes;
+use testimony_core::pairing::drains::Drains;
+use testimony_core::pairing::ranks::{RankStep, Ranks};
+use testimony_core::pairing::vocabulary::{self, Complaint, Invocation};
+use testimony_core::pairing::{Oddities, return_without_call, same_call, two_open_calls};
+use testimony_core::place::index32;
+use testimony_core::{
+    CompactHistory, Event, Function, HistoryError, Kind, Model, Order, Origin, Place, Process,
+    ReadError, Value, Warning,
+};
+
+use super::batch::{NumberedBatch, Recall};
+use super::rules::ModelRules;
+use crate::columns::row::{Batch, BatchEnd, EventRow, RowProcess};
+use crate::parse::jsonl::{event, placed};
+use crate::reading::gather::Latest;
+
+/// Builds a compact history from batches of scanned rows.
+pub(crate) struct ColumnPairing {
+    model: Model,
+    rules: ModelRules,
+    order: Order,
+    history: CompactHistory,
+    processes: Processes,
+    /// The function that each process called last, indexed by the process's code.
+    words: Vec<Word>,
+    /// The value of each open call whose function takes no argument, by process code.
+    unused: FxHashMap<u32, Value>,
+    drains: Drains,
+    /// The initial value of every object.
+    initial: Option<Value>,
+    ranks: Ranks,
+    oddities: Oddities,
+    /// How many lines precede the current batch.
+    lines: u32,
+    /// How many events have been taken.
+    events: u32,
+    latest: Latest,
+    latest_index: Option<u64>,
+    /// Whether each event's index was above that of the event before it.
+    indices_rise: bool,
+    /// The first pairing error. Pairing stops there, but the file is read to its end, because a
+    /// syntax error takes precedence.
+    first_error: Option<HistoryError>,
+    called: Words,
+    nemesis: Vec<NemesisEvent>,
+    completed: u64,
+    warnings: Vec<Warning>,
+}
+
+/// An event of a named process, with its number among all events and its line.
+struct NemesisEvent {
+    number: u32,
+    line: u32,
+    event: Event,
+}
+
+/// The result of a finished pairing.
+pub(crate) struct Closed {
+    pub(crate) history: Result<CompactHistory, HistoryError>,
+    /// The functions that clients called.
+    pub(crate) called: Words,
+    /// The events of processes with names, and their lines.
+    pub(crate) nemesis: Vec<(u32, Event)>,
+    /// How many events there are.
+    pub(crate) events: u32,
+    /// How many operations completed.
+    pub(crate) completed: u64,
+    pub(crate) warnings: Vec<Warning>,
+}
+
+impl ColumnPairing {
+    /// A pairing of a model's history whose objects begin as `initial`, behind the header on line
+    /// `lines`.
+    pub(crate) fn new(model: Model, initial: Option<Value>, lines: u32) -> Self {
+        ColumnPairing {
+            model,
+            rules: ModelRules::of(model),
+            order: Order::Time,
+            history: CompactHistory::new(model),
+            processes: Processes::of(model),
+            words: Vec::new(),
+            unused: FxHashMap::default(),
+            drains: Drains::default(),
+            initial,
+            ranks: Ranks::default(),
+            oddities: Oddities::default(),
+            lines,
+            events: 0,
+            latest: Latest::default(),
+            latest_index: None,
+            indices_rise: true,
+            first_error: None,
+            called: Words::default(),
+            nemesis: Vec::new(),
+            completed: 0,
+            warnings: Vec::new(),
+        }
+    }
+
+    /// Says what orders the events. By default their times do.
+    pub(crate) fn with_order(self, order: Order) -> Self {
+        ColumnPairing { order, ..self }
+    }
+
+    /// Says by how many nanoseconds each time may be wrong: the header's `clock_error`.
+    pub(crate) fn with_clock_error(self, error: u64) -> Self {
+        let ranks = Ranks::with_clock_error(error);
+        ColumnPairing { ranks, ..self }
+    }
+
+    /// The time of a row, if times order the events.
+    fn ordering_time(&self, row: &EventRow) -> Option<u64> {
+        match self.order {
+            Order::Time => row.time,
+            Order::Lines => None,
+        }
+    }
+
+    /// Takes the next batch of JSON lines.
+    pub(super) fn take_lines(&mut self, batch: Batch) -> Result<(), ReadError> {
+        self.take(batch, &|batch, row| {
+            let known = event(batch.line(row), &mut Strings::default());
+            known.expect("a line that made a row is an event")
+        })
+    }
+
+    /// Takes the next batch of the file. O(n) in the number of its events.
+    pub(super) fn take(&mut self, mut batch: Batch, recall: Recall<'_>) -> Result<(), ReadError> {
+        let mut named = std::mem::take(&mut batch.named).into_iter();
+        let mut numbered = NumberedBatch {
+            scanned: &batch,
+            ids: vec![ValueId::ABSENT; batch.held.len()],
+            recall,
+        };
+        for row in &batch.rows {
+            self.row(row, &mut numbered, &mut named)?;
+        }
+        let line = |line: u32| self.lines.saturating_add(line).saturating_add(1);
+        match batch.end {
+            BatchEnd::Whole => {}
+            BatchEnd::NoNewline { line: at } => {
+                let line = line(at);
+                self.warnings.push(Warning::NoFinalNewline { line });
+            }
+            BatchEnd::Torn { line: at } => {
+                let line = line(at);
+                self.warnings.push(Warning::TornLastLine { line });
+            }
+            BatchEnd::Bad { line: at, error } => return Err(placed(line(at), error)),
+        }
+        self.lines = self.lines.saturating_add(batch.lines);
+        Ok(())
+    }
+
+    /// Finishes the history after the last batch.
+    pub(crate) fn close(mut self) -> Closed {
+        self.ranks.finish(&mut self.history);
+        if !self.indices_rise {
+            self.renumber_repeated();
+        }
+        (self.history.processes, self.history.clients) = self.processes.numbers_and_clients();
+        if !self.drains.is_empty() && self.first_error.is_none() {
+            let initial = self.initial.as_ref();
+            self.history = self
+                .drains
+                .unfold_columns(&self.history, initial, self.events);
+            let rows = self.history.rows().iter();
+            self.completed = rows.filter(|row| row.fate.happened()).count() as u64;
+        }
+        let nemesis = self
+            .nemesis
+            .into_iter()
+            .map(|named| (named.line, named.event));
+        let mut warnings = self.warnings;
+        let history = match self.first_error {
+            Some(first_error) => Err(first_error),
+            None => {
+                warnings.extend(self.oddities.warnings());
+                Ok(self.history)
+            }
+        };
+        Closed {
+            history,
+            called: self.called,
+            nemesis: nemesis.collect(),
+            events: self.events,
+            completed: self.completed,
+            warnings,
+        }
+    }
+
+    fn row(
+        &mut self,
+        row: &EventRow,
+        batch: &mut NumberedBatch<'_>,
+        named: &mut impl Iterator<Item = Event>,
+    ) -> Result<(), ReadError> {
+        let line = self.lines.saturating_add(row.line).saturating_add(1);
+        if let Some(time) = self.ordering_time(row) {
+            let watched = self.latest.watch(time, line);
+            watched.map_err(|backwards| {
+                let column = batch.event(row).time;
+                backwards.at(Place { line, column })
+            })?;
+            self.ranks.time(time, &mut self.history);
+        }
+        let number = self.events;
+        self.events = number
+            .checked_add(1)
+            .expect("a history holds at most 2^32 events");
+        let origin = Origin {
+            index: row.index.unwrap_or(u64::from(number)),
+            time: row.time,
+            line,
+        };
+        self.indices_rise &= self.latest_index.replace(origin.index) < Some(origin.index);
+        self.history.origins.event(number, origin);
+        match row.process {
+            RowProcess::Client(process) => {
+                self.called.insert(row.word);
+                if self.first_error.is_none() {
+                    let paired = self.pair(row, batch, process, number, origin);
+                    self.first_error = paired.err();
+                }
+            }
+            RowProcess::Named => {
+                if let Some(mut event) = named.next() {
+                    if let Process::Named(name) = &event.process {
+                        self.oddities.named(name, event.kind, line);
+                    }
+                    event.index = origin.index;
+                    self.nemesis.push(NemesisEvent {
+                        number,
+                        line,
+                        event,
+                    });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn pair(
+        &mut self,
+        row: &EventRow,
+        batch: &mut NumberedBatch<'_>,
+        process: u64,
+        number: u32,
+        origin: Origin,
+    ) -> Result<(), HistoryError> {
+        let step = match row.kind {
+            Kind::Invoke => {
+                let step = self.call(row, batch, process, origin.line)?;
+                self.history.origins.call(number, origin.time);
+                Some(step)
+            }
+            Kind::Ok | Kind::Fail | Kind::Info => self.end(row, batch, process, number, origin)?,
+        };
+        if let Some(step) = step {
+            let timed = self.ordering_time(row).is_some();
+            self.ranks.take(step, timed, &mut self.history);
+        }
+        Ok(())
+    }
+
+    fn call(
+        &mut self,
+        row: &EventRow,
+        batch: &mut NumberedBatch<'_>,
+        process: u64,
+        line: u32,
+    ) -> Result<RankStep, HistoryError> {
+        let state = self.processes.state(process);
+        if let Some(open) = state.open {
+            let open = self.history.origins.line(open as usize);
+            return Err(batch.complaint(row, line, two_open_calls(process, open)));
+        }
+        let operation = index32(self.history.len());
+        let placement = match self.certain_call(row, batch) {
+            Some(placement) => placement,
+            None => {
+                let event = batch.event(row).event;
+                let call = vocabulary::call(self.model, &event);
+                let mut call = call.map_err(|complaint| batch.complaint(row, line, complaint))?;
+                if row.word == Word::Drain {
+                    self.drains.note(operation);
+                    call.f = Function::Dequeue;
+                }
+                self.history.place(&call)
+            }
+        };
+        let caller = self.processes.call(process, operation);
+        if caller.later {
+            self.oddities.fresh_process(process, line);
+        }
+        match self.words.get_mut(caller.code as usize) {
+            Some(word) => *word = row.word,
+            None => self.words.push(row.word),
+        }
+        match row.value.told() {
+            Some(value) if placement.argument == ValueId::ABSENT => {
+                self.unused.insert(caller.code, batch.scanned.value(value));
+            }
+            _ if self.unused.is_empty() => {}
+            _ => drop(self.unused.remove(&caller.code)),
+        }
+        self.history
+            .rows
+            .push(compact::Row::begun(placement, caller.code));
+        Ok(RankStep::Call {
+            operation,
+            completed: state.completed,
+        })
+    }
+
+    /// Ends an operation, which returns unless its outcome is unknown.
+    fn end(
+        &mut self,
+        row: &EventRow,
+        batch: &mut NumberedBatch<'_>,
+        process: u64,
+        number: u32,
+        origin: Origin,
+    ) -> Result<Option<RankStep>, HistoryError> {
+        let state = self.processes.state(process);
+        let Some(operation) = state.open else {
+            return Err(batch.complaint(row, origin.line, return_without_call(process)));
+        };
+        let open = operation as usize;
+        if !self.certainly_same(row, batch, open, self.words[state.code as usize]) {
+            self.apply_rule(row, origin.line, batch, open, state.code, |event, call| {
+                same_call(self.model, event, process, call)
+            })?;
+        }
+        self.history.origins.end(open, number, origin.time);
+        let (fate, answer) = match row.kind {
+            Kind::Invoke | Kind::Info => {
+                self.processes.end_unknown(process);
+                return Ok(None);
+            }
+            Kind::Fail => (Fate::Failed, ValueId::ABSENT),
+            Kind::Ok => self.answer(row, origin.line, batch, open, state.code)?,
+        };
+        self.processes.end(process, row.kind == Kind::Ok);
+        self.completed += u64::from(row.kind == Kind::Ok);
+        let ended = &mut self.history.rows[open];
+        ended.fate = fate;
+        ended.answer = answer;
+        Ok(Some(RankStep::Return { operation }))
+    }
+
+    /// Parses a completion's row again as a whole event, and applies `rule` to it and its call.
+    /// `open` is the number of the operation, and `code` that of its process.
+    fn apply_rule<T>(
+        &self,
+        row: &EventRow,
+        line: u32,
+        batch: &NumberedBatch<'_>,
+        open: usize,
+        code: u32,
+        rule: impl FnOnce(&Event, &Invocation<'_>) -> Result<T, Complaint>,
+    ) -> Result<T, HistoryError> {
+        let f = self.words[code as usize].function();
+        let mut call = self.history.call(open);
+        if f.is_drain() {
+            call.f.clone_from(&f);
+        }
+        let invocation = Invocation {
+            f: &f,
+            call: &call,
+            unused: self.unused.get(&code),
+            line: self.history.origins.line(open),
+        };
+        rule(&batch.event(row).event, &invocation)
+            .map_err(|complaint| batch.complaint(row, line, complaint))
+    }
+
+    fn answer(
+        &mut self,
+        row: &EventRow,
+        line: u32,
+        batch: &mut NumberedBatch<'_>,
+        open: usize,
+        code: u32,
+    ) -> Result<(Fate, ValueId), HistoryError> {
+        if !self.repeats(row, batch, open) {
+            self.oddities.value_differs(line);
+        }
+        if self.is_unjudged(row, batch, open) {
+            self.oddities.answer_is_unjudged(line);
+        }
+        if row.word != Word::Drain
+            && let Some(certain) = self.certain_answer(row, batch, open)
+        {
+            return Ok(certain);
+        }
+        let answer = self.apply_rule(row, line, batch, open, code, |event, invocation| {
+            // Only our own format has a key for each answer. There, times order the events, and
+            // each event has a line to itself.
+            if self.order == Order::Time && line != invocation.line {
+                vocabulary::misplaced(self.model, invocation, event).map_or(Ok(()), Err)?;
+            }
+            vocabulary::answer(self.model, invocation.call, event)
+        })?;
+        let (fate, told) = compact::completed(&answer);
+        Ok((fate, self.history.values.intern_some(told)))
+    }
+
+    /// Renumbers all events if two share an index, because evidence names events by their index.
+    fn renumber_repeated(&mut self) {
+        let runs = self.history.origins.index_runs(self.events);
+        let Some(repeated) = super::repeats::first_repeated(runs) else {
+            return;
+        };
+        let line = self.history.origins.line_of(repeated);
+        self.warnings.push(Warning::IndicesRepeat { line });
+        self.history.origins.renumber();
+        for NemesisEvent { number, event, .. } in &mut self.nemesis {
+            event.index = u64::from(*number);
+        }
+    }
+}

@@ -1,0 +1,197 @@
+//! Decodes unambiguous rows directly, so that they need not be read again as whole events.
+
+use testimony_core::Kind;
+use testimony_core::compact::{self, Action, Fate, Placement, ValueId};
+use testimony_core::models::row::{Shape, Takes, Tells};
+use testimony_core::models::word::Word;
+use testimony_core::pairing::answers::denies;
+use testimony_core::pairing::vocabulary;
+
+use super::ColumnPairing;
+use crate::columns::batch::NumberedBatch;
+use crate::columns::row::{Datum, EventRow};
+
+impl ColumnPairing {
+    /// The call in a row; `None` if the row may be invalid and needs the general rules.
+    pub(super) fn certain_call(
+        &mut self,
+        row: &EventRow,
+        batch: &mut NumberedBatch<'_>,
+    ) -> Option<Placement> {
+        let (action, takes) = self.rules.calls[row.word as usize]?;
+        let values = &mut self.history.values;
+        let key = match row.key.told() {
+            Some(key) => batch.id(key, values),
+            None if self.rules.needs_key => return None,
+            None => ValueId::ABSENT,
+        };
+        let mut replacement = ValueId::ABSENT;
+        let argument = match takes {
+            Takes::Nothing => ValueId::ABSENT,
+            Takes::Needed(Shape::Pair) => {
+                let [old, new] = batch.pair(row.value)?;
+                let old = batch.id(old, values);
+                replacement = batch.id(new, values);
+                old
+            }
+            Takes::Needed(shape) => {
+                let given = row.value.present()?;
+                batch
+                    .admits(shape, given)
+                    .then(|| batch.id(given, values))?
+            }
+            Takes::Optional(shape) => match row.value.told() {
+                None => ValueId::ABSENT,
+                Some(given) => batch
+                    .admits(shape, given)
+                    .then(|| batch.id(given, values))?,
+            },
+            Takes::Step(by) => match row.value {
+                Datum::Absent | Datum::Null | Datum::Int(1) => values.intern_integer(by),
+                _ => return None,
+            },
+            Takes::Steps(by) => match row.value {
+                Datum::Absent | Datum::Null => values.intern_integer(by),
+                Datum::Int(number) => values.intern_integer(number.checked_mul(by)?),
+                _ => return None,
+            },
+        };
+        Some(Placement {
+            action,
+            key,
+            argument,
+            replacement,
+        })
+    }
+
+    /// Whether a completion certainly names its invocation's function, and its key if any.
+    pub(super) fn certainly_same(
+        &self,
+        row: &EventRow,
+        batch: &NumberedBatch<'_>,
+        open: usize,
+        called: Word,
+    ) -> bool {
+        let functions = &self.rules.functions;
+        if functions[row.word as usize] != functions[called as usize] {
+            return false;
+        }
+        match row.key.told() {
+            Some(key) if row.kind == Kind::Ok => {
+                batch.find(key, &self.history.values) == Some(self.history.rows[open].key)
+            }
+            _ => true,
+        }
+    }
+
+    /// Whether a completion repeats its invocation's argument, as far as it says anything about it.
+    pub(super) fn repeats(&self, row: &EventRow, batch: &NumberedBatch<'_>, open: usize) -> bool {
+        let history = &self.history;
+        let values = &self.history.values;
+        let compact::Row {
+            action,
+            argument,
+            replacement,
+            ..
+        } = history.rows[open];
+        let Some(told) = row.value.told() else {
+            return true;
+        };
+        if self.rules.silent[action as usize][rule_index(argument)]
+            || matches!(row.word, Word::Increment | Word::Decrement)
+        {
+            return true;
+        }
+        if action == Action::Cas {
+            let same = |part, id| batch.find(part, values) == Some(id);
+            return batch
+                .pair(told)
+                .is_some_and(|[old, new]| same(old, argument) && same(new, replacement))
+                || batch.scanned.pair(told).is_some_and(|[old, new]| {
+                    values.find(&old) == Some(argument) && values.find(&new) == Some(replacement)
+                });
+        }
+        batch.find(told, values) == Some(argument)
+    }
+
+    /// Whether a completion has an answer that the model does not judge.
+    #[inline]
+    pub(super) fn is_unjudged(
+        &self,
+        row: &EventRow,
+        batch: &NumberedBatch<'_>,
+        open: usize,
+    ) -> bool {
+        if row.result == Datum::Absent && row.swapped != Some(false) {
+            return false;
+        }
+        let call = &self.history.rows[open];
+        let tells = self.rules.tells[call.action as usize][rule_index(call.argument)];
+        let is_compared = matches!(tells, Tells::Nothing | Tells::Value(_));
+        let told = |datum: Datum| {
+            (is_compared && datum != Datum::Absent).then(|| batch.scanned.value(datum))
+        };
+        let value = told(row.value);
+        let result = told(row.result);
+        vocabulary::is_unjudged(tells, value.as_ref(), result.as_ref(), row.swapped)
+    }
+
+    /// The answer of a completion, if it is unambiguous.
+    pub(super) fn certain_answer(
+        &mut self,
+        row: &EventRow,
+        batch: &mut NumberedBatch<'_>,
+        open: usize,
+    ) -> Option<(Fate, ValueId)> {
+        let history = &mut self.history;
+        let compact::Row {
+            action, argument, ..
+        } = history.rows[open];
+        let may_deny = || {
+            row.value == Datum::Truth(false)
+                || row
+                    .result
+                    .told()
+                    .is_some_and(|result| denies(&batch.scanned.value(result)))
+        };
+        let told = match self.rules.tells[action as usize][rule_index(argument)] {
+            Tells::Nothing if may_deny() => return None,
+            Tells::Nothing => None,
+            Tells::Value(shape) => {
+                let value = row.value.present();
+                Some(value.filter(|&value| batch.admits(shape, value))?)
+            }
+            Tells::Element => Some(row.result.present()?),
+            Tells::Result(shape) => match row.result.told() {
+                Some(result) if !batch.admits(shape, result) => return None,
+                // The answer may be misplaced in `value`, which the general rules report.
+                None if row
+                    .value
+                    .told()
+                    .is_some_and(|value| batch.find(value, &history.values) != Some(argument)) =>
+                {
+                    return None;
+                }
+                result => result,
+            },
+            // A successful compare-and-set that also reports an actual value is left to the general
+            // rules.
+            Tells::Comparison if row.swapped? => {
+                let alone = row.actual.told().is_none() && !may_deny();
+                return alone.then_some((Fate::Swapped, ValueId::ABSENT));
+            }
+            Tells::Comparison => {
+                let actual = row.actual.present();
+                let actual = actual.map(|actual| batch.id(actual, &mut history.values));
+                return Some((Fate::NotSwapped, actual.unwrap_or(ValueId::ABSENT)));
+            }
+        };
+        let told = told.map(|told| batch.id(told, &mut history.values));
+        Some((Fate::Completed, told.unwrap_or(ValueId::ABSENT)))
+    }
+}
+
+/// The index of the rule for an operation with this argument.
+fn rule_index(argument: ValueId) -> usize {
+    usize::from(argument != ValueId::ABSENT)
+}

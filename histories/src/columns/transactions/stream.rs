@@ -1,0 +1,357 @@
+//! Reads a long history of transactions in blocks and on several threads, straight into columns.
+
+use std::io::{self, Read};
+
+use testimony_core::compact::Fate;
+use testimony_core::json::strings::Strings;
+use testimony_core::operations::processes::Processes;
+use testimony_core::pairing::ranks::{RankStep, Ranks};
+use testimony_core::transactions::builder::ColumnBuilder;
+use testimony_core::transactions::retrofit;
+use testimony_core::{
+    CompactHistory, Event, Header, Kind, Micro, Model, Order, Origin, Transactions, Value, Verb,
+    Warning,
+};
+
+use super::lines::{ClientLine, Line, Scanned};
+use crate::account::Account;
+use crate::account::order::{Called, Disagreements, Restarts};
+use crate::columns::blocks::Blocks;
+use crate::columns::{CompactOptions, CompactRecording, Intake, ModelFrom, told_model};
+use crate::decode::relay;
+use crate::decode::window::PART;
+use crate::interpret::Settled;
+use crate::parse::{edn, jsonl};
+use crate::reading::options::Format;
+
+/// Reads JSON lines or EDN with one event of a transaction on each line, many times faster than
+/// [`Transactions::of_recording`] and with the same result. The recording has no operations.
+///
+/// Returns `None` for any other file, and for one with an error, which the general readers then
+/// report.
+pub fn scan_transactions(
+    source: &mut (dyn Read + Send),
+    options: &CompactOptions,
+) -> Option<(Transactions, CompactRecording)> {
+    let intake = scan(source, options)?;
+    Some((intake.transactions?, intake.recording))
+}
+
+/// A longer first line is left to the general readers.
+const HEADER_MAX: usize = 1 << 28;
+
+/// Like [`scan_transactions`], and also returns how the file was read.
+pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> Option<Intake> {
+    let mut start = Vec::new();
+    source.take(1 << 12).read_to_end(&mut start).ok()?;
+    let format = options
+        .read
+        .format
+        .unwrap_or_else(|| Format::detect(&start));
+    // Read on to the end of the header line, which the initial values of many keys can make long.
+    while format == Format::JsonLines && !start.contains(&b'\n') && start.len() < HEADER_MAX {
+        let more = source.take(start.len() as u64).read_to_end(&mut start);
+        more.ok().filter(|&bytes| bytes > 0)?;
+    }
+    let (own, rest) = match format {
+        Format::Edn => (edn::own_header(&String::from_utf8_lossy(&start)).ok()?, 0),
+        Format::JsonLines => {
+            let line = memchr::memchr(b'\n', &start)?;
+            let header = jsonl::header(&start[..line], &mut Strings::default()).ok()?;
+            (Some((header, Order::Time)), line + 1)
+        }
+        _ => return None,
+    };
+    let is_ours = own.is_some();
+    let (header, order) = own.unwrap_or((Header::default(), Order::Lines));
+    let (model, model_from) =
+        told_model(&header, options).unwrap_or((Model::Txn, ModelFrom::Functions));
+    if model != Model::Txn || options.read.sort_by_time {
+        return None;
+    }
+    let is_edn = format == Format::Edn;
+    let mut pairing = TransactionPairing::new(&header, order)?;
+    pairing.is_edn = is_edn;
+    pairing.line = u32::from(!is_edn);
+    let blocks = Blocks::of(start[rest..].chain(source), options.block.min(PART));
+    let scan = |scanned: &mut Scanned, block: io::Result<Vec<u8>>| {
+        let block = block.ok()?;
+        scanned
+            .scan(&block, is_edn)
+            .map(|()| block.ends_with(b"\n"))
+    };
+    let take = |scanned: &mut Scanned, has_newline: Option<bool>| {
+        pairing.take(scanned, has_newline.ok_or(())?).ok_or(())
+    };
+    let scanners = &mut relay::scanners(options.threads, Scanned::default);
+    relay::run(scanners, blocks.all(), scan, take).ok()?;
+    let account = (!is_ours).then(|| Account {
+        records: pairing.events.into(),
+        doubts: pairing.orders.doubts().collect(),
+        restarts: pairing.restarts.lines.clone(),
+        lacks_initial: true,
+        ..Account::default()
+    });
+    let (transactions, recording) = pairing.finish(header, model_from)?;
+    Some(Intake {
+        tells_initial: is_ours,
+        account,
+        transactions: Some(transactions),
+        is_by_lines: true,
+        ..Intake::stated(recording)
+    })
+}
+
+/// The transactions of a foreign file whose events are packed; `None` as for [`scan_transactions`].
+pub(crate) fn of_events(
+    settled: &Settled,
+    model_from: ModelFrom,
+    threads: usize,
+) -> Option<(Transactions, CompactRecording)> {
+    let events = &settled.events;
+    let recording = &settled.recording;
+    let mut pairing = TransactionPairing::new(&recording.header, recording.order)?;
+    pairing.warnings.clone_from(&recording.warnings);
+    let threads = threads.min(events.len() / EVENTS);
+    relay::run(
+        &mut relay::scanners(threads, || (Scanned::default(), events.unpacker())),
+        events.ranges(EVENTS),
+        |(scanned, unpacker), positions| scanned.unpack(unpacker, positions),
+        |(scanned, _), is_usual| {
+            is_usual
+                .and_then(|()| pairing.take(scanned, true))
+                .ok_or(())
+        },
+    )
+    .ok()?;
+    pairing.finish(recording.header.clone(), model_from)
+}
+
+/// How many packed events are unpacked at a time.
+const EVENTS: usize = 1024;
+
+/// The latest call of a session.
+#[derive(Default)]
+struct SessionCall {
+    /// The transaction's number, until it ends.
+    open: Option<u32>,
+    asked: Vec<Micro>,
+}
+
+/// Pairs scanned lines into transactions. Its methods return `None` to leave the file to the
+/// general readers.
+#[derive(Default)]
+struct TransactionPairing {
+    is_edn: bool,
+    /// Whether times order the events, and not lines alone.
+    is_timed: bool,
+    builder: ColumnBuilder,
+    processes: Processes,
+    open: Vec<SessionCall>,
+    /// By session: its open call, if that has a time.
+    called: Vec<Option<Called>>,
+    orders: Disagreements,
+    restarts: Restarts,
+    ranks: Ranks,
+    warnings: Vec<Warning>,
+    nemesis: Vec<(u32, Event)>,
+    line: u32,
+    events: u32,
+    index: Option<u64>,
+    time: u64,
+}
+
+impl TransactionPairing {
+    /// Starts pairing. Returns `None` if the header gives all keys one initial value, which an
+    /// option may still overrule.
+    fn new(header: &Header, order: Order) -> Option<Self> {
+        matches!(header.initial, None | Some(Value::Null)).then(|| TransactionPairing {
+            is_timed: order == Order::Time,
+            processes: Processes::of(Model::Txn),
+            ranks: Ranks::with_clock_error(header.clock_error()),
+            ..TransactionPairing::default()
+        })
+    }
+
+    fn take(&mut self, scanned: &Scanned, has_newline: bool) -> Option<()> {
+        for (at, line) in scanned.lines.iter().enumerate() {
+            self.line = match scanned.numbers.get(at) {
+                Some(number) => {
+                    // The indices of unpacked events are known to differ, and need not rise.
+                    self.index = None;
+                    *number
+                }
+                None => self.line.checked_add(1)?,
+            };
+            match line {
+                Line::Blank => continue,
+                Line::Named(event, index) => {
+                    let index = self.place(*index, event.time)?;
+                    self.nemesis.push((
+                        self.line,
+                        Event {
+                            index,
+                            ..(**event).clone()
+                        },
+                    ));
+                }
+                Line::Client(line) => {
+                    self.place(line.index, line.time)?;
+                    match line.kind {
+                        Kind::Invoke => self.call(line, scanned)?,
+                        _ => self.end(line, scanned)?,
+                    }
+                }
+            }
+            self.events += 1;
+        }
+        if !has_newline && !self.is_edn && !matches!(scanned.lines.last(), Some(Line::Blank)) {
+            self.warnings
+                .push(Warning::NoFinalNewline { line: self.line });
+        }
+        Some(())
+    }
+
+    /// Notes where the next event stands, and returns its index.
+    fn place(&mut self, index: Option<u64>, time: Option<u64>) -> Option<u64> {
+        let index = index.unwrap_or(self.events.into());
+        let line = self.line;
+        let history = &mut self.builder.history;
+        if self.is_timed
+            && let Some(time) = time
+        {
+            if time < self.time {
+                return None;
+            }
+            self.time = time;
+            self.ranks.time(time, &mut history.spans);
+        }
+        history
+            .origins
+            .event(self.events, Origin { index, time, line });
+        (self.index.replace(index) < Some(index)).then_some(index)
+    }
+
+    fn rank(&mut self, step: RankStep, line: &ClientLine) {
+        let is_timed = line.time.is_some() && self.is_timed;
+        self.ranks
+            .take(step, is_timed, &mut self.builder.history.spans);
+    }
+
+    fn call(&mut self, line: &ClientLine, scanned: &Scanned) -> Option<()> {
+        let operation = self.builder.history.numbers().end;
+        let caller = self.processes.call(line.process, operation);
+        if self.open.len() == caller.code as usize {
+            self.open.push(SessionCall::default());
+            self.called.push(None);
+        }
+        self.called[caller.code as usize] = line.time.map(|time| self.orders.call(time, self.line));
+        if let Some(time) = line.time {
+            self.restarts.see(time, caller.code, line.kind, self.line);
+        }
+        let SessionCall { open, asked } = &mut self.open[caller.code as usize];
+        if open.replace(operation).is_some() || line.parts.is_empty() {
+            return None;
+        }
+        asked.clear();
+        for part in &scanned.parts[line.parts.clone()] {
+            let (key, values) = scanned.values[part.values.clone()].split_first()?;
+            let value = values.first().cloned().unwrap_or_default();
+            asked.push(Micro::new(part.verb, key.clone(), value));
+        }
+        self.builder.call(caller.code);
+        self.builder.history.origins.call(self.events, line.time);
+        self.rank(
+            RankStep::Call {
+                operation,
+                completed: None,
+            },
+            line,
+        );
+        Some(())
+    }
+
+    fn end(&mut self, line: &ClientLine, scanned: &Scanned) -> Option<()> {
+        let state = self.processes.state(line.process);
+        let operation = state.open?;
+        let session = state.code as usize;
+        if let Some(time) = line.time {
+            self.restarts.see(time, state.code, line.kind, self.line);
+        }
+        self.builder
+            .history
+            .origins
+            .end(operation as usize, self.events, line.time);
+        if line.kind == Kind::Info {
+            self.processes.end_unknown(line.process);
+            return self.unanswered(session, Fate::Unknown);
+        }
+        self.processes.end(line.process, line.kind == Kind::Ok);
+        self.rank(RankStep::Return { operation }, line);
+        if line.kind == Kind::Fail {
+            return self.unanswered(session, Fate::Failed);
+        }
+        if let (Some(call), Some(time)) = (self.called[session], line.time) {
+            self.orders.complete(call, time);
+        }
+        let SessionCall { open, asked } = &mut self.open[session];
+        self.builder.begin(open.take()?, Fate::Completed);
+        for (part, asked) in scanned.parts[line.parts.clone()].iter().zip(&*asked) {
+            let (key, values) = scanned.values[part.values.clone()].split_first()?;
+            let is_same = part.verb == asked.verb && *key == asked.key;
+            if !is_same || !(part.verb.reads() || values[0] == asked.value) {
+                return None;
+            }
+            if part.is_list {
+                self.builder.list(key, values).ok()?;
+            } else if asked.deletes() {
+                self.builder.delete(key, part.verb).ok()?;
+            } else {
+                self.builder.single(part.verb, key, &values[0]).ok()?;
+            }
+        }
+        (line.parts.len() == asked.len()).then_some(())
+    }
+
+    fn unanswered(&mut self, session: usize, fate: Fate) -> Option<()> {
+        let SessionCall { open, asked } = &mut self.open[session];
+        let Some(transaction) = open.take() else {
+            return Some(());
+        };
+        self.builder.begin(transaction, fate);
+        let mut writes = asked.iter().filter(|micro| !micro.verb.reads());
+        writes.try_for_each(|micro| match micro.verb {
+            // A failed write of null may be no delete, but one whose value was not chosen yet.
+            Verb::Write if fate == Fate::Failed && micro.deletes() => None,
+            verb if micro.deletes() => self.builder.delete(&micro.key, verb).ok(),
+            _ => self.builder.micro(micro).ok(),
+        })
+    }
+
+    fn finish(
+        mut self,
+        header: Header,
+        model_from: ModelFrom,
+    ) -> Option<(Transactions, CompactRecording)> {
+        // Without a call, nothing says that this is a history of transactions.
+        if self.open.is_empty() {
+            return None;
+        }
+        for session in 0..self.open.len() {
+            self.unanswered(session, Fate::Unknown)?;
+        }
+        self.ranks.finish(&mut self.builder.history.spans);
+        self.builder.history.processes = self.processes.numbers();
+        let transactions = retrofit::finish(self.builder, &header)?;
+        let recording = CompactRecording {
+            header,
+            history: CompactHistory::new(Model::Txn),
+            model_from,
+            nemesis: self.nemesis,
+            events: self.events.into(),
+            completed: transactions.count(Fate::Completed),
+            warnings: self.warnings,
+        };
+        Some((transactions, recording))
+    }
+}

@@ -1,0 +1,6 @@
+//! From the bytes of a file to text, in parts that threads can parse side by side.
+
+pub(crate) mod date;
+pub(crate) mod encoding;
+pub(crate) mod relay;
+pub(crate) mod window;

@@ -1,0 +1,230 @@
+//! Tracks the extra fields of records, which may mark an outcome, belong to the key, name a
+//! transaction, or stay unread.
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
+use testimony_core::{Event, Value};
+
+use super::rules::clauses::field;
+use super::rules::roles::{Role, Usage};
+use super::rules::synonyms::{is_read, writes};
+use crate::account::ledger::Ledger;
+use crate::account::unread::{Profile, RecordClass};
+use crate::interpret::packed::Pair;
+use crate::reading::definition::{Entry, is_same_word};
+use crate::reading::fields::{Named, Part};
+use crate::reading::outcomes::{Meaning, familiar_mark, word_of};
+
+/// The limit on tracked fields. A file with more has the user's data as field names.
+const FIELDS_MAX: usize = 64;
+
+struct ExtraField {
+    name: Arc<str>,
+    /// The field's values that mark an outcome, each as `FIELD=VALUE`.
+    marks: Vec<(Arc<str>, Meaning)>,
+    /// Whether the field stays on its events, as a part of the key or a transaction's id.
+    is_kept: bool,
+    /// Statistics on the field's values, unless the field is read or ignored.
+    profile: Option<Profile>,
+    /// The field's values on updates, unless the field is read or ignored.
+    usage: Option<Usage>,
+}
+
+#[derive(Default)]
+pub(super) struct Extras {
+    fields: Vec<ExtraField>,
+    numbers: FxHashMap<Arc<str>, usize>,
+    /// The fields that form the key, unless the reader has taken them.
+    pub(super) key: Vec<Arc<str>>,
+    pub(super) transaction: Option<Arc<str>>,
+    /// The name of the field that holds answers. A write's answer is treated as an extra field.
+    pub(super) answer: Option<Arc<str>>,
+    /// Whether any extra field must stay on updates until the end of the file, when its role is
+    /// inferred.
+    carries: bool,
+    /// Whether any extra field seems to hold versions, so that it must stay on reads too.
+    has_versions: bool,
+}
+
+impl Extras {
+    /// The entry for an extra field, which is classified when it first appears. Returns `None` for
+    /// a field beyond [`FIELDS_MAX`], unless the reading names it.
+    fn field(
+        &mut self,
+        name: &Arc<str>,
+        line: u32,
+        ledger: &mut Ledger,
+    ) -> Option<&mut ExtraField> {
+        if let Some(number) = self.numbers.get(name) {
+            return self.fields.get_mut(*number);
+        }
+        let is_ignored = ledger.told.ignores(name);
+        let prefix = format!("{name}=");
+        let marks = |ledger: &Ledger| -> Vec<(Arc<str>, Meaning)> {
+            let entries = ledger.account.reading.entries().iter();
+            let marks = entries.filter_map(|entry| match entry {
+                Entry::Outcome(word, meaning) if word.starts_with(&prefix) => {
+                    Some((word.clone(), *meaning))
+                }
+                _ => None,
+            });
+            marks.collect()
+        };
+        let is_told = self.key.contains(name) || ledger.told.clause_of(name).is_some();
+        if self.fields.len() >= FIELDS_MAX && !is_told && marks(ledger).is_empty() {
+            return None;
+        }
+        let is_of_transactions =
+            Named::of(name).is_some_and(|named| named.part == Part::Transaction);
+        if !is_ignored && !self.key.contains(name) {
+            if let Some((value, meaning)) = familiar_mark(name) {
+                ledger.infer(Entry::Outcome(format!("{prefix}{value}").into(), meaning));
+            } else if is_of_transactions && ledger.told.fields(Part::Transaction).is_none() {
+                self.transaction.get_or_insert_with(|| Arc::clone(name));
+            }
+        }
+        let is_kept = self.key.contains(name) || self.transaction.as_ref() == Some(name);
+        let usage = (!is_ignored && !is_kept)
+            .then(|| Usage::new(name, Role::of(name, *name == self.answer(), &ledger.told)));
+        self.has_versions |= usage.as_ref().is_some_and(|usage| usage.is_version);
+        self.carries |= usage.as_ref().is_some_and(Usage::is_carried);
+        self.numbers.insert(Arc::clone(name), self.fields.len());
+        self.fields.push(ExtraField {
+            name: Arc::clone(name),
+            marks: marks(ledger),
+            is_kept,
+            profile: (!is_ignored && !is_kept).then(|| Profile::at(line)),
+            usage,
+        });
+        self.fields.last_mut()
+    }
+
+    /// The name of the field that holds answers; `result` by default.
+    pub(super) fn answer(&self) -> Arc<str> {
+        self.answer.clone().unwrap_or_else(|| "result".into())
+    }
+
+    /// The condition of an update, as the names of its fields suggest it: the value that it
+    /// expects, which is null for an absent key.
+    pub(super) fn condition(&mut self, pair: &Pair, ledger: &mut Ledger) -> Option<Value> {
+        pair.events().find_map(|placed| {
+            let mut extra = placed.event.extra.iter().flatten();
+            extra.find_map(|(name, value)| {
+                self.field(name, placed.line, ledger)?
+                    .usage
+                    .as_ref()?
+                    .role
+                    .condition(value)
+            })
+        })
+    }
+
+    /// Whether an extra field of `event` gives the value that a conditional update expects. Call
+    /// [`Self::see`] on the event first.
+    pub(super) fn has_condition(&self, event: &Event) -> bool {
+        self.usages().any(|(name, usage)| {
+            field(event, name).is_some_and(|value| usage.role.condition(value).is_some())
+        })
+    }
+
+    /// The outcome that a field of an event marks, and the mark.
+    pub(super) fn mark(
+        &mut self,
+        event: &Event,
+        line: u32,
+        ledger: &mut Ledger,
+    ) -> Option<(Arc<str>, Meaning)> {
+        let mut extra = event.extra.iter().flatten();
+        extra.find_map(|(name, value)| {
+            let field = self.field(name, line, ledger)?;
+            let is_marked = |(mark, _): &&(Arc<str>, Meaning)| {
+                is_same_word(&mark[name.len() + 1..], &word_of(value))
+            };
+            let (mark, meaning) = field.marks.iter().find(is_marked).cloned()?;
+            Some((
+                Arc::clone(&mark),
+                ledger.told_meaning(&mark).unwrap_or(meaning),
+            ))
+        })
+    }
+
+    /// Adds the extra fields of an event to their statistics. `is_update` is given for a call,
+    /// `class` for a completion, and both for a record of a whole operation.
+    pub(super) fn see(
+        &mut self,
+        event: &Event,
+        number: u32,
+        line: u32,
+        is_update: Option<bool>,
+        class: Option<RecordClass>,
+        ledger: &mut Ledger,
+    ) {
+        let extra = event.extra.iter().flatten();
+        for (name, value) in extra.filter(|(_, value)| *value != Value::Null || writes(&event.f)) {
+            let Some(ExtraField {
+                profile: Some(profile),
+                usage: Some(usage),
+                ..
+            }) = self.field(name, line, ledger)
+            else {
+                continue;
+            };
+            if *value == Value::Null {
+                usage.note_null(number);
+                continue;
+            }
+            usage.note(number, &event.f, value);
+            profile.note_event(value, event, is_update.is_some());
+            if let Some(is_update) = is_update {
+                profile.note_call(value, &event.process, is_update);
+            }
+            if let Some(class) = class {
+                profile.note_end(value, class, line);
+            }
+        }
+    }
+
+    /// Drops the fields that no later rule needs.
+    pub(super) fn drop_unneeded(&self, event: &mut Event) {
+        let Some(extra) = event.extra.take() else {
+            return;
+        };
+        let carries = self.carries && (self.has_versions || !is_read(&event.f));
+        if self.key.is_empty() && self.transaction.is_none() && !carries {
+            return;
+        }
+        let is_kept = |name: &Arc<str>| {
+            let number = self.numbers.get(name);
+            let field = number.map(|number| &self.fields[*number]);
+            field.is_some_and(|field| {
+                field.is_kept || (carries && field.usage.as_ref().is_some_and(Usage::is_carried))
+            })
+        };
+        let kept: Box<[_]> = extra
+            .into_iter()
+            .filter(|(name, _)| is_kept(name))
+            .collect();
+        event.extra = (!kept.is_empty()).then_some(kept);
+    }
+
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.numbers.contains_key(name)
+    }
+
+    /// The values on updates of each field that is not ignored.
+    pub(super) fn usages(&self) -> impl Iterator<Item = (&Arc<str>, &Usage)> {
+        self.fields
+            .iter()
+            .filter_map(|field| Some((&field.name, field.usage.as_ref()?)))
+    }
+
+    /// The fields that hold values, and of which no value is read.
+    pub(super) fn unread(&self) -> Vec<(&Arc<str>, &Profile)> {
+        let fields = self.fields.iter().filter(|field| field.marks.is_empty());
+        let profiles = fields.filter_map(|field| Some((&field.name, field.profile.as_ref()?)));
+        profiles
+            .filter(|(_, profile)| profile.has_values())
+            .collect()
+    }
+}

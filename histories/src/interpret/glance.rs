@@ -1,0 +1,236 @@
+//! Facts gathered while a file is read, so that most rules need no second pass.
+
+mod locks;
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
+use testimony_core::{Event, Function, Kind, Model, Place, Process, Value};
+
+use super::outcomes::answer;
+use super::rules::keys::Signs;
+use super::rules::synonyms::{finds, removes};
+use super::rules::wrappers::Shapes;
+use super::transactions::{self, Audits};
+use crate::interpret::packed::{Pair, Placed};
+use crate::reading::outcomes::is_zero;
+use locks::LockNames;
+
+/// How the clients call a function.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Calls {
+    /// Where the function is first called.
+    pub(super) place: Place,
+    pub(super) has_completed: bool,
+    /// Whether a call has no argument, perhaps behind a key.
+    pub(super) lacks_argument: bool,
+    /// The number of the function's first completed operation, or else of its first operation.
+    pub(super) example: u32,
+}
+
+#[derive(Default)]
+pub(super) struct Glance {
+    /// Where the first transaction stands.
+    pub(super) transaction: Option<Place>,
+    pub(super) audits: Audits,
+    /// Whether any operation is neither a nemesis's nor a transaction in our own format.
+    pub(super) has_unusual_transactions: bool,
+    pub(super) functions: FxHashMap<Function, Calls>,
+    /// Each named client, with the number of its first operation.
+    pub(super) named: FxHashMap<Arc<str>, u32>,
+    pub(super) keys: Signs,
+    /// The shapes of whole values at index 0, and of the `v` in `[k v]` at index 1.
+    pub(super) shapes: [Shapes; 2],
+    pub(super) calls: u64,
+    /// How many calls have their key in a separate field.
+    keyed_calls: u64,
+    pub(super) completed: u64,
+    /// Whether any read has an answer other than null.
+    pub(super) has_answers: bool,
+    /// Whether a `get` is answered with anything but a text.
+    pub(super) gets_no_text: bool,
+    pub(super) locks: LockNames,
+    /// The first read that is answered with its own argument and a list.
+    pub(super) asks_for_lists: Option<Place>,
+    /// The first read that asks for several keys, as `{1 nil, 2 nil}` does.
+    pub(super) asks_for_keys: Option<Place>,
+    /// The first read with a list as its key, and whether any update has such a key too.
+    lists_keys: Option<Place>,
+    updates_listed_key: bool,
+}
+
+fn lacks_argument(value: Option<&Value>) -> bool {
+    match value {
+        None | Some(Value::Null) => true,
+        Some(Value::List(parts)) => !parts.is_empty() && lacks_argument(parts.last()),
+        Some(_) => false,
+    }
+}
+
+/// Both readings of a value: the whole of it, and the `v` if it has the form `[k v]`.
+fn whole_and_unkeyed(value: &Value) -> [&Value; 2] {
+    match value {
+        Value::List(parts) if parts.len() == 2 => [value, &parts[1]],
+        _ => [value, value],
+    }
+}
+
+impl Glance {
+    /// Adds one operation to the facts from which the file's model, keys and value shapes are
+    /// inferred.
+    pub(super) fn see(&mut self, number: u32, pair: &Pair, is_of_client: bool) {
+        self.has_unusual_transactions =
+            self.has_unusual_transactions || !transactions::is_usual(pair);
+        for placed in [&pair.call, &pair.end] {
+            let Some(placed) = placed else { continue };
+            if transactions::is_transaction_event(&placed.event) {
+                let place = placed.place(|columns| columns.f);
+                self.transaction = Some(self.transaction.map_or(place, |first| first.min(place)));
+            }
+            self.audits.see(&placed.event);
+            self.keys.has_keys |= placed.event.key.is_some();
+        }
+        if !is_of_client {
+            return;
+        }
+        // A completion without a call is an error later, for which the model has to be known.
+        let Some(placed) = pair.events().next() else {
+            return;
+        };
+        let call = &placed.event;
+        let end = pair.end.as_ref();
+        if let Process::Named(name) = &call.process
+            && !self.named.contains_key(name)
+        {
+            self.named.insert(Arc::clone(name), number);
+        }
+        let end = end.filter(|end| end.event.kind == Kind::Ok);
+        let calls = match self.functions.get_mut(&call.f) {
+            Some(calls) => calls,
+            None => self.functions.entry(call.f.clone()).or_insert(Calls {
+                place: placed.place(|columns| columns.f),
+                has_completed: false,
+                lacks_argument: false,
+                example: number,
+            }),
+        };
+        if end.is_some() && !std::mem::replace(&mut calls.has_completed, true) {
+            calls.example = number;
+        }
+        calls.lacks_argument |= lacks_argument(call.value.as_ref());
+        self.calls += 1;
+        self.keyed_calls += u64::from(!matches!(call.key, None | Some(Value::Null)));
+        self.completed += u64::from(end.is_some());
+        if let Some(Value::List(_)) = call.key {
+            self.updates_listed_key |= !finds(&call.f);
+            if end
+                .is_some_and(|end| matches!(end.event.value, Some(Value::List(_) | Value::Map(_))))
+            {
+                self.lists_keys
+                    .get_or_insert_with(|| placed.place(|columns| columns.key));
+            }
+        }
+        self.keys.see(number, call, end.map(|end| &end.event));
+        if matches!(call.f, Function::Acquire | Function::Release) {
+            self.locks.see(pair);
+        }
+        if let (Function::Read, Some(asked), Some(end)) = (&call.f, &call.value, end) {
+            self.see_read_argument(asked, end);
+        }
+        match end {
+            // The value beside the key of a removal is a default of the recorder.
+            _ if removes(&call.f)
+                && call.key.is_some()
+                && call.value.as_ref().is_none_or(is_zero) => {}
+            _ if !finds(&call.f) => self.see_update(call, end.map(|end| &end.event)),
+            Some(end) => self.see_read(&end.event, end.line),
+            None => {}
+        }
+    }
+
+    /// Notes the first read that asks for several keys or for a list, as no read of a register
+    /// does.
+    fn see_read_argument(&mut self, asked: &Value, end: &Placed) {
+        let place = || end.place(|columns| columns.value);
+        match (whole_and_unkeyed(asked)[1], &end.event.value) {
+            (Value::Null, _) => {}
+            (Value::Map(keys), _)
+                if !keys.is_empty() && keys.iter().all(|(_, value)| *value == Value::Null) =>
+            {
+                self.asks_for_keys.get_or_insert_with(place);
+            }
+            (_, Some(Value::List(told)))
+                if let [key, Value::List(_)] = &told[..]
+                    && key == asked =>
+            {
+                self.asks_for_lists.get_or_insert_with(place);
+            }
+            _ => {}
+        }
+    }
+
+    /// Samples an update's argument, both whole and as the `v` of `[k v]`.
+    fn see_update(&mut self, call: &Event, end: Option<&Event>) {
+        let told = call
+            .value
+            .as_ref()
+            .filter(|argument| !lacks_argument(Some(argument)));
+        let Some(value) = told.or_else(|| end?.value.as_ref()) else {
+            return;
+        };
+        for (shapes, value) in self.shapes.iter_mut().zip(whole_and_unkeyed(value)) {
+            shapes.has_appends |= call.f == Function::Append;
+            match value {
+                Value::List(parts) if call.f == Function::Cas => {
+                    parts.last().inspect(|new| shapes.see_argument(new));
+                }
+                value => shapes.see_argument(value),
+            }
+        }
+    }
+
+    fn see_read(&mut self, end: &Event, line: u32) {
+        self.gets_no_text |= end.f.name() == "get" && !matches!(end.value, Some(Value::Str(_)));
+        let Some(value) = &end.value else { return };
+        self.has_answers |= answer(end).is_some_and(|answer| *answer != Value::Null);
+        for (shapes, value) in self.shapes.iter_mut().zip(whole_and_unkeyed(value)) {
+            shapes.see_answer(value, line);
+        }
+    }
+
+    /// The first read of a list of keys, as `MGET` is.
+    pub(super) fn reads_several_keys(&self) -> Option<Place> {
+        if self.updates_listed_key {
+            None
+        } else {
+            self.lists_keys
+        }
+    }
+
+    pub(super) fn has_removals(&self) -> bool {
+        self.functions.keys().any(removes)
+    }
+
+    pub(super) fn has_keyed_calls(&self) -> bool {
+        self.keyed_calls > 0
+    }
+
+    /// The model for calls of `get`, `set`, `put` and `delete`: a map if every call has a key, a
+    /// register if none has. `composes` says that fields will give every call a key.
+    pub(super) fn store(&self, composes: bool) -> Option<Model> {
+        let names = || self.functions.keys().map(Function::name);
+        let own = ["get", "set", "put", "delete", "remove"];
+        let others = ["read", "write", "cas", "append"];
+        let is_store = names().all(|name| own.contains(&name) || others.contains(&name));
+        let only_removes = names().all(|name| matches!(name, "remove" | "read"));
+        if !is_store || only_removes || !names().any(|name| own.contains(&name)) {
+            return None;
+        }
+        let is_plain = names().all(|name| !["cas", "append", "delete", "remove"].contains(&name));
+        match self.keyed_calls {
+            keyed if composes || keyed == self.calls => Some(Model::Kv),
+            0 if is_plain => Some(Model::Register),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! Moves answers from a completion's `value`, where foreign formats have them, to our own fields.
+
+use std::sync::Arc;
+
+use testimony_core::models::row::{Shape, Tells};
+use testimony_core::{
+    Contents, Event, Function, Kind, Model, Place, ReadError, ReadProblem, Value,
+};
+
+use crate::interpret::packed::Pair;
+
+/// The acquires that were answered with 0 or 1.
+#[derive(Clone, Copy)]
+struct BitAnswers {
+    count: u64,
+    last_place: Place,
+    last_bit: i64,
+}
+
+/// The kinds of answer that completions carry throughout the file.
+#[derive(Default)]
+pub(super) struct AnswerFacts {
+    /// Whether additions answer with the new total. One answer that differs from its amount decides
+    /// this for the whole file, since the two may be equal by chance.
+    pub(super) balances: bool,
+    /// The first line on which an addition completes with a number.
+    pub(super) first_number: Option<u32>,
+    /// Whether a successful `acquire` has an answer, so that a missing answer means refusal. Redis
+    /// answers `OK` or nil.
+    locks: bool,
+    bits: Option<BitAnswers>,
+    has_tokens: bool,
+    /// Whether the removals of a set are answered with 0 and 1, so that 1 is no echo of the
+    /// element.
+    counts_removed: bool,
+}
+
+impl AnswerFacts {
+    /// Whether the meaning of this function's answers has to be inferred from the whole file.
+    pub(super) fn depends_on(f: &Function, model: Option<Model>) -> bool {
+        let tells_number =
+            |model: Model| model.tells(&Function::Add, true) == Tells::Result(Shape::Int);
+        let adds = matches!(f, Function::Add | Function::Increment | Function::Decrement);
+        let asks_set =
+            model == Some(Model::Set) && matches!(f, Function::Remove | Function::Contains);
+        *f == Function::Acquire || asks_set || (adds && model.is_none_or(tells_number))
+    }
+
+    /// Notes what a successful operation shows about the file's answers: whether removals return
+    /// counts, additions return totals, and acquires return flags or tokens.
+    pub(super) fn see(&mut self, pair: &Pair, model: Option<Model>) {
+        let (Some((call, Some(end))), Some(placed)) = (pair.of_client(), &pair.end) else {
+            return;
+        };
+        if end.kind != Kind::Ok || !AnswerFacts::depends_on(&call.f, model) {
+            return;
+        }
+        if matches!(call.f, Function::Remove | Function::Contains) {
+            self.counts_removed |=
+                matches!(end.value, Some(Value::Int(0 | 1))) && end.value != call.value;
+        } else if call.f != Function::Acquire {
+            let number = end.value.as_ref().and_then(whole_number);
+            self.balances |=
+                end.value != call.value && number.is_some_and(|told| differs(told, call));
+            if number.is_some() && end.result.is_none() {
+                self.first_number.get_or_insert(placed.line);
+            }
+        } else if end.value != call.value {
+            self.locks |= !matches!(end.value, None | Some(Value::Null | Value::Bool(false)));
+            match end.value {
+                Some(Value::Int(bit @ (0 | 1))) => {
+                    let before = self.bits.map_or(0, |bits| bits.count);
+                    self.bits = Some(BitAnswers {
+                        count: before + 1,
+                        last_place: placed.place(|columns| columns.value),
+                        last_bit: bit,
+                    });
+                }
+                Some(Value::Int(_) | Value::Number(_)) => self.has_tokens = true,
+                _ => {}
+            }
+        }
+    }
+
+    /// 1 after `acquire` is the first fencing token, or it is how C and Redis write true. Where all
+    /// answers are 0 or 1, and there are more than the first token, the user has to say which.
+    pub(super) fn refuse_numbers_for_truth(&self) -> Result<(), ReadError> {
+        let Some(bits) = self.bits else { return Ok(()) };
+        let is_first_token = bits.count == 1 && bits.last_bit == 1;
+        if self.has_tokens || is_first_token {
+            return Ok(());
+        }
+        Err(ReadError {
+            place: bits.last_place,
+            problem: ReadProblem::TruthOrToken,
+        })
+    }
+}
+
+/// Moves the answer of a successful completion into the field that our format has for it.
+pub(super) fn normalize(event: &mut Event, call: &Event, model: Option<Model>, told: &AnswerFacts) {
+    let f = model.unwrap_or(Model::Set).function(&event.f);
+    let f = f.unwrap_or_else(|| event.f.clone());
+    // These functions have no `result`, so a truth value there is what others have in `value`.
+    if matches!(
+        f,
+        Function::Cas | Function::Release | Function::Enqueue | Function::Append
+    ) && let Some(truth) = event.result.take_if(|result| {
+        *result == Value::Bool(false) || (f == Function::Cas && *result == Value::Bool(true))
+    }) {
+        event.value = Some(truth);
+    }
+    match (&f, &event.value) {
+        (Function::Cas, Some(Value::Bool(matched))) => {
+            event.swapped.get_or_insert(*matched);
+            event.value = None;
+        }
+        (Function::Cas, Some(Value::Int(matched @ (0 | 1)))) => {
+            event.swapped.get_or_insert(*matched == 1);
+            event.value = None;
+        }
+        (Function::Contains | Function::Remove, Some(Value::Int(found @ (0 | 1))))
+            if event.result.is_none() && (told.counts_removed || call.value != event.value) =>
+        {
+            event.result = Some(Value::Bool(*found == 1));
+            event.value = None;
+        }
+        (Function::Acquire, Some(Value::Map(parts))) if event.result.is_none() => {
+            event.result = token(parts);
+        }
+        // A release that is answered with false had no effect.
+        (Function::Release, Some(Value::Bool(false))) => event.kind = Kind::Fail,
+        // False suggests that the update had no effect, but does not prove it.
+        (Function::Write | Function::Enqueue | Function::Append, Some(Value::Bool(false)))
+            if call.value != Some(Value::Bool(false)) =>
+        {
+            event.kind = Kind::Info;
+        }
+        (Function::Acquire, None | Some(Value::Null)) if told.locks => {
+            event.result.get_or_insert(Value::Bool(false));
+        }
+        (Function::Read, None | Some(Value::Null)) if event.result.is_some() => {
+            event.value = event.result.take();
+        }
+        (Function::Read, Some(Value::Null)) => {
+            event.value = model.map_or(Some(Value::Null), |model| Some(empty_value(model, call)));
+        }
+        // Redis gives numbers back as text.
+        (Function::Read, Some(Value::Str(text)))
+            if model.map(Model::contents) == Some(Contents::Number) =>
+        {
+            if let Ok(number) = text.parse() {
+                event.value = Some(Value::Int(number));
+            }
+        }
+        (Function::Add | Function::Increment | Function::Decrement, Some(value))
+            if told.balances
+                && event.result.is_none()
+                && let Some(total) = whole_number(value) =>
+        {
+            event.result = Some(Value::Int(total));
+            event.value = None;
+        }
+        (_, Some(value)) if event.result.is_none() && is_answer(&f, value, call) => {
+            event.result = event.value.take();
+        }
+        _ => {}
+    }
+}
+
+/// Reads a value as an integer, also if it is written as `7.0` or as a string.
+fn whole_number(value: &Value) -> Option<i64> {
+    match value.canonical() {
+        Value::Int(number) => Some(number),
+        Value::Str(text) => text.parse().ok(),
+        _ => None,
+    }
+}
+
+/// The fencing token in a map with which an acquire was answered.
+fn token(parts: &[(Arc<str>, Value)]) -> Option<Value> {
+    let names = ["fence", "token", "fencing-token", "fencing_token"];
+    let is_token = |(name, value): &&(Arc<str>, Value)| {
+        names.contains(&name.trim_start_matches(':')) && matches!(value, Value::Int(_))
+    };
+    parts.iter().find(is_token).map(|(_, token)| token.clone())
+}
+
+/// Whether a completion's value is the update's result, and not an echo of its argument.
+fn is_answer(f: &Function, value: &Value, call: &Event) -> bool {
+    let repeats = call.value.as_ref() == Some(value);
+    match (f, value) {
+        (Function::Acquire | Function::Contains | Function::Remove, Value::Bool(_)) => !repeats,
+        (Function::Add, Value::Bool(_)) => !repeats,
+        (Function::Acquire, Value::Int(_) | Value::Number(_)) => !repeats,
+        _ => false,
+    }
+}
+
+/// The value that a read of a nonexistent object stands for.
+fn empty_value(model: Model, call: &Event) -> Value {
+    let with_argument = !matches!(call.value, None | Some(Value::Null));
+    match model.tells(&Function::Read, with_argument) {
+        Tells::Value(Shape::Int) => Value::Int(0),
+        Tells::Value(Shape::List) => Value::list([]),
+        _ => Value::Null,
+    }
+}
+
+/// Whether a completion has another number than its call, or one where that has none.
+fn differs(told: i64, call: &Event) -> bool {
+    match (&call.f, &call.value) {
+        (Function::Add | Function::Increment | Function::Decrement, Some(Value::Int(number))) => {
+            *number != told
+        }
+        (Function::Increment | Function::Decrement, _) => true,
+        _ => false,
+    }
+}

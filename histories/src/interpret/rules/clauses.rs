@@ -1,0 +1,306 @@
+//! Makes a compare-and-set of each update that has a condition, or that tells what it replaced.
+
+use std::sync::Arc;
+
+use testimony_core::pairing::answers::{denies, is_plain_ack};
+use testimony_core::{Event, Function, Kind, Model, Value};
+
+use super::roles::{Role, is_blank, previous_within};
+use super::synonyms::{GET_AND_SET, PUT_IF_ABSENT, adds, removes, writes};
+use crate::reading::definition::Clause;
+use crate::reading::outcomes::{looks_like_refusal, truth};
+
+/// Which fields are which clause of an update, and how its answers are meant.
+#[derive(Default)]
+pub(in crate::interpret) struct Clauses {
+    /// The fields of each clause.
+    pub(in crate::interpret) fields: Vec<(Clause, Arc<str>)>,
+    /// The fields with a condition that no model has. An update that it refused has failed.
+    pub(in crate::interpret) other_conditions: Vec<Arc<str>>,
+    /// The name of the field that holds the answers of updates.
+    pub(in crate::interpret) answers: Arc<str>,
+    pub(in crate::interpret) model: Option<Model>,
+    /// Whether the model has a compare-and-set.
+    pub(in crate::interpret) compares: bool,
+    /// The fields whose maps describe a replaced value.
+    pub(in crate::interpret) descriptions: Vec<Arc<str>>,
+    /// Which of 0, -1 and the empty string are real values in this file, and not defaults.
+    pub(in crate::interpret) zeros: Vec<Value>,
+    /// The functions for which a missing previous value means that the key was absent.
+    pub(in crate::interpret) tell_previous: Vec<Function>,
+    /// Whether a `remove` answers with the value that it removed, so that 0 and 1 are values too.
+    pub(in crate::interpret) removals_tell_values: bool,
+    /// Whether a compare-and-set without an answer was refused.
+    pub(in crate::interpret) silence_refuses_cas: bool,
+    /// Whether a conditional write or removal without an answer was refused.
+    pub(in crate::interpret) silence_refuses_update: bool,
+    /// Whether the answers 0 and 1 mean no and yes.
+    pub(in crate::interpret) are_bits: bool,
+    /// Whether a conditional update answers with the value that it found.
+    pub(in crate::interpret) tell_found: bool,
+    /// Whether a conditional write that took effect may answer with its own argument.
+    pub(in crate::interpret) echoes_on_success: bool,
+}
+
+impl Clauses {
+    /// Rewrites a write or removal as a compare-and-set if it has a condition or reports the value
+    /// that it replaced. Moves other answers of updates into `result`.
+    pub(super) fn apply(&self, call: &mut Event, mut end: Option<&mut Event>) {
+        if writes(&call.f) || removes(&call.f) {
+            let expected = self.expected(call, end.as_deref());
+            let is_conditional =
+                expected.is_some() || self.has_other_condition(call, end.as_deref());
+            match (expected, &mut end) {
+                (Some(expected), end) if self.compares => {
+                    if let Some(end) = end {
+                        self.conclude(call, end, &expected);
+                    }
+                    return rewrite_as_cas(call, end.as_deref_mut(), expected);
+                }
+                (_, Some(end)) if end.kind == Kind::Ok && is_conditional => {
+                    if self.took_effect(reply(call, end, &self.answers), None) == Some(false) {
+                        end.kind = Kind::Fail;
+                    }
+                    end.value
+                        .take_if(|value| writes(&call.f) && truth(value).is_some());
+                }
+                (_, Some(end)) if end.kind == Kind::Ok && self.compares => {
+                    self.replace(call, end);
+                }
+                _ => {}
+            }
+        }
+        let Some(end) = end else { return };
+        match &call.f {
+            Function::Cas
+                if self.silence_refuses_cas
+                    && end.kind == Kind::Ok
+                    && reply(call, end, "").is_none() =>
+            {
+                end.swapped = Some(false);
+            }
+            Function::Cas => {}
+            _ => {
+                if writes(&call.f) || removes(&call.f) {
+                    end.swapped = None;
+                }
+                if let Some(answer) = self.answer(call, end) {
+                    end.result = Some(answer);
+                }
+            }
+        }
+    }
+
+    /// The values that an update has in the fields of a clause.
+    fn values_of<'a>(
+        &'a self,
+        clause: Clause,
+        call: &'a Event,
+        end: Option<&'a Event>,
+    ) -> impl Iterator<Item = &'a Value> {
+        let names = self
+            .fields
+            .iter()
+            .filter(move |(other, _)| *other == clause);
+        let values = names.filter_map(move |(_, name)| {
+            let value = field(call, name).or_else(|| field(end?, name))?;
+            Some(self.described(name, value))
+        });
+        values.filter(|value| **value != Value::Null)
+    }
+
+    /// The value that a field holds or describes.
+    pub(in crate::interpret) fn described<'a>(
+        &self,
+        name: &Arc<str>,
+        value: &'a Value,
+    ) -> &'a Value {
+        if self.descriptions.contains(name) {
+            previous_within(name, value)
+        } else {
+            value
+        }
+    }
+
+    fn is_value(&self, value: &Value) -> bool {
+        !is_blank(value) || self.zeros.contains(value)
+    }
+
+    /// The value that an update expects; null is an absent key.
+    fn expected(&self, call: &Event, end: Option<&Event>) -> Option<Value> {
+        let mut flags = self.values_of(Clause::IfAbsent, call, end);
+        let is_named = [Some(call), end]
+            .into_iter()
+            .flatten()
+            .any(|event| field(event, PUT_IF_ABSENT).is_some());
+        if writes(&call.f)
+            && (is_named || flags.any(|flag| Role::Told(Clause::IfAbsent).says_if_absent(flag)))
+        {
+            return Some(Value::Null);
+        }
+        self.values_of(Clause::Expected, call, end)
+            .find(|value| self.is_value(value))
+            .cloned()
+    }
+
+    fn has_other_condition(&self, call: &Event, end: Option<&Event>) -> bool {
+        let values = self
+            .other_conditions
+            .iter()
+            .filter_map(|name| field(call, name).or_else(|| field(end?, name)));
+        values
+            .into_iter()
+            .any(|value| Role::OtherCondition.condition(value).is_some())
+    }
+
+    /// Whether a conditional update with this answer took effect; `None` if that is unknown.
+    fn took_effect(&self, answer: Option<Value>, expected: Option<&Value>) -> Option<bool> {
+        let Some(answer) = answer else {
+            return Some(!self.silence_refuses_update);
+        };
+        match (yes_or_no(&answer), expected) {
+            (Some(truth), _) => Some(truth),
+            _ if self.are_bits && truth(&answer).is_some() => truth(&answer),
+            (None, Some(expected)) if self.tell_found => Some(answer == *expected),
+            // Any other answer, such as a revision, comes with a success.
+            _ => (!denies(&answer)).then_some(true),
+        }
+    }
+
+    /// Sets `swapped` on the completion of a conditional update, according to its answer.
+    fn conclude(&self, call: &Event, end: &mut Event, expected: &Value) {
+        let is_refused = end.kind == Kind::Fail && end.result == Some(Value::Bool(false));
+        let answer = reply(call, end, &self.answers);
+        end.swapped = match end.kind {
+            // Go's `LoadOrStore` answers with the same value whether it stored or found it.
+            Kind::Ok if self.echoes_on_success && answer == call.value => None,
+            Kind::Ok => self.took_effect(answer.clone(), Some(expected)),
+            _ => is_refused.then_some(false),
+        };
+        match end.swapped {
+            Some(swapped) => {
+                let is_found =
+                    |value: &Value| !swapped && self.tell_found && yes_or_no(value).is_none();
+                end.kind = Kind::Ok;
+                end.actual = end.actual.take().or(answer.filter(is_found));
+            }
+            None if end.kind == Kind::Ok => end.kind = Kind::Info,
+            None => {}
+        }
+    }
+
+    /// Rewrites an update that reports the value it replaced as a successful compare-and-set.
+    fn replace(&self, call: &mut Event, end: &mut Event) {
+        let is_value = |value: &mut Value| {
+            self.removals_tell_values && removes(&call.f) && matches!(value, Value::Int(_))
+        };
+        let removed = end
+            .value
+            .take_if(is_value)
+            .or_else(|| end.result.take_if(is_value));
+        let is_named = field(call, GET_AND_SET)
+            .or(field(end, GET_AND_SET))
+            .is_some();
+        let previous = if is_named {
+            let in_value = end
+                .value
+                .as_ref()
+                .filter(|value| Some(*value) != call.value.as_ref());
+            let told = field(call, &self.answers)
+                .or(field(end, &self.answers))
+                .or(in_value);
+            // A completion that repeats its argument may have replaced anything.
+            told.cloned().or(end.value.is_none().then_some(Value::Null))
+        } else {
+            let told = removed.or_else(|| {
+                self.values_of(Clause::Previous, call, Some(end))
+                    .next()
+                    .cloned()
+            });
+            told.or_else(|| self.tell_previous.contains(&call.f).then_some(Value::Null))
+        };
+        match previous {
+            Some(Value::Null) if removes(&call.f) => {
+                let found_nothing = end.value.is_none().then_some(Value::Bool(false));
+                end.result = end.result.take().or(found_nothing);
+            }
+            Some(previous)
+                if previous == Value::Null
+                    || (self.is_value(&previous) && !is_plain_ack(&previous)) =>
+            {
+                end.swapped = Some(true);
+                rewrite_as_cas(call, Some(end), previous);
+            }
+            _ => {}
+        }
+    }
+
+    /// The answer that a completed update has in a field of its own.
+    fn answer(&self, call: &Event, end: &Event) -> Option<Value> {
+        let lacks_answer =
+            end.kind == Kind::Ok && end.result.is_none() && end.value != Some(Value::Bool(false));
+        if !lacks_answer {
+            return None;
+        }
+        let told = self.values_of(Clause::Answer, call, Some(end)).next()?;
+        match &call.f {
+            f if removes(f) || self.model == Some(Model::Set) => truth(told).map(Value::Bool),
+            Function::Append | Function::Send => Some(told.clone()),
+            f => (adds(f) || *f == Function::Acquire).then(|| told.clone()),
+        }
+    }
+}
+
+/// Makes an update the compare-and-set of what it expects. A `remove` writes null.
+fn rewrite_as_cas(call: &mut Event, end: Option<&mut Event>, expected: Value) {
+    let new = if writes(&call.f) {
+        call.value.take()
+    } else {
+        None
+    };
+    call.f = Function::Cas;
+    call.value = Some(Value::list([expected, new.unwrap_or_default()]));
+    if let Some(end) = end {
+        end.f = Function::Cas;
+        end.value = None;
+        end.result = None;
+    }
+}
+
+/// Reads a word or a truth value as yes or no. Numbers depend on their file.
+pub(in crate::interpret) fn yes_or_no(answer: &Value) -> Option<bool> {
+    match answer {
+        Value::Bool(truth) => Some(*truth),
+        Value::Str(word) if word.is_empty() => None,
+        Value::Str(_) if is_plain_ack(answer) => Some(true),
+        Value::Str(word) => looks_like_refusal(word).then_some(false),
+        _ => None,
+    }
+}
+
+/// The value of the event's extra field `name`.
+pub(in crate::interpret) fn field<'a>(event: &'a Event, name: &str) -> Option<&'a Value> {
+    let mut extra = event.extra.iter().flatten();
+    extra
+        .find(|(other, _)| **other == *name)
+        .map(|(_, value)| value)
+}
+
+/// The answer to a conditional update, in whichever field it is.
+pub(in crate::interpret) fn reply(call: &Event, end: &Event, answers: &str) -> Option<Value> {
+    let is_flag = |value: &&Value| match value {
+        Value::List(pair) if pair.len() == 2 => false,
+        _ => truth(value).is_some() && Some(*value) != call.value.as_ref(),
+    };
+    let in_value = || end.value.as_ref().filter(is_flag);
+    let told = field(end, answers)
+        .or(field(call, answers))
+        .or(end.result.as_ref())
+        .or_else(in_value);
+    let told = told.filter(|answer| match answer {
+        Value::Null => false,
+        Value::Str(text) => !text.is_empty(),
+        _ => true,
+    });
+    end.swapped.map(Value::Bool).or_else(|| told.cloned())
+}

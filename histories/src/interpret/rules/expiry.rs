@@ -1,0 +1,223 @@
+//! Finds the operations that may have seen an expired key or lock. No model has a time to live, so
+//! their answers are not judged.
+
+use std::sync::Arc;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::words::{lists, words};
+use testimony_core::{Event, Function, Kind, Value};
+
+use super::clauses::field;
+use super::synonyms::{adds, is_read, removes, writes};
+use crate::account::words::OF_DEADLINES;
+use crate::interpret::packed::Pair;
+use crate::reading::fields::Unit;
+use crate::reading::outcomes::is_zero;
+
+/// An operation on a key. Without times, everything overlaps.
+struct KeyAccess {
+    number: u32,
+    start: u64,
+    end: u64,
+    /// From when on the key may be gone, if the operation gave it a time to live.
+    deadline: Option<u64>,
+    /// Whether the operation certainly cancelled every earlier time to live.
+    replaces: bool,
+    /// Whether the operation's answer is one that an absent key would give.
+    finds_nothing: bool,
+    /// Whether later answers depend on the state that the operation found, as with an append.
+    accumulates: bool,
+}
+
+/// The operations of each key.
+pub(super) struct Lifetimes<'a> {
+    fields: &'a [Arc<str>],
+    /// Whether the unit of the file's times is known.
+    has_unit: bool,
+    keys: FxHashMap<Option<Value>, Vec<KeyAccess>>,
+}
+
+impl<'a> Lifetimes<'a> {
+    pub(super) fn new(fields: &'a [Arc<str>], has_unit: bool) -> Self {
+        Lifetimes {
+            fields,
+            has_unit,
+            keys: FxHashMap::default(),
+        }
+    }
+
+    pub(super) fn see(&mut self, number: u32, pair: &Pair) {
+        let Some((call, end)) = pair.of_client() else {
+            return;
+        };
+        if end.is_some_and(|end| end.kind == Kind::Fail) {
+            return;
+        }
+        let done = end.filter(|end| end.kind == Kind::Ok);
+        let start = call.time.unwrap_or(0);
+        let lifetime = if is_read(&call.f) {
+            None
+        } else {
+            self.fields.iter().find_map(|name| {
+                self.nanoseconds(name, field(call, name).or_else(|| field(end?, name))?)
+            })
+        };
+        let is_lock = matches!(
+            call.f,
+            Function::Acquire | Function::Release | Function::Renew
+        );
+        self.keys
+            .entry(call.key.clone())
+            .or_default()
+            .push(KeyAccess {
+                number,
+                start,
+                end: done.and_then(|end| end.time).unwrap_or(u64::MAX),
+                deadline: lifetime.map(|lifetime| start.saturating_add(lifetime)),
+                replaces: done.is_some()
+                    && (writes(&call.f) || removes(&call.f) || call.f == Function::Release),
+                finds_nothing: done.is_some_and(|end| finds_nothing(call, end)),
+                accumulates: is_lock || adds(&call.f) || call.f == Function::Append,
+            });
+    }
+
+    /// The shortest time to live that a field's value may mean; `None` if it means no expiry.
+    fn nanoseconds(&self, name: &str, value: &Value) -> Option<u64> {
+        let words = words(name);
+        let number = match value {
+            Value::Null | Value::Bool(false) | Value::Int(..=0) => return None,
+            _ if words.iter().any(|word| lists(OF_DEADLINES, word)) => 0,
+            Value::Int(number) => number.cast_unsigned(),
+            Value::Str(text)
+                if self.has_unit
+                    && let Ok(time) = humantime::parse_duration(text) =>
+            {
+                return u64::try_from(time.as_nanos()).ok();
+            }
+            _ => 0,
+        };
+        let usual = if words == ["ex"] {
+            Unit::Seconds
+        } else {
+            Unit::Milliseconds
+        };
+        let unit = if self.has_unit {
+            Unit::of_field(name).unwrap_or(usual)
+        } else {
+            Unit::Nanoseconds
+        };
+        u64::try_from(i128::from(number) * unit.nanoseconds()).ok()
+    }
+
+    /// The operations whose answers may come from an expiry. O(n log n).
+    pub(super) fn excused(self) -> FxHashSet<u32> {
+        let mut excused = FxHashSet::default();
+        for mut spans in self.keys.into_values() {
+            spans.sort_by_key(|span| span.end);
+            // For each index: the latest start of an overwrite before it, and the earliest expiry
+            // from it on.
+            let mut replaced = vec![0];
+            let mut deadlines = vec![None; spans.len() + 1];
+            for (at, span) in spans.iter().enumerate() {
+                replaced.push(replaced[at].max(if span.replaces { span.start } else { 0 }));
+            }
+            for (at, span) in spans.iter().enumerate().rev() {
+                deadlines[at] = span.deadline.into_iter().chain(deadlines[at + 1]).min();
+            }
+            let ended_before = |time: u64| spans.partition_point(|span| span.end < time);
+            let gone_from = |span: &KeyAccess| {
+                // A replacement cancels the deadlines of all operations that ended before it began.
+                let last_replacement = replaced[ended_before(span.start)];
+                let deadline = deadlines[ended_before(last_replacement)];
+                deadline
+                    .filter(|deadline| *deadline <= span.end)
+                    .map(|deadline| deadline.max(span.start))
+            };
+            // Once an accumulating operation may have found the key expired, all later answers are
+            // excused. Earlier ones are not, even if that operation never ended.
+            let builds_on_it = spans.iter().filter(|span| span.accumulates);
+            let spoilt = builds_on_it.filter_map(gone_from).min();
+            let is_excused = |span: &&KeyAccess| {
+                spoilt.is_some_and(|from| span.end >= from)
+                    || (span.finds_nothing && gone_from(span).is_some())
+            };
+            excused.extend(spans.iter().filter(is_excused).map(|span| span.number));
+        }
+        excused
+    }
+}
+
+fn finds_nothing(call: &Event, end: &Event) -> bool {
+    match (&call.f, &call.value) {
+        (Function::Cas, Some(Value::List(pair))) => {
+            end.swapped == Some(false) || pair.first() == Some(&Value::Null)
+        }
+        (f, _) => {
+            end.result == Some(Value::Bool(false))
+                || (is_read(f) && end.result.is_none() && end.value.as_ref().is_none_or(is_zero))
+        }
+    }
+}
+
+/// Weakens a completed operation so that it claims nothing about the state that it found.
+pub(super) fn excuse(call: &mut Event, end: &mut Event) {
+    match (&call.f, &call.value) {
+        _ if end.kind != Kind::Ok => {}
+        (Function::Cas, Some(Value::List(pair))) if end.swapped == Some(true) => {
+            call.value = pair.last().cloned();
+            end.value = None;
+            end.swapped = None;
+            call.f = Function::Write;
+            end.f = Function::Write;
+        }
+        (f, _) if is_read(f) || *f == Function::Cas => end.kind = Kind::Fail,
+        (Function::Acquire | Function::Release | Function::Renew, _) => end.kind = Kind::Info,
+        _ => end.result = None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_absent_key_is_excused_by_a_time_to_live_that_nothing_has_replaced() {
+        for seed in prerequisites::seeds(200) {
+            let mut state = seed;
+            let mut below = |bound: u64| {
+                state = state
+                    .wrapping_mul(6_364_136_223_846_793_005)
+                    .wrapping_add(1);
+                (state >> 33) % bound
+            };
+            let span = |number| {
+                let start = below(30);
+                let writes = below(2) == 0;
+                KeyAccess {
+                    number,
+                    start,
+                    end: start + below(6),
+                    deadline: (writes && below(2) == 0).then(|| start + below(15)),
+                    replaces: writes,
+                    finds_nothing: !writes,
+                    accumulates: false,
+                }
+            };
+            let spans: Vec<KeyAccess> = (0..8).map(span).collect();
+            let excuses = |write: &KeyAccess, read: &KeyAccess| {
+                let is_between = |other: &KeyAccess| {
+                    other.replaces && write.end < other.start && other.end < read.start
+                };
+                write.deadline.is_some_and(|deadline| deadline <= read.end)
+                    && !spans.iter().any(is_between)
+            };
+            let reads = spans.iter().filter(|read| {
+                read.finds_nothing && spans.iter().any(|write| excuses(write, read))
+            });
+            let expected: FxHashSet<u32> = reads.map(|read| read.number).collect();
+            let mut lifetimes = Lifetimes::new(&[], true);
+            lifetimes.keys.insert(None, spans);
+            assert_eq!(lifetimes.excused(), expected, "seed {seed}");
+        }
+    }
+}

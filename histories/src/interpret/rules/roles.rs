@@ -1,0 +1,197 @@
+//! The role in an update that a field's name suggests, and the field's values on updates.
+
+use testimony_core::pairing::answers::is_plain_ack;
+use testimony_core::words::{lists, words};
+use testimony_core::{Function, Value};
+
+use super::synonyms::{GET_AND_SET, PUT_IF_ABSENT, is_read, writes};
+use crate::account::words::{
+    EXPECTED_VALUES, IF_ABSENT, OF_CONDITIONS, OF_FENCES, OF_LIFETIMES, OF_PREVIOUS, OPTIONS,
+    OTHER_CONDITIONS, REPLACED_VALUES, VERSIONS,
+};
+use crate::reading::definition::{Clause, Reading};
+use crate::reading::fields::{Named, Part};
+use crate::reading::outcomes::{is_zero, truth};
+
+/// How many updates are sampled to find out what a field holds.
+const SAMPLES_MAX: usize = 500;
+
+/// A field's possible role in an update.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::interpret) enum Role {
+    /// The user's reading assigns this clause to the field.
+    Told(Clause),
+    /// The field's name suggests this clause, which its values still have to confirm.
+    Named(Clause),
+    /// A condition on something else than the value, such as a version.
+    OtherCondition,
+    /// Options of a call, of which `NX` is one.
+    Options,
+    /// The field holds the answers.
+    Answers,
+    None,
+}
+
+impl Role {
+    pub(in crate::interpret) fn of(name: &str, holds_answers: bool, told: &Reading) -> Self {
+        let last = name.rsplit('.').next().unwrap_or(name);
+        let words = words(last);
+        let part = told.part_of(name).or_else(|| Named::of(last));
+        let joined = words.concat();
+        let has = |list| words.iter().any(|word| lists(list, word));
+        match told.clause_of(name) {
+            _ if holds_answers => Role::Answers,
+            Some(clause) => Role::Told(clause),
+            None if name == PUT_IF_ABSENT => Role::Told(Clause::IfAbsent),
+            None if name == GET_AND_SET => Role::Told(Clause::Previous),
+            None if lists(IF_ABSENT, &joined) && joined != "absent" => {
+                Role::Named(Clause::IfAbsent)
+            }
+            // `from` names a node as often as a value.
+            None if (part.is_some_and(|named| named.part == Part::Old) && joined != "from")
+                || lists(EXPECTED_VALUES, &joined) =>
+            {
+                Role::Named(Clause::Expected)
+            }
+            None if lists(REPLACED_VALUES, &joined) => Role::Named(Clause::Previous),
+            None if has(OF_CONDITIONS) || lists(OTHER_CONDITIONS, &joined) => Role::OtherCondition,
+            None if has(OF_FENCES) => Role::Named(Clause::Answer),
+            None if (has(OF_LIFETIMES) && !has("id")) || joined == "maxage" => {
+                Role::Named(Clause::Expiry)
+            }
+            None if lists(OPTIONS, &joined) => Role::Options,
+            None => Role::None,
+        }
+    }
+
+    /// The value that an update expects, if this field value is a condition; null is an absent key.
+    pub(in crate::interpret) fn condition(self, value: &Value) -> Option<Value> {
+        match self {
+            _ if self.says_if_absent(value) => Some(Value::Null),
+            Role::Told(Clause::Expected) | Role::Named(Clause::Expected) | Role::OtherCondition
+                if !is_blank(value) && !is_plain_ack(value) && *value != Value::Bool(false) =>
+            {
+                Some(value.clone())
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether a write with this value is for an absent key only.
+    pub(in crate::interpret) fn says_if_absent(self, value: &Value) -> bool {
+        match self {
+            Role::Told(Clause::IfAbsent) | Role::Named(Clause::IfAbsent) => {
+                truth(value) == Some(true)
+                    || names_if_absent(value)
+                    || matches!(value, Value::Str(text) if &**text == "*")
+            }
+            Role::Options | Role::Named(Clause::Expected) => names_if_absent(value),
+            _ => false,
+        }
+    }
+}
+
+/// Whether a value is a placeholder for an unused field, such as 0, `-` or `n/a`.
+pub(crate) fn is_blank(value: &Value) -> bool {
+    is_zero(value) || matches!(value, Value::Str(text) if matches!(&**text, "-" | "n/a" | "N/A"))
+}
+
+/// Whether a name tells of what an update replaced, as `prev_kv` does.
+fn names_previous(name: &str) -> bool {
+    let words = words(name.rsplit('.').next().unwrap_or(name));
+    words.first().is_some_and(|word| lists(OF_PREVIOUS, word))
+}
+
+/// Whether an answer has a member for what its update replaced.
+pub(in crate::interpret) fn holds_previous(answer: &Value) -> bool {
+    matches!(answer, Value::Map(members) if members.iter().any(|(name, _)| names_previous(name)))
+}
+
+/// The replaced value in a field that describes it, as `{"prev_kv":{"value":7,"revision":3}}` does.
+/// Any other map tells none.
+pub(in crate::interpret) fn previous_within<'a>(name: &str, value: &'a Value) -> &'a Value {
+    let Value::Map(members) = value else {
+        return value;
+    };
+    match members.iter().find(|(name, _)| names_previous(name)) {
+        Some((name, member)) => previous_within(name, member),
+        None if names_previous(name) => value.member("value").unwrap_or(&Value::Null),
+        None => &Value::Null,
+    }
+}
+
+fn names_if_absent(value: &Value) -> bool {
+    match value {
+        Value::Str(word) => lists(IF_ABSENT, &words(word).concat()),
+        Value::List(options) => options.iter().any(names_if_absent),
+        _ => false,
+    }
+}
+
+/// The values of one field across the operations of a file.
+pub(in crate::interpret) struct Usage {
+    pub(in crate::interpret) role: Role,
+    /// The field's values on the first updates, each with the number of its operation.
+    pub(in crate::interpret) samples: Vec<(u32, Value)>,
+    /// How many writes have the field.
+    pub(in crate::interpret) writes: u64,
+    /// Whether a read has a value in the field, which is then not specific to updates.
+    pub(in crate::interpret) is_on_reads: bool,
+    /// Whether any write uses the field to say "only if absent".
+    pub(in crate::interpret) says_if_absent: bool,
+    /// Whether the field ever holds a map with a member for the value that an update replaced.
+    pub(in crate::interpret) holds_previous: bool,
+    /// Whether the field's name suggests the version of a key.
+    pub(in crate::interpret) is_version: bool,
+    /// If the field is a condition, the numbers of the writes on which it is null.
+    pub(in crate::interpret) nulls: Vec<u32>,
+    latest: Option<u32>,
+}
+
+impl Usage {
+    pub(in crate::interpret) fn new(name: &str, role: Role) -> Self {
+        Usage {
+            role,
+            is_version: role == Role::None
+                && words(name).last().is_some_and(|word| lists(VERSIONS, word)),
+            nulls: Vec::new(),
+            samples: Vec::new(),
+            writes: 0,
+            is_on_reads: false,
+            says_if_absent: false,
+            holds_previous: false,
+            latest: None,
+        }
+    }
+
+    /// Whether a rule may read the field, so that it must stay on updates until the file has ended.
+    pub(in crate::interpret) fn is_carried(&self) -> bool {
+        self.is_version || !matches!(self.role, Role::None | Role::Named(Clause::Expiry))
+    }
+
+    pub(in crate::interpret) fn note_null(&mut self, pair: u32) {
+        let is_condition = matches!(
+            self.role,
+            Role::OtherCondition | Role::Named(Clause::Expected) | Role::Told(Clause::Expected)
+        );
+        if is_condition && self.nulls.last() != Some(&pair) && self.latest != Some(pair) {
+            self.nulls.push(pair);
+        }
+    }
+
+    /// Notes the field's value on an event of the operation with the number `pair`.
+    #[inline]
+    pub(in crate::interpret) fn note(&mut self, pair: u32, f: &Function, value: &Value) {
+        if is_read(f) {
+            self.is_on_reads =
+                self.is_on_reads || !(is_blank(value) || *value == Value::Bool(false));
+        } else if self.latest.replace(pair) != Some(pair) {
+            self.writes += u64::from(writes(f));
+            self.holds_previous = self.holds_previous || holds_previous(value);
+            self.says_if_absent = self.says_if_absent || self.role.says_if_absent(value);
+            if self.samples.len() < SAMPLES_MAX && !is_plain_ack(value) {
+                self.samples.push((pair, value.clone()));
+            }
+        }
+    }
+}

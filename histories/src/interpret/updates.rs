@@ -1,0 +1,307 @@
+//! The conditions and the answers of updates.
+//!
+//! Our models have one conditional update, the compare-and-set. A write that expects a value, that
+//! is for an absent key only, or that tells the value that it replaced, is one. While a file is
+//! read, such values wait among the fields without a part; then [`inference`] says which field is
+//! which [clause](crate::Clause), or doubts.
+
+mod answers;
+mod conditions;
+mod evidence;
+pub(super) mod inference;
+mod versions;
+
+use std::sync::Arc;
+
+use testimony_core::pairing::answers::{denies, is_plain_ack};
+use testimony_core::words::{lists, words};
+use testimony_core::{Event, Function, Kind, Model, Value};
+
+use super::rules::clauses::{field, reply, yes_or_no};
+use super::rules::roles::holds_previous;
+use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, SET_NX, removes, writes};
+use crate::account::words::OF_REMOVALS;
+use crate::interpret::packed::Pair;
+use crate::reading::outcomes::{is_zero, truth};
+
+/// How many distinct answers that may mean "this write had no effect" are reported as ambiguous.
+const DENIALS_MAX: usize = 8;
+
+/// The answers to the completed updates of a file.
+#[derive(Default)]
+pub(super) struct Updates {
+    /// How many writes were called, and how many of those without a condition have completed.
+    writes: u64,
+    completed: u64,
+    /// Whether any write has a map as its argument.
+    has_maps: bool,
+    /// Whether any write was answered with a word such as `OK`.
+    has_plain_acks: bool,
+    /// Whether a write or a removal says whether it swapped.
+    pub(super) has_flags: bool,
+    /// Whether any unconditional write was answered with 1, and whether any with a greater number.
+    has_one: bool,
+    has_more: bool,
+    /// Whether a write has a name like that of Java's `putIfAbsent`, which answers with the value
+    /// that it found.
+    has_put_if_absent: bool,
+    denials: Vec<Denial>,
+    comparisons: Replies,
+    conditional: Replies,
+    /// How many conditional writes have a value in the field of answers.
+    conditional_answers: u64,
+    /// The first line on which a conditional write is answered with its own argument.
+    first_echo: Option<u32>,
+}
+
+/// An answer which may mean that an unconditional write had no effect.
+struct Denial {
+    answer: Value,
+    /// The first line with this answer.
+    line: u32,
+    times: u64,
+}
+
+/// The kinds of answers that some conditional updates got.
+#[derive(Clone, Copy, Default)]
+struct Replies {
+    has_yes: bool,
+    has_no: bool,
+    has_bits: [bool; 2],
+    /// Whether any answer is neither yes nor no.
+    has_values: bool,
+    /// Whether any answer is the value that its update expected.
+    has_expected: bool,
+    /// The first line of a conditional update without an answer, and of a put-if-absent without
+    /// one.
+    silent: Option<u32>,
+    silent_if_absent: Option<u32>,
+}
+
+fn push(event: &mut Event, name: Arc<str>, value: Value) {
+    let mut extra = event.extra.take().map(Vec::from).unwrap_or_default();
+    extra.push((name, value));
+    event.extra = Some(extra.into());
+}
+
+/// Whether an answer such as `{"deletedCount":1}` found its key, unless it also tells the value.
+fn has_removed(answer: &Value) -> Option<Value> {
+    let Value::Map(members) = answer else {
+        return None;
+    };
+    let is_count = |name: &str| words(name).iter().any(|word| lists(OF_REMOVALS, word));
+    let (_, count) = members
+        .iter()
+        .find(|(name, value)| matches!(value, Value::Int(0 | 1)) && is_count(name))?;
+    (!holds_previous(answer)).then(|| Value::Bool(*count == Value::Int(1)))
+}
+
+impl Updates {
+    /// Rewrites `put-if-absent` and `get-and-set` as a `put` with a flag of that name.
+    pub(super) fn spell_out(&mut self, pair: &mut Pair) {
+        let Some(Function::Other(name)) = pair.call.as_ref().map(|call| &call.event.f) else {
+            return;
+        };
+        self.has_put_if_absent |= &**name == PUT_IF_ABSENT;
+        let flag = match &**name {
+            PUT_IF_ABSENT | GET_AND_SET => Arc::clone(name),
+            SET_NX => PUT_IF_ABSENT.into(),
+            _ => return,
+        };
+        for event in pair.events_mut() {
+            event.f = Function::from_name("put");
+        }
+        if let Some(last) = pair.events_mut().last() {
+            push(last, flag, Value::Bool(true));
+        }
+    }
+
+    /// Moves an update's answer to the extra fields, if no model has such an answer. A record of a
+    /// whole operation has its answer in the value of its completion.
+    pub(super) fn set_answer_aside(
+        &mut self,
+        pair: &mut Pair,
+        is_whole: bool,
+        name: impl FnOnce() -> Arc<str>,
+    ) {
+        let (Some(call), Some(end)) = (&pair.call, &mut pair.end) else {
+            return;
+        };
+        let call = &call.event;
+        let end = &mut end.event;
+        let slot = if is_whole {
+            &mut end.value
+        } else {
+            &mut end.result
+        };
+        if removes(&call.f)
+            && let Some(found) = slot.as_ref().and_then(has_removed)
+        {
+            *slot = Some(found);
+        }
+        let is_of_key = call.value.as_ref().is_none_or(is_zero);
+        let Some(answer) =
+            slot.take_if(|answer| writes(&call.f) || (is_of_key && truth(answer).is_none()))
+        else {
+            return;
+        };
+        self.has_plain_acks |= writes(&call.f) && is_plain_ack(&answer) && !is_zero(&answer);
+        // A plain acknowledgement such as `OK` matters only if the write may have a condition.
+        if !is_plain_ack(&answer)
+            || (answer != Value::Null && (call.extra.is_some() || end.extra.is_some()))
+        {
+            push(end, name(), answer);
+        }
+    }
+
+    /// Moves the answer of a call other than a write or a removal: to `result` if the model judges
+    /// it, or else to the extra fields, where it is listed and doubted. A number from `add` or
+    /// `append` may be a count, an offset, a length or a code.
+    pub(super) fn place_answer(
+        pair: &mut Pair,
+        is_whole: bool,
+        model: Option<Model>,
+        name: impl FnOnce() -> Arc<str>,
+    ) {
+        let (Some(call), Some(end)) = (&pair.call, &mut pair.end) else {
+            return;
+        };
+        let call = &call.event;
+        let end = &mut end.event;
+        let is_number = matches!(end.value, Some(Value::Int(_)));
+        let differs = || {
+            end.value != call.value
+                && !matches!(call.value, None | Some(Value::Null | Value::List(_)))
+        };
+        if end.result.is_some()
+            || model == Some(Model::Own)
+            || !(is_whole || (is_number && differs()))
+        {
+            return;
+        }
+        let is_ambiguous = match call.f {
+            Function::Add => model == Some(Model::Set),
+            Function::Append => {
+                model != Some(Model::Txn) && (is_whole || model == Some(Model::Log))
+            }
+            Function::Enqueue | Function::Release => is_whole,
+            Function::Contains if is_number && is_whole => {
+                end.result = end
+                    .value
+                    .take()
+                    .map(|found| truth(&found).map_or(found, Value::Bool));
+                false
+            }
+            Function::Send
+            | Function::Poll
+            | Function::CommittedOffset
+            | Function::Echo
+            | Function::Renew
+            | Function::Watch
+            | Function::Batch
+                if is_whole =>
+            {
+                end.result = end.value.take();
+                false
+            }
+            _ => false,
+        };
+        // A call without an argument takes that of its completion.
+        let has_argument =
+            call.f == Function::Release || !matches!(call.value, None | Some(Value::Null));
+        if let Some(answer) = end
+            .value
+            .take_if(|answer| is_ambiguous && has_argument && !matches!(answer, Value::Bool(_)))
+        {
+            push(end, name(), answer);
+        }
+    }
+
+    /// Adds an update's answer to the file's statistics. `expected` is the update's condition, if
+    /// it has one.
+    pub(super) fn see(&mut self, pair: &Pair, expected: Option<&Value>, answers: &str) {
+        let Some(first) = pair.events().next() else {
+            return;
+        };
+        self.writes += u64::from(writes(&first.event.f));
+        self.has_maps |= matches!(first.event.value, Some(Value::Map(_)));
+        let Some(placed) = pair.end.as_ref().filter(|end| end.event.kind == Kind::Ok) else {
+            return;
+        };
+        let end = &placed.event;
+        let line = placed.line;
+        let answer = || reply(&first.event, end, answers);
+        if expected.is_some() && writes(&end.f) && field(end, answers).is_some() {
+            self.conditional_answers += 1;
+            if self.first_echo.is_none() && answer() == first.event.value {
+                self.first_echo = Some(line);
+            }
+        }
+        self.has_flags |= end.swapped.is_some() && end.f != Function::Cas;
+        match expected {
+            _ if end.f == Function::Cas => self.comparisons.see(answer(), None, line),
+            Some(_) => self.conditional.see(answer(), expected, line),
+            None if removes(&end.f) => {}
+            None => {
+                self.completed += 1;
+                if let Some(answer) = field(end, answers) {
+                    self.see_plain(answer, line);
+                }
+            }
+        }
+    }
+
+    /// Notes the answer of an unconditional write, and counts those that may mean "had no effect".
+    fn see_plain(&mut self, answer: &Value, line: u32) {
+        self.has_one |= *answer == Value::Int(1);
+        self.has_more |= matches!(answer, Value::Int(2..));
+        if matches!(answer, Value::Int(..=0)) || denies(answer) || yes_or_no(answer) == Some(false)
+        {
+            match self
+                .denials
+                .iter()
+                .position(|denial| denial.answer == *answer)
+            {
+                Some(at) => self.denials[at].times += 1,
+                None if self.denials.len() < DENIALS_MAX => {
+                    self.denials.push(Denial {
+                        answer: answer.clone(),
+                        line,
+                        times: 1,
+                    });
+                }
+                None => {}
+            }
+        }
+    }
+}
+
+impl Replies {
+    fn see(&mut self, answer: Option<Value>, expected: Option<&Value>, line: u32) {
+        let Some(answer) = answer else {
+            self.silent.get_or_insert(line);
+            if expected == Some(&Value::Null) {
+                self.silent_if_absent.get_or_insert(line);
+            }
+            return;
+        };
+        self.has_expected |= Some(&answer) == expected;
+        match (yes_or_no(&answer), answer) {
+            (Some(true), _) => self.has_yes = true,
+            (Some(false), _) => self.has_no = true,
+            (None, Value::Int(bit @ (0 | 1))) => self.has_bits[usize::from(bit == 1)] = true,
+            (None, _) => self.has_values = true,
+        }
+    }
+
+    /// Whether 0 and 1 are no and yes. Java's `putIfAbsent` answers null, or the value it found.
+    fn are_bits(&self) -> bool {
+        !self.has_values && (self.has_bits[0] || self.silent_if_absent.is_none())
+    }
+
+    /// Whether some answers are yes and none is no, so that a missing answer means no.
+    fn omit_no(&self, has_plain_acks: bool) -> bool {
+        let [has_0, has_1] = self.has_bits.map(|is_seen| is_seen && self.are_bits());
+        (self.has_yes || has_1 || has_plain_acks) && !self.has_no && !has_0
+    }
+}

@@ -1,0 +1,186 @@
+//! Conditions that no model has, such as versions. They forbid a pass where they may be broken.
+
+use std::sync::Arc;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::words::lists;
+use testimony_core::{Event, Kind, ReadError, Value};
+
+use super::evidence::{Sampled, ends_in};
+use super::inference::ClauseInference;
+use crate::account::words::{CREATING_MODES, IF_PRESENT, OPERATORS, VERSIONS};
+use crate::account::{Concern, Doubt};
+use crate::interpret::packed::Pair;
+use crate::interpret::rules::clauses::{reply, yes_or_no};
+use crate::interpret::rules::roles::{Role, Usage, is_blank};
+use crate::interpret::rules::synonyms::{removes, writes};
+use crate::reading::definition::{Clause, Entry};
+use crate::reading::outcomes::truth;
+
+/// Whether a field may hold the version that a write expects, or the one that it made.
+pub(super) fn names_version(name: &str) -> bool {
+    ends_in(name, VERSIONS)
+}
+
+/// Whether a condition is spelled out, as in `eq:1` or `value = 1`.
+fn is_expression(condition: &Value) -> bool {
+    match condition {
+        Value::Str(text) => {
+            let operator = text
+                .split_once([':', '(', ' '])
+                .map(|(operator, _)| operator.to_lowercase());
+            // An etag in Base64 ends in `=`.
+            text.trim_end_matches('=').contains(['=', '<', '>'])
+                || operator.is_some_and(|operator| lists(OPERATORS, &operator))
+        }
+        Value::Map(members) => !members.is_empty(),
+        _ => false,
+    }
+}
+
+impl ClauseInference<'_> {
+    /// Forbids a pass if an unread field may be a condition that a successful update violated.
+    pub(super) fn doubt_condition(
+        &mut self,
+        name: &Arc<str>,
+        usage: &Usage,
+        role: Role,
+        samples: &[Sampled],
+    ) {
+        let is_condition = matches!(role, Role::OtherCondition | Role::Named(Clause::Expected));
+        // A resulting version would be on every write. One that only some have may be a condition.
+        let is_optional = usage.writes < self.updates.completed;
+        let creates = |update: &&Sampled| match (&update.value, role) {
+            (Value::Str(word), Role::Options) => lists(CREATING_MODES, &word.to_lowercase()),
+            // Where plain writes lack the field, the version 0 is that of an absent key.
+            (Value::Int(0), Role::OtherCondition) => {
+                usage.writes < self.updates.writes && names_version(name)
+            }
+            // `prevExist=false` is how etcd's second API creates a key.
+            (Value::Bool(false), Role::OtherCondition) => {
+                name.starts_with("prev") || ends_in(name, "overwrite")
+            }
+            _ => false,
+        };
+        let holds_once = |update: &&Sampled| match (&update.value, role) {
+            _ if creates(update) => true,
+            (Value::Bool(_), _) => false,
+            (value, _) if is_blank(value) => false,
+            _ if is_condition => !ends_in(name, IF_PRESENT),
+            _ => names_version(name) && is_optional,
+        };
+        let succeeded = samples
+            .iter()
+            .filter(|update| self.has_succeeded(&update.call, update.end.as_ref()));
+        let unread =
+            (succeeded.clone()).find(|update| is_condition && is_expression(&update.value));
+        let creations = succeeded
+            .clone()
+            .filter(|update| writes(&update.call.f))
+            .filter(creates);
+        let unread = unread.or_else(|| self.first_on_written_key(creations.collect()));
+        let mut seen = FxHashSet::default();
+        let mut versions = succeeded
+            .filter(|update| writes(&update.call.f))
+            .filter(holds_once);
+        let second = versions.find(|update| !seen.insert((&update.call.key, &update.value)));
+        // A key that was removed may count its versions anew.
+        let second = second.filter(|update| !self.is_removed(update.call.key.as_ref()));
+        let (update, question) = match (unread, second) {
+            (Some(update), _) => (
+                update,
+                format!("this update succeeded with {name:?} as {}", update.value),
+            ),
+            (_, Some(update)) => (
+                update,
+                format!(
+                    "a second update succeeded although {name:?} is {} again",
+                    update.value
+                ),
+            ),
+            _ => return,
+        };
+        let question = question + ", and no model has such a condition";
+        self.forbid_pass(name, update.line, question);
+    }
+
+    /// Forbids a pass if a write with null in the condition field succeeded on a written key. If
+    /// plain writes lack that field, null may mean "only if absent".
+    pub(super) fn doubt_nulls(&mut self, name: &Arc<str>, usage: &Usage) -> Result<(), ReadError> {
+        if usage.nulls.len() as u64 + usage.writes >= self.updates.writes {
+            return Ok(());
+        }
+        let nulls = Vec::from_iter(usage.nulls.iter().map(|pair| (*pair, Value::Null)));
+        let mut creations = self.sampled(name, usage, &nulls)?;
+        creations.retain(|update| self.has_succeeded(&update.call, update.end.as_ref()));
+        let mut keys = FxHashSet::default();
+        let second = creations
+            .iter()
+            .find(|update| !keys.insert(&update.call.key));
+        let second = second.filter(|update| !self.is_removed(update.call.key.as_ref()));
+        if let Some(update) =
+            second.or_else(|| self.first_on_written_key(creations.iter().collect()))
+        {
+            let question = format!(
+                "this write succeeded on a written key, although null in {name:?} may mean \"only \
+                 if absent\" (if it does, record such writes as cas)"
+            );
+            self.forbid_pass(name, update.line, question);
+        }
+        Ok(())
+    }
+
+    /// Raises a doubt that rules out a pass until the user's reading ignores the field `name`.
+    pub(super) fn forbid_pass(&mut self, name: &Arc<str>, line: u32, question: String) {
+        let ignore = Entry::Ignore(vec![Arc::clone(name)]);
+        self.ledger
+            .doubt(Doubt::new(Concern::Untested, line, question, ignore));
+    }
+
+    pub(super) fn has_succeeded(&self, call: &Event, end: Option<&Event>) -> bool {
+        let omits_no = self
+            .updates
+            .conditional
+            .omit_no(self.updates.has_plain_acks);
+        end.is_some_and(|end| {
+            let answer = reply(call, end, &self.clauses.answers);
+            answer.map_or(!omits_no, |answer| {
+                yes_or_no(&answer).or(truth(&answer)) != Some(false)
+            })
+        })
+    }
+
+    /// The first of these updates whose key had been written before, and is never removed.
+    fn first_on_written_key<'s>(&self, updates: Vec<&'s Sampled>) -> Option<&'s Sampled> {
+        if updates.is_empty() {
+            return None;
+        }
+        let mut written = FxHashMap::default();
+        let mut removed = FxHashSet::default();
+        let mut see = |_, pair: &Pair| match (pair.of_client(), &pair.end) {
+            (Some((call, _)), _) if removes(&call.f) => removed.extend([call.key.clone()]),
+            (Some((call, _)), Some(end)) if writes(&call.f) && end.event.kind == Kind::Ok => {
+                let at = (end.event.time, end.line);
+                let first = written.entry(call.key.clone()).or_insert(at);
+                *first = at.min(*first);
+            }
+            _ => {}
+        };
+        self.rules.for_each_pair(self.packed, &mut see).ok()?;
+        updates.into_iter().find(|update| {
+            let first = written.get(&update.call.key);
+            first.is_some_and(|at| *at < (update.call.time, update.line))
+                && !removed.contains(&update.call.key)
+        })
+    }
+
+    fn is_removed(&self, key: Option<&Value>) -> bool {
+        let mut is_removed = false;
+        let mut see = |_, pair: &Pair| {
+            is_removed |= pair
+                .of_client()
+                .is_some_and(|(call, _)| removes(&call.f) && call.key.as_ref() == key);
+        };
+        self.rules.for_each_pair(self.packed, &mut see).is_ok() && is_removed
+    }
+}

@@ -1,0 +1,287 @@
+//! The file formats, and reading and writing in any of them.
+
+pub(crate) mod detection;
+pub mod edn;
+pub(crate) mod jepsen;
+pub(crate) mod jsonl;
+pub(crate) mod porcupine;
+pub(crate) mod records;
+mod robustness;
+mod sessions;
+
+use std::borrow::Cow;
+use std::io;
+
+use testimony_core::json::lines;
+use testimony_core::{Recording, Warning};
+
+use crate::account::{Account, DraftReading};
+use crate::decode::encoding::{self, DETECTION_BYTES, Saved, Zeros};
+use crate::decode::window::Window;
+use crate::interpret::{Conventions, Raw, Settled};
+use crate::reading::definition::Entry;
+use crate::reading::fields::Part;
+
+pub use testimony_core::{EventWriter, ReadError, ReadProblem};
+
+pub use crate::decode::encoding::{is_plain, plain};
+pub use crate::reading::options::{FailedCas, Format, Keyed, ReadOptions};
+pub use jepsen::with_polled_messages;
+pub use robustness::read_etcd_report;
+pub use sessions::join_cobra_logs;
+
+impl Format {
+    /// The format that a file's content has the look of; JSON lines if it looks like none.
+    pub fn detect(bytes: &[u8]) -> Self {
+        if let Some(format) = sessions::detect_binary(bytes) {
+            return format;
+        }
+        let start = &bytes[..bytes.len().min(DETECTION_BYTES)];
+        let text = match Saved::of(start) {
+            Saved::Plainly => Cow::Borrowed(bytes),
+            _ => encoding::plain(start),
+        };
+        detection::detect(&text, &Conventions::new()).unwrap_or(Format::JsonLines)
+    }
+}
+
+/// Reads a history file. O(n) in its length.
+///
+/// # Errors
+/// Says the line, the column and what is wrong there.
+pub fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, ReadError> {
+    read_by(bytes, options, &Conventions::new())
+}
+
+/// Reads a history file under the user's conventions. O(n) in its length.
+///
+/// # Errors
+/// Says the line, the column and what is wrong there.
+pub fn read_by(
+    bytes: &[u8],
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Result<Recording, ReadError> {
+    read_accounted(bytes, options, conventions).map(|(recording, _)| recording)
+}
+
+/// Like [`read_by`], and also returns the account of how a foreign file was interpreted.
+///
+/// # Errors
+/// Says the line, the column and what is wrong there.
+pub fn read_accounted(
+    bytes: &[u8],
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Result<(Recording, Option<Account>), ReadError> {
+    match parse_file(bytes, options, conventions)? {
+        ParsedFile::Stated(recording) => Ok((*recording, None)),
+        ParsedFile::Settled(mut settled) => {
+            settled.unpack_all()?;
+            Ok((settled.recording, Some(settled.account)))
+        }
+    }
+}
+
+/// Drafts a reading from the beginning of a table or of foreign JSON, even if that makes no
+/// history. `None` for any other format, but for EDN with one map for each operation.
+pub fn draft(
+    start: &[u8],
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Option<DraftReading> {
+    let bytes = encoding::plain(start);
+    let format = options
+        .format
+        .or_else(|| detection::detect(&bytes, conventions));
+    let text = String::from_utf8_lossy(&bytes);
+    if matches!(format, Some(Format::Edn | Format::PorcupineKv)) && !text.contains(":type :invoke")
+    {
+        let options = ReadOptions {
+            format: Some(Format::Records),
+            ..*options
+        };
+        let draft = draft(
+            edn::first_operation(&text)?.as_bytes(),
+            &options,
+            conventions,
+        )?;
+        return Some(DraftReading {
+            needs_json: true,
+            ..draft
+        });
+    }
+    let format = format.filter(|format| matches!(format, Format::Records | Format::Table))?;
+    let text = &mut Window::whole(text.trim_start_matches('\u{feff}'));
+    records::draft(
+        format,
+        text,
+        &mut Raw::new(format, options, conventions).ok()?,
+    )
+}
+
+/// A file that has been read.
+pub(crate) enum ParsedFile {
+    /// The format is unambiguous, and the user gave no instructions that change its events.
+    Stated(Box<Recording>),
+    Settled(Box<Settled>),
+}
+
+impl ParsedFile {
+    fn warn(&mut self, warning: Warning) {
+        match self {
+            ParsedFile::Stated(recording) => recording.warnings.push(warning),
+            ParsedFile::Settled(settled) => settled.recording.warnings.push(warning),
+        }
+    }
+}
+
+/// Whether the options or conventions change the events even of a format that states each part, so
+/// that a line cannot be read by itself.
+pub fn rereads(options: &ReadOptions, conventions: &Conventions) -> bool {
+    conventions.rereads() || options.failed_cas != FailedCas::Detect || options.keyed == Keyed::Yes
+}
+
+/// Decodes and parses a history file, and infers whatever its format leaves open.
+pub(crate) fn parse_file(
+    bytes: &[u8],
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Result<ParsedFile, ReadError> {
+    let binary = sessions::detect_binary(bytes);
+    if let Some(format) = binary.filter(|format| options.format.is_none_or(|told| told == *format))
+    {
+        return read_foreign(format, bytes, options, conventions);
+    }
+    let bytes = encoding::plain(bytes);
+    let format = match options.format {
+        Some(format) => format,
+        None => {
+            detection::detect(&bytes, conventions).ok_or_else(|| detection::no_history(&bytes))?
+        }
+    };
+    if format == Format::JsonLines {
+        return read_foreign(format, &bytes, options, conventions);
+    }
+    let zeros = Zeros::at_the_end(&bytes);
+    let saved = zeros.as_ref().map_or(&*bytes, |zeros| zeros.before);
+    let mut told = match read_foreign(format, saved, options, conventions) {
+        Err(error) if error.problem == ReadProblem::NotUtf8 => {
+            let decoded = encoding::of_code_page(saved);
+            let read = read_foreign(format, &decoded, options, conventions);
+            let mut told = read.map_err(|_| error.clone())?;
+            let line = error.place.line;
+            told.warn(Warning::CodePage { line });
+            told
+        }
+        read => read?,
+    };
+    if let Some(zeros) = zeros {
+        told.warn(Warning::TornLastLine { line: zeros.line });
+    }
+    Ok(told)
+}
+
+fn read_foreign(
+    format: Format,
+    bytes: &[u8],
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Result<ParsedFile, ReadError> {
+    if is_read_in_parts(format) {
+        let text = &mut Window::whole(encoding::utf8(bytes)?);
+        return read_window(format, text, options, conventions)
+            .map(|settled| ParsedFile::Settled(settled.into()));
+    }
+    let mut raw = Raw::new(format, options, conventions)?;
+    // Fields for the key or the transaction may be named in any format, since `interpret` reads
+    // them.
+    let names_fields = |entry: &Entry| match entry {
+        Entry::Fields(part, ..) => !matches!(part, Part::Key | Part::Transaction),
+        _ => false,
+    };
+    if raw.ledger.told.entries().iter().any(names_fields) {
+        let why = format!(
+            "the format {} has fixed fields, so --columns cannot name others",
+            format.name()
+        );
+        return Err(ReadError::of_file(ReadProblem::CannotObey(why.into())));
+    }
+    let stated = match format {
+        Format::JepsenText => jepsen::read_text(encoding::utf8(bytes)?, &mut raw).map(|()| None)?,
+        Format::JepsenLog => jepsen::read_log(encoding::utf8(bytes)?, &mut raw).map(|()| None)?,
+        Format::JsonLines => Some(jsonl::read(bytes, options)?),
+        Format::PorcupineLog => Some(porcupine::read_log(bytes, options)?),
+        _ => Some(sessions::read(format, bytes)?),
+    };
+    let mut is_as_stated = !rereads(options, conventions) && conventions.clock_error == 0;
+    if format == Format::PorcupineLog {
+        raw.ledger.account.restarts = jepsen::restarts(encoding::utf8(bytes)?);
+        is_as_stated &= raw.ledger.account.restarts.is_empty();
+        // Jepsen logged tests of several keys under the same prefix.
+        let mut events = stated.iter().flat_map(|recording| &recording.events);
+        raw.has_keyed_reads = events.any(porcupine::asks_for_key);
+        is_as_stated &= !raw.has_keyed_reads;
+    }
+    match stated {
+        Some(recording) if is_as_stated => {
+            return Ok(ParsedFile::Stated(recording.into()));
+        }
+        Some(recording) => raw.take_settled(recording)?,
+        None => {}
+    }
+    raw.settle()
+        .map(|settled| ParsedFile::Settled(settled.into()))
+}
+
+/// Whether a format can be read through a [`Window`].
+pub(crate) fn is_read_in_parts(format: Format) -> bool {
+    use Format::{Edn, PorcupineKv, Records, Table};
+    matches!(format, Edn | PorcupineKv | Records | Table)
+}
+
+/// Reads EDN, foreign JSON or a table through a [`Window`].
+pub(crate) fn read_window(
+    format: Format,
+    text: &mut Window<'_>,
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Result<Settled, ReadError> {
+    let mut raw = Raw::new(format, options, conventions)?;
+    match format {
+        Format::Records => records::read_json(text, &mut raw)?,
+        Format::Table => records::read_table(text, &mut raw)?,
+        _ => edn::read(text, options, &mut raw)?,
+    }
+    raw.settle()
+}
+
+/// Writes a history file.
+///
+/// Where the order of lines alone counts (see [`Order`](crate::Order)), JSON lines get times that
+/// say the same: one that goes backwards is raised to the latest before it, and one nanosecond
+/// further where a tie would make a call concurrent with a return before it. The original is kept
+/// as `time_recorded`.
+///
+/// # Errors
+/// Those of `out`, and [`io::ErrorKind::Unsupported`] for Porcupine's formats, which are only read.
+pub fn write(recording: &Recording, format: Format, out: &mut impl io::Write) -> io::Result<()> {
+    write_to_any(recording, format, out)
+}
+
+/// Does the work of [`write()`]. It is not generic, so that it is compiled in this crate, for
+/// speed, and not with each caller.
+fn write_to_any(
+    recording: &Recording,
+    format: Format,
+    mut out: &mut dyn io::Write,
+) -> io::Result<()> {
+    match format {
+        Format::JsonLines => lines::write(recording, out),
+        Format::Edn => edn::write(recording, &mut out),
+        _ => {
+            let message = format!("{} can be read but not written", format.name());
+            Err(io::Error::new(io::ErrorKind::Unsupported, message))
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Which format a file has, by its beginning.
+
+use testimony_core::place::excerpt;
+use testimony_core::{Place, ReadError, ReadProblem};
+
+use crate::decode::encoding::{self, DETECTION_BYTES};
+use crate::interpret::Conventions;
+use crate::parse::{jepsen, porcupine, records, sessions};
+use crate::reading::options::Format;
+
+/// A file's bytes without a byte order mark and leading white space.
+pub(crate) fn content(bytes: &[u8]) -> &[u8] {
+    let plain = bytes.strip_prefix(encoding::BYTE_ORDER_MARK);
+    plain.unwrap_or(bytes).trim_ascii_start()
+}
+
+/// The format that the content of a file has the look of, if it looks like any.
+pub(crate) fn detect(bytes: &[u8], conventions: &Conventions) -> Option<Format> {
+    let binary = sessions::detect_binary(bytes);
+    let bytes = content(bytes);
+    let start = String::from_utf8_lossy(&bytes[..bytes.len().min(DETECTION_BYTES)]);
+    if let Some(format) = binary.or_else(|| sessions::detect(&start)) {
+        return Some(format);
+    }
+    let line = start.lines().next().unwrap_or("");
+    let blank = |next: char| next.is_whitespace() || matches!(next, '[' | '(' | '{' | ',');
+    let inside = start.trim_start_matches(blank);
+    match bytes {
+        [] => Some(Format::JsonLines),
+        [b'{', ..] if line.starts_with("{:process ") && is_porcupine_kv(line) => {
+            Some(Format::PorcupineKv)
+        }
+        [b'{', ..] if inside.starts_with([':', ';', '#']) => Some(Format::Edn),
+        [b'{', ..] if is_header(bytes) => Some(Format::JsonLines),
+        [b'{', ..] => Some(Format::Records),
+        [b'[', ..] if inside.starts_with('"') => Some(Format::Records),
+        [b'[', next, ..] if next.is_ascii_alphanumeric() && is_log(bytes) => {
+            Some(Format::JepsenLog)
+        }
+        [b'[' | b'(' | b';', ..] => Some(Format::Edn),
+        [b'#', next, ..] if !next.is_ascii_whitespace() => Some(Format::Edn),
+        _ if jepsen::is_event(line) => Some(Format::JepsenText),
+        _ if jepsen::is_log(&start) => Some(Format::JepsenLog),
+        [b'A'..=b'Z', ..] if line.contains("jepsen.") && !is_log(bytes) => {
+            Some(Format::PorcupineLog)
+        }
+        _ if records::has_columns(&start, conventions) => Some(Format::Table),
+        _ => is_log(bytes).then_some(Format::JepsenLog),
+    }
+}
+
+/// Whether a text logs events of Jepsen's, in another way than Porcupine's test data does.
+fn is_log(bytes: &[u8]) -> bool {
+    let mut lines = bytes
+        .split(|byte| *byte == b'\n')
+        .map(String::from_utf8_lossy);
+    let first = lines.find(|line| jepsen::logged(line).is_some());
+    first.is_some_and(|line| porcupine::event_start(&line).is_none())
+}
+
+/// Whether the first line has the one key that every header has.
+fn is_header(bytes: &[u8]) -> bool {
+    const KEY: &[u8] = b"\"testimony\"";
+    let end = memchr::memchr(b'\n', bytes).unwrap_or(bytes.len());
+    let mut keys = memchr::memmem::find_iter(&bytes[..end], KEY);
+    keys.any(|at| bytes[at + KEY.len()..].trim_ascii_start().starts_with(b":"))
+}
+
+/// Whether a line of EDN has just the keys that Porcupine's map has.
+fn is_porcupine_kv(line: &str) -> bool {
+    let words = [
+        ":f :get, :key \"",
+        ":f :put, :key \"",
+        ":f :append, :key \"",
+    ];
+    words.iter().any(|word| line.contains(word))
+        && ![":index", ":time", ":node"]
+            .iter()
+            .any(|key| line.contains(key))
+}
+
+/// The error about a file that is no history: what it looks like, and how one begins.
+pub(crate) fn no_history(bytes: &[u8]) -> ReadError {
+    let found = match bytes {
+        [b'P', b'K', 3, 4, ..] => "a spreadsheet or a ZIP archive (save it as CSV, or unpack it)",
+        [0xfd, b'7', b'z', b'X', b'Z', ..] => "a file packed with xz (unpack it with xz -d)",
+        [b'B', b'Z', b'h', ..] => "a file packed with bzip2 (unpack it with bzip2 -d)",
+        [0x04, 0x22, 0x4d, 0x18, ..] => "a file packed with lz4 (unpack it with lz4 -d)",
+        [b'P', b'A', b'R', b'1', ..] => "a Parquet file (write it as CSV)",
+        [b'S', b'Q', b'L', b'i', b't', b'e', ..] => "a SQLite database (write the table as CSV)",
+        [b'J', b'E', b'P', b'S', b'E', b'N', ..] => {
+            "Jepsen's test.jepsen (history.edn stands beside it)"
+        }
+        _ if bytes[..bytes.len().min(DETECTION_BYTES)].contains(&0) => "binary data",
+        _ => "",
+    };
+    let start = content(bytes);
+    let problem = match found {
+        "" if start.starts_with(b"<") => ReadProblem::ForeignText("a page of HTML or XML".into()),
+        "" => {
+            let text = String::from_utf8_lossy(&start[..start.len().min(DETECTION_BYTES)]);
+            let line = text.lines().next().unwrap_or("").trim_end();
+            ReadProblem::ForeignText(format!("text that begins with {:?}", excerpt(line)).into())
+        }
+        found => ReadProblem::NoHistory(found.into()),
+    };
+    ReadError {
+        place: Place::of(bytes, bytes.len() - start.len()),
+        problem,
+    }
+}

@@ -1,0 +1,449 @@
+//! Converts an EDN form to an event.
+
+use std::sync::Arc;
+
+use testimony_core::json::entries::Entries;
+use testimony_core::json::strings::Strings;
+use testimony_core::place::excerpt;
+use testimony_core::{Event, Function, Kind, Process, ReadProblem, Value, Verb};
+
+use super::syntax::{EdnSyntax, Form, FormKind, Parsed, SyntaxError};
+use crate::account::ledger::{Ledger, MetNames};
+use crate::interpret::{Pairs, is_transaction, unnamed_process};
+use crate::reading::definition::{Entry, Reading};
+use crate::reading::fields::Part;
+use crate::reading::outcomes::{Meaning, NO_MATCH};
+
+/// An event as it was parsed, before keys are split from values.
+#[derive(Debug)]
+pub(crate) struct Draft {
+    pub(crate) event: Event,
+    /// Whether the event has an index of its own.
+    pub(crate) indexed: bool,
+    /// What the syntax shows about whether the event's value is a `[key value]` pair.
+    pub(crate) pairs: Pairs,
+    /// Whether the event has the key `:swapped`, even with the value nil.
+    pub(crate) told_swapped: bool,
+    /// Whether the event's error is the one that we write for a comparison that did not match.
+    pub(crate) no_match: bool,
+    pub(crate) offsets: Offsets,
+}
+
+/// Where the parts of an event start in the text; 0 where they are absent.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Offsets {
+    pub(crate) event: usize,
+    pub(crate) process: usize,
+    pub(crate) f: usize,
+    pub(crate) key: usize,
+    pub(crate) value: usize,
+    pub(crate) result: usize,
+}
+
+/// The parts of an event as they are found.
+#[derive(Default)]
+struct EdnParts<'a> {
+    /// A bit for each known key that was met.
+    seen: u16,
+    index: Option<u64>,
+    time: Option<u64>,
+    process: Option<Process>,
+    kind: Option<Kind>,
+    f: Option<Function>,
+    key: Option<Value>,
+    value: Option<Form<'a>>,
+    swapped: Option<Option<bool>>,
+    actual: Option<Value>,
+    result: Option<Value>,
+    node: Option<Arc<str>>,
+    error: Option<Form<'a>>,
+    extra: Entries,
+    offsets: Offsets,
+}
+
+/// The keys of an event, with the part that a reading calls each.
+const KEYS: [(&str, Part); 12] = [
+    ("index", Part::Index),
+    ("time", Part::Time),
+    ("type", Part::Type),
+    ("process", Part::Process),
+    ("f", Part::F),
+    ("value", Part::Value),
+    ("key", Part::Key),
+    ("swapped", Part::Swapped),
+    ("actual", Part::Actual),
+    ("result", Part::Output),
+    ("node", Part::Node),
+    ("error", Part::Error),
+];
+
+/// An EDN key that the user's reading puts in the place of a standard one, such as `:process`.
+#[derive(Clone)]
+struct RenamedKey {
+    name: Arc<str>,
+    /// The standard key that the renamed key stands for.
+    usual: &'static str,
+    /// Whether any event has had the key.
+    is_met: bool,
+}
+
+/// The meanings of a file's keys and types.
+#[derive(Default)]
+pub(crate) struct Keys {
+    told: Vec<RenamedKey>,
+    /// The words for outcomes that the user explained.
+    outcomes: Reading,
+    met: MetNames,
+    pub(super) strings: Strings,
+}
+
+impl Keys {
+    /// The keys under the user's reading. Fails if that names a part which EDN events do not have.
+    pub(crate) fn of(ledger: &Ledger) -> Result<Self, Part> {
+        let reading = &ledger.told;
+        let mut told = Vec::new();
+        for entry in reading.entries() {
+            let Entry::Fields(part, names, _) = entry else {
+                continue;
+            };
+            // Fields for the key or the transaction are read later by `interpret`, as in every
+            // format.
+            if !matches!(part, Part::Key | Part::Transaction) {
+                let part = if *part == Part::Status {
+                    Part::Type
+                } else {
+                    *part
+                };
+                let (usual, _) = KEYS.iter().find(|(_, known)| *known == part).ok_or(part)?;
+                told.extend(names.iter().map(|name| RenamedKey {
+                    name: Arc::clone(name),
+                    usual,
+                    is_met: false,
+                }));
+            }
+        }
+        Ok(Keys {
+            told,
+            outcomes: reading.clone(),
+            met: ledger.types.clone(),
+            strings: Strings::default(),
+        })
+    }
+
+    /// The same keys with strings of their own, for another thread.
+    pub(super) fn fresh(&self) -> Self {
+        Keys {
+            told: self.told.clone(),
+            outcomes: self.outcomes.clone(),
+            met: self.met.clone(),
+            strings: Strings::default(),
+        }
+    }
+
+    /// Whether every key has its usual meaning.
+    pub(super) fn are_usual(&self) -> bool {
+        self.told.is_empty()
+    }
+
+    /// A key that the user named, and that no event has.
+    pub(crate) fn missing(&self) -> Option<&str> {
+        self.told
+            .iter()
+            .find(|key| !key.is_met)
+            .map(|key| &*key.name)
+    }
+}
+
+/// Reads an event from a map, tagged or not.
+pub(crate) fn event(syntax: &mut EdnSyntax<'_>, keys: &mut Keys) -> Parsed<Draft> {
+    let is_map = syntax.next()? == Some(b'{');
+    let mut parts = EdnParts::default();
+    parts.offsets.event = syntax.at;
+    if is_map {
+        syntax.entries(1, |key, value| parts.entry(key, value, keys))?;
+        return parts.finish();
+    }
+    let form = syntax.form()?.untagged();
+    let FormKind::Map(entries) = form.what else {
+        let found = excerpt(&form.value()?.to_string());
+        return Err(SyntaxError {
+            at: parts.offsets.event,
+            problem: ReadProblem::Expected {
+                expected: "a map",
+                found,
+            },
+        });
+    };
+    for (key, value) in entries {
+        parts.entry(key, value, keys)?;
+    }
+    parts.finish()
+}
+
+impl<'a> EdnParts<'a> {
+    fn entry(&mut self, key: Form<'a>, value: Form<'a>, keys: &mut Keys) -> Parsed<()> {
+        let Some(word) = key.word() else {
+            let found = excerpt(&key.value()?.to_string());
+            return Err(SyntaxError {
+                at: self.offsets.event,
+                problem: ReadProblem::Expected {
+                    expected: "a keyword",
+                    found,
+                },
+            });
+        };
+        let told = keys.told.iter_mut().find(|renamed| *renamed.name == *word);
+        let meant = told.map_or(word, |renamed| {
+            renamed.is_met = true;
+            renamed.usual
+        });
+        let is_new = match KEYS.iter().position(|(usual, _)| *usual == meant) {
+            Some(bit) => {
+                let is_new = self.seen & 1 << bit == 0;
+                self.seen |= 1 << bit;
+                self.set_part(meant, value, keys)?;
+                is_new
+            }
+            None => self.extra.push(keys.strings.shared(word), value.value()?),
+        };
+        if is_new {
+            Ok(())
+        } else {
+            Err(SyntaxError {
+                at: key.at,
+                problem: ReadProblem::DuplicateKey(excerpt(word)),
+            })
+        }
+    }
+
+    fn set_part(&mut self, key: &str, form: Form<'a>, keys: &Keys) -> Parsed<()> {
+        let at = form.at;
+        match key {
+            "index" => self.index = natural("index", form)?,
+            "time" => self.time = time(form)?,
+            "process" => {
+                self.process = Some(process(form)?);
+                self.offsets.process = at;
+            }
+            "type" => self.kind = Some(kind(form, keys)?),
+            "f" => {
+                self.f = Some(function(form)?);
+                self.offsets.f = at;
+            }
+            "key" => {
+                self.key = Some(form.value()?);
+                self.offsets.key = at;
+            }
+            "value" => {
+                self.value = Some(form);
+                self.offsets.value = at;
+            }
+            "swapped" => self.swapped = Some(truth("swapped", form)?),
+            "actual" => self.actual = Some(form.value()?),
+            "result" => {
+                self.result = Some(form.value()?);
+                self.offsets.result = at;
+            }
+            "node" => self.node = name(form)?,
+            _ => self.error = Some(form),
+        }
+        Ok(())
+    }
+
+    fn finish(self) -> Parsed<Draft> {
+        let at = self.offsets.event;
+        let missing = |key| SyntaxError {
+            at,
+            problem: ReadProblem::MissingKey(key),
+        };
+        let pairs = match &self.value {
+            Some(value) if is_tagged_tuple(value) => Pairs::Tagged,
+            Some(value) if is_set(value) => Pairs::None,
+            _ => Pairs::Possible,
+        };
+        if let Some(at) = self.value.as_ref().and_then(set_that_was_read) {
+            let problem = ReadProblem::SetInTransaction;
+            return Err(SyntaxError { at, problem });
+        }
+        let no_match = self.error.as_ref().is_some_and(says_no_match);
+        let value = self.value.map(Form::value).transpose()?;
+        // Elle's own examples leave out the function and the process.
+        let is_txn = || value.as_ref().is_some_and(is_transaction);
+        let f = self.f.or_else(|| is_txn().then_some(Function::Txn));
+        let f = f.ok_or_else(|| missing("f"))?;
+        let process = self.process.or_else(|| is_txn().then(unnamed_process));
+        let extra = self.extra.list;
+        Ok(Draft {
+            indexed: self.index.is_some(),
+            pairs,
+            told_swapped: self.swapped.is_some(),
+            no_match,
+            offsets: self.offsets,
+            event: Event {
+                index: self.index.unwrap_or_default(),
+                time: self.time,
+                process: process.ok_or_else(|| missing("process"))?,
+                kind: self.kind.ok_or_else(|| missing("type"))?,
+                f,
+                key: self.key,
+                value,
+                swapped: self.swapped.flatten(),
+                actual: self.actual,
+                result: self.result,
+                node: self.node,
+                error: self.error.map(error_value).transpose()?,
+                extra: (!extra.is_empty()).then(|| extra.into()),
+            },
+        })
+    }
+}
+
+/// Whether a form is a pair that is tagged as one, under whatever other tags.
+fn is_tagged_tuple(form: &Form<'_>) -> bool {
+    match &form.what {
+        FormKind::Tagged(tag, form) => (is_tuple(tag) && is_pair(form)) || is_tagged_tuple(form),
+        _ => false,
+    }
+}
+
+fn is_set(form: &Form<'_>) -> bool {
+    match &form.what {
+        FormKind::Set(_) => true,
+        FormKind::Tagged(_, form) => is_set(form),
+        _ => false,
+    }
+}
+
+/// Where a transaction reads a set of several elements, which would be taken for a sorted list.
+fn set_that_was_read(value: &Form<'_>) -> Option<usize> {
+    let FormKind::List(steps) = &value.what else {
+        return None;
+    };
+    steps.iter().find_map(|step| match &step.what {
+        FormKind::List(parts) if let [verb, _, answer] = &parts[..] => {
+            let reads = verb.word().and_then(Verb::from_name) == Some(Verb::Read);
+            let is_set = matches!(&answer.what, FormKind::Set(items) if items.len() > 1);
+            (reads && is_set).then_some(answer.at)
+        }
+        _ => None,
+    })
+}
+
+fn is_pair(form: &Form<'_>) -> bool {
+    match &form.what {
+        FormKind::List(items) => items.len() == 2,
+        FormKind::Tagged(_, form) => is_pair(form),
+        _ => false,
+    }
+}
+
+/// Tags such as `jepsen.independent/tuple`, `jepsen/tuple`, `clojure.lang.MapEntry`, `map-entry`.
+fn is_tuple(tag: &str) -> bool {
+    let last = tag.rsplit(['/', '.']).next().unwrap_or(tag);
+    matches!(last, "tuple" | "Tuple" | "map-entry" | "MapEntry")
+}
+
+/// Whether an error is `:no-match` or `[:no-match error]`.
+fn says_no_match(error: &Form<'_>) -> bool {
+    match &error.what {
+        FormKind::List(items) => items.first().is_some_and(is_no_match),
+        _ => is_no_match(error),
+    }
+}
+
+fn is_no_match(error: &Form<'_>) -> bool {
+    matches!(&error.what, FormKind::Keyword(word) if &**word == NO_MATCH)
+}
+
+/// Converts an error to a value. A keyword loses its colon.
+pub(crate) fn error_value(form: Form<'_>) -> Parsed<Value> {
+    match form.what {
+        FormKind::Keyword(word) => Ok(Value::str(&word)),
+        what => Form { at: form.at, what }.value(),
+    }
+}
+
+fn kind(form: Form<'_>, keys: &Keys) -> Parsed<Kind> {
+    let explained = |word| {
+        let meaning = keys.outcomes.meaning(word)?;
+        keys.met.note(word);
+        match meaning {
+            Meaning::Completed => Some(Kind::Ok),
+            Meaning::Failed => Some(Kind::Fail),
+            _ => Some(Kind::Info),
+        }
+    };
+    let kind = form
+        .word()
+        .and_then(|word| Kind::from_name(word).or_else(|| explained(word)));
+    kind.ok_or_else(|| wrong_type(form, "type", ":invoke, :ok, :fail or :info"))
+}
+
+pub(crate) fn function(form: Form<'_>) -> Parsed<Function> {
+    let word = form.word().map(Function::from_name);
+    word.ok_or_else(|| wrong_type(form, "f", "a keyword"))
+}
+
+pub(crate) fn process(form: Form<'_>) -> Parsed<Process> {
+    let process = match &form.what {
+        FormKind::Number(number) => number.to_u64().map(Process::Client),
+        _ => form.word().map(|word| Process::Named(word.into())),
+    };
+    let expected = "a whole number (a client) or a keyword";
+    process.ok_or_else(|| wrong_type(form, "process", expected))
+}
+
+/// A time. One below zero wraps around, until the file has ended and its earliest time is known.
+fn time(form: Form<'_>) -> Parsed<Option<u64>> {
+    match form.what {
+        FormKind::Number(Value::Int(time @ ..-1)) => Ok(Some(time.cast_unsigned())),
+        _ => natural("time", form),
+    }
+}
+
+/// A number from 0 on; nil is none, and so is a negative one, which Jepsen writes for "absent".
+fn natural(key: &'static str, form: Form<'_>) -> Parsed<Option<u64>> {
+    match &form.what {
+        FormKind::Nil => Ok(None),
+        FormKind::Number(Value::Int(..0)) => Ok(None),
+        FormKind::Number(number) if number.to_u64().is_some() => Ok(number.to_u64()),
+        _ => Err(wrong_type(form, key, "a whole number")),
+    }
+}
+
+fn truth(key: &'static str, form: Form<'_>) -> Parsed<Option<bool>> {
+    match form.what {
+        FormKind::Nil => Ok(None),
+        FormKind::Bool(truth) => Ok(Some(truth)),
+        _ => Err(wrong_type(form, key, "true or false")),
+    }
+}
+
+/// A node's name, whatever it is written as.
+fn name(form: Form<'_>) -> Parsed<Option<Arc<str>>> {
+    match form.word() {
+        Some(word) => Ok(Some(word.into())),
+        None => Ok(match form.value()? {
+            Value::Null => None,
+            other => Some(Arc::from(other.to_string())),
+        }),
+    }
+}
+
+fn wrong_type(form: Form<'_>, key: &'static str, expected: &'static str) -> SyntaxError {
+    let at = form.at;
+    match form.value() {
+        Ok(value) => {
+            let found = excerpt(&value.to_string());
+            SyntaxError {
+                at,
+                problem: ReadProblem::WrongType {
+                    key,
+                    expected,
+                    found,
+                },
+            }
+        }
+        Err(error) => error,
+    }
+}

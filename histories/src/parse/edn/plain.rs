@@ -1,0 +1,196 @@
+//! The fast path for common EDN events, in one pass over their bytes: the usual keys, with whole
+//! numbers, keywords, plain strings and pairs of those. Other maps go to the general parser.
+
+use testimony_core::json::strings::Strings;
+use testimony_core::place::index32;
+use testimony_core::{Function, Kind, Process, Value};
+
+use crate::interpret::packed::Placed;
+
+/// A longer map is no plain event. This also keeps its columns within 32 bits.
+const LENGTH_MAX: usize = 1 << 16;
+
+/// Reads the map at the start of a text into an event that has its line and first column, and
+/// returns the length of the map. `None`, with the event half filled, unless it is certainly plain.
+pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut Placed) -> Option<usize> {
+    let text = &text[..text.floor_char_boundary(LENGTH_MAX)];
+    let mut cursor = EdnCursor(text.as_bytes());
+    let mut seen = 0_u8;
+    let Placed { event, columns, .. } = placed;
+    let first = columns.event;
+    let column =
+        |cursor: &EdnCursor<'_>| first.saturating_add(index32(text.len() - cursor.0.len()));
+    cursor.take(b'{')?;
+    while cursor.take(b'}').is_none() {
+        let bit = if cursor.key(b":type ") {
+            event.kind = cursor.kind()?;
+            TYPE
+        } else if cursor.key(b":f ") {
+            columns.f = column(&cursor);
+            event.f = Function::from_name(&cursor.keyword(text)?[1..]);
+            F
+        } else if cursor.key(b":value ") {
+            columns.value = column(&cursor);
+            event.value = Some(cursor.value(text, strings)?);
+            VALUE
+        } else if cursor.key(b":process ") {
+            columns.process = column(&cursor);
+            event.process = Process::Client(cursor.natural()?);
+            PROCESS
+        } else if cursor.key(b":time ") {
+            event.time = Some(cursor.natural()?);
+            TIME
+        } else if cursor.key(b":index ") {
+            event.index = cursor.natural()?;
+            INDEX
+        } else if cursor.key(b":key ") {
+            columns.key = column(&cursor);
+            event.key = Some(cursor.atom(text, strings)?);
+            KEY
+        } else if cursor.key(b":node ") {
+            event.node = Some(strings.shared(cursor.string(text)?));
+            NODE
+        } else {
+            return None;
+        };
+        if seen & bit != 0 {
+            return None;
+        }
+        seen |= bit;
+    }
+    placed.is_indexed = seen & INDEX != 0;
+    (seen & (PROCESS | TYPE | F) == PROCESS | TYPE | F).then_some(text.len() - cursor.0.len())
+}
+
+// One bit for each key of an event, to find repeated and missing keys.
+const PROCESS: u8 = 1;
+const TYPE: u8 = 2;
+const F: u8 = 4;
+const INDEX: u8 = 8;
+const VALUE: u8 = 16;
+const TIME: u8 = 32;
+const KEY: u8 = 64;
+const NODE: u8 = 128;
+
+/// The rest of a text. Methods that return a part of the text are given all of it, which saves
+/// checking their bytes for UTF-8.
+struct EdnCursor<'a>(&'a [u8]);
+
+impl<'a> EdnCursor<'a> {
+    /// The next byte that is no space or comma.
+    #[inline(always)]
+    fn peek(&mut self) -> Option<u8> {
+        while let [b' ' | b',', rest @ ..] = self.0 {
+            self.0 = rest;
+        }
+        self.0.first().copied()
+    }
+
+    #[inline(always)]
+    fn take(&mut self, byte: u8) -> Option<()> {
+        (self.peek()? == byte).then(|| self.0 = &self.0[1..])
+    }
+
+    /// Skips `key` if it comes next. A second space after it makes the parsing of the value fail.
+    #[inline(always)]
+    fn key(&mut self, key: &[u8]) -> bool {
+        self.0.strip_prefix(key).map(|rest| self.0 = rest).is_some()
+    }
+
+    /// Skips `length` bytes. Returns `None` unless a token ends there.
+    #[inline(always)]
+    fn pass(&mut self, length: usize) -> Option<()> {
+        self.0 = self.0.get(length..)?;
+        matches!(self.0.first()?, b' ' | b',' | b']' | b'}').then_some(())
+    }
+
+    #[inline(always)]
+    fn word(&mut self, word: &[u8]) -> Option<()> {
+        if self.0.starts_with(word) {
+            self.pass(word.len())
+        } else {
+            None
+        }
+    }
+
+    #[inline(always)]
+    fn kind(&mut self) -> Option<Kind> {
+        match self.0.get(1..4)? {
+            b"inv" => self.word(b":invoke").map(|()| Kind::Invoke),
+            b"inf" => self.word(b":info").map(|()| Kind::Info),
+            b"fai" => self.word(b":fail").map(|()| Kind::Fail),
+            _ => self.word(b":ok").map(|()| Kind::Ok),
+        }
+    }
+
+    /// A keyword of small letters, digits and hyphens, with its colon.
+    #[inline(always)]
+    fn keyword(&mut self, text: &'a str) -> Option<&'a str> {
+        let start = text.len() - self.0.len();
+        let [b':', b'a'..=b'z', rest @ ..] = self.0 else {
+            return None;
+        };
+        let ends = |next: &u8| !matches!(next, b'a'..=b'z' | b'0'..=b'9' | b'-');
+        let length = 2 + rest.iter().position(ends)?;
+        self.pass(length)?;
+        text.get(start..start + length)
+    }
+
+    /// A string on one line and without escapes.
+    fn string(&mut self, text: &'a str) -> Option<&'a str> {
+        let rest = self.0.strip_prefix(b"\"")?;
+        let length = memchr::memchr3(b'"', b'\\', b'\n', rest)?;
+        self.0 = rest[length..].strip_prefix(b"\"")?;
+        text.get(text.len() - rest.len()..)?.get(..length)
+    }
+
+    /// A number of at most 19 digits, without a leading zero.
+    #[inline(always)]
+    fn natural(&mut self) -> Option<u64> {
+        let first = *self.0.first()?;
+        let mut number = 0_u64;
+        let mut digits = 0;
+        while let Some(digit @ b'0'..=b'9') = self.0.get(digits) {
+            number = number
+                .wrapping_mul(10)
+                .wrapping_add(u64::from(digit - b'0'));
+            digits += 1;
+        }
+        self.pass(digits)?;
+        (digits == 1 || (first != b'0' && (2..20).contains(&digits))).then_some(number)
+    }
+
+    #[inline(always)]
+    fn atom(&mut self, text: &'a str, strings: &mut Strings) -> Option<Value> {
+        match self.0.first()? {
+            b'0'..=b'9' => i64::try_from(self.natural()?).ok().map(Value::Int),
+            b'"' => Some(Value::Str(strings.shared(self.string(text)?))),
+            b':' => Some(Value::Str(strings.shared(self.keyword(text)?))),
+            _ => self.word(b"nil").map(|()| Value::Null),
+        }
+    }
+
+    /// An atom, or a pair of an atom and a further value, such as `[k [old new]]`.
+    #[inline(always)]
+    fn value(&mut self, text: &'a str, strings: &mut Strings) -> Option<Value> {
+        self.pair_or_atom(text, strings, |cursor, strings| {
+            cursor.pair_or_atom(text, strings, |cursor, strings| cursor.atom(text, strings))
+        })
+    }
+
+    #[inline(always)]
+    fn pair_or_atom(
+        &mut self,
+        text: &'a str,
+        strings: &mut Strings,
+        second: impl FnOnce(&mut Self, &mut Strings) -> Option<Value>,
+    ) -> Option<Value> {
+        if !self.key(b"[") {
+            return self.atom(text, strings);
+        }
+        let first = self.atom(text, strings)?;
+        self.peek()?;
+        let pair = [first, second(self, strings)?];
+        self.take(b']').map(|()| Value::List(pair.into()))
+    }
+}

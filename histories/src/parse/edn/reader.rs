@@ -1,0 +1,343 @@
+//! A whole file of EDN: maps, bare or in a vector or list.
+
+use testimony_core::json::strings::Strings;
+use testimony_core::place::ordinal;
+use testimony_core::{
+    Columns, Event, Function, Header, Kind, Order, Place, Process, ReadError, ReadProblem, Value,
+};
+
+use super::events::{self, Keys};
+use super::syntax::{EdnSyntax, Form, Parsed, SyntaxError};
+use super::{EQUAL_TIMES, HEADER, plain};
+use crate::decode::relay;
+use crate::decode::window::{PartScanner, Starts, Window};
+use crate::interpret::packed::Placed;
+use crate::interpret::{Pairs, Raw, RecordShape, is_transaction};
+use crate::parse::jsonl;
+use crate::reading::options::{Keyed, ReadOptions};
+use crate::reading::outcomes::{refuse, word_of};
+
+/// Reads a history. O(n) in its length.
+pub(crate) fn read(
+    text: &mut Window<'_>,
+    options: &ReadOptions,
+    raw: &mut Raw<'_>,
+) -> Result<(), ReadError> {
+    if text.text().trim_start().is_empty() {
+        return Err(ReadError::of_file(ReadProblem::Empty));
+    }
+    if let Some((header, order)) = own_header(text.text())? {
+        raw.header = header;
+        raw.order = order;
+        if options.keyed != Keyed::Yes {
+            raw.shape = RecordShape::Settled;
+        }
+    }
+    let keys = Keys::of(&raw.ledger).map_err(|part| {
+        let why = format!("events of EDN have no field for the part {:?}", part.name());
+        ReadError::of_file(ReadProblem::CannotObey(why.into()))
+    })?;
+    let is_ours = raw.shape == RecordShape::Settled;
+    let scanners = relay::scanners(raw.threads(), || EdnScanner {
+        keys: keys.fresh(),
+        is_ours,
+        events: Vec::new(),
+        pairs: Pairs::Possible,
+    });
+    let mut maps = Maps {
+        text,
+        at: 0,
+        keys,
+        scanners,
+    };
+    while let Some(byte) = maps.next()? {
+        match byte {
+            b'#' if maps.parse(|syntax, _| passes_tag_of_container(syntax))? => {}
+            b'[' => maps.container(b']', "a vector", raw)?,
+            b'(' => maps.container(b')', "a list", raw)?,
+            _ => maps.event(raw)?,
+        }
+    }
+    raw.settle_times()?;
+    match maps.keys.missing() {
+        Some(name) => Err(ReadError::of_file(ReadProblem::MissingColumn(name.into()))),
+        None => Ok(()),
+    }
+}
+
+/// The header that our own EDN keeps in a comment, and what order its events have.
+pub(crate) fn own_header(text: &str) -> Result<Option<(Header, Order)>, ReadError> {
+    let mut lines = text.lines();
+    let Some(json) = lines.next().and_then(|line| line.strip_prefix(HEADER)) else {
+        return Ok(None);
+    };
+    let header = jsonl::header(json.as_bytes(), &mut Strings::default());
+    let header = header.map_err(|error| ReadError {
+        place: Place {
+            line: 1,
+            column: ordinal(HEADER.len() + error.at),
+        },
+        problem: error.problem,
+    })?;
+    let ties = lines
+        .next()
+        .is_some_and(|line| line.trim_end() == EQUAL_TIMES);
+    Ok(Some((
+        header,
+        if ties { Order::Time } else { Order::Lines },
+    )))
+}
+
+/// Passes over a tag if a vector or a list follows it, as in `#jepsen.history.DenseHistory [...]`.
+fn passes_tag_of_container(syntax: &mut EdnSyntax<'_>) -> Parsed<bool> {
+    let start = syntax.at;
+    if matches!(syntax.rest().as_bytes().get(1), Some(b'{' | b'"' | b'#')) {
+        return Ok(false);
+    }
+    syntax.tag()?;
+    let is_container = matches!(syntax.next()?, Some(b'[' | b'('));
+    if !is_container {
+        syntax.at = start;
+    }
+    Ok(is_container)
+}
+
+/// The maps of a text, read up to `at`.
+struct Maps<'a, 'w> {
+    text: &'a mut Window<'w>,
+    at: usize,
+    keys: Keys,
+    scanners: Vec<EdnScanner>,
+}
+
+impl Maps<'_, '_> {
+    fn parse<T>(
+        &mut self,
+        parse: impl FnOnce(&mut EdnSyntax<'_>, &mut Keys) -> Parsed<T>,
+    ) -> Result<T, ReadError> {
+        let mut syntax = EdnSyntax::new(self.text.text());
+        syntax.at = self.at;
+        let parsed = parse(&mut syntax, &mut self.keys);
+        self.at = syntax.at;
+        parsed.map_err(|SyntaxError { at, problem }| {
+            let place = self.text.place(at);
+            ReadError { place, problem }
+        })
+    }
+
+    /// The first byte of the next form.
+    fn next(&mut self) -> Result<Option<u8>, ReadError> {
+        self.at = self.text.advance(self.at)?;
+        let next = self.parse(|syntax, _| syntax.next())?;
+        self.text.confirm(self.at).map(|()| next)
+    }
+
+    fn container(
+        &mut self,
+        close: u8,
+        what: &'static str,
+        raw: &mut Raw<'_>,
+    ) -> Result<(), ReadError> {
+        let place = self.text.place(self.at);
+        self.at += 1;
+        loop {
+            match self.next()? {
+                None => {
+                    let problem = ReadProblem::Unclosed(what);
+                    return Err(ReadError { place, problem });
+                }
+                Some(byte) if byte == close => {
+                    self.at += 1;
+                    return Ok(());
+                }
+                Some(_) => self.event(raw)?,
+            }
+        }
+    }
+
+    /// Reads the event at `at`. In a long file, also reads the following ones, in parallel chunks.
+    fn event(&mut self, raw: &mut Raw<'_>) -> Result<(), ReadError> {
+        let start = self.at;
+        let size = raw.block_bytes();
+        // Scanners do not report which of the keys that the user named they have met.
+        if self.text.has_parts(start, size) && self.keys.missing().is_none() {
+            self.scanners.iter_mut().for_each(EdnScanner::clear);
+
+            self.at = self.text.read_in_parts(
+                start,
+                size,
+                Starts::FirstKey,
+                &mut self.scanners,
+                |scanner| {
+                    raw.note_pairs(scanner.pairs);
+                    let taken = scanner
+                        .events
+                        .iter_mut()
+                        .try_for_each(|slot| raw.take_event(slot, None));
+                    scanner.clear();
+                    taken
+                },
+            )?;
+            if self.at > start {
+                return Ok(());
+            }
+        }
+        let mut placed = None;
+        let is_ours = raw.shape == RecordShape::Settled;
+        let read = map(self.text, start, &mut self.keys, is_ours, &mut placed);
+        let (end, pairs) = read.map_err(|SyntaxError { at, problem }| {
+            let place = self.text.place(at);
+            ReadError { place, problem }
+        })?;
+        self.at = end;
+        raw.note_pairs(pairs);
+        raw.take_event(&mut placed, None)
+    }
+}
+
+/// Parses the events in one part of a file, on one thread.
+struct EdnScanner {
+    keys: Keys,
+    is_ours: bool,
+    events: Vec<Option<Placed>>,
+    pairs: Pairs,
+}
+
+impl EdnScanner {
+    fn clear(&mut self) {
+        self.events.clear();
+        self.pairs = Pairs::Possible;
+    }
+}
+
+impl PartScanner for EdnScanner {
+    fn record(&mut self, text: &mut Window<'_>, at: usize) -> Option<usize> {
+        let slot = self.events.push_mut(None);
+        let read = map(text, at, &mut self.keys, self.is_ours, slot).ok();
+        let read = read.and_then(|(end, pairs)| Some((next_map(text.text(), end)?, pairs)));
+        let Some((next, pairs)) = read else {
+            self.events.pop();
+            return None;
+        };
+        self.pairs = self.pairs.max(pairs);
+        Some(next)
+    }
+}
+
+/// Where the next form starts, unless it is a container or the end of one.
+fn next_map(text: &str, at: usize) -> Option<usize> {
+    let mut syntax = EdnSyntax::new(text);
+    syntax.at = at;
+    match syntax.next().ok()?? {
+        b'{' => Some(syntax.at),
+        b'#' => (!passes_tag_of_container(&mut syntax).ok()?).then_some(syntax.at),
+        _ => None,
+    }
+}
+
+/// Reads the map at `at` into `slot`, since an event is too large to be moved often. Returns where
+/// it ends, and what it shows of whether the values of its file are pairs.
+fn map(
+    text: &mut Window<'_>,
+    at: usize,
+    keys: &mut Keys,
+    is_ours: bool,
+    slot: &mut Option<Placed>,
+) -> Parsed<(usize, Pairs)> {
+    let place = text.place(at);
+    let placed = slot.insert(Placed {
+        event: Event::new(Process::Client(0), Kind::Info, Function::Read),
+        line: place.line,
+        columns: Columns {
+            event: place.column,
+            ..Columns::default()
+        },
+        is_indexed: false,
+    });
+    if keys.are_usual()
+        && let Some(length) = plain::event(&text.text()[at..], &mut keys.strings, placed)
+    {
+        if is_ours {
+            settle(&mut placed.event, false, false);
+        }
+        return Ok((at + length, Pairs::Possible));
+    }
+    let mut syntax = EdnSyntax::new(text.text());
+    syntax.at = at;
+    let draft = events::event(&mut syntax, keys)?;
+    let offsets = draft.offsets;
+    let column = text.columns(place, at, syntax.at);
+    let column = |offset| if offset == 0 { 0 } else { column(offset) };
+    placed.columns = Columns {
+        event: place.column,
+        process: column(offsets.process),
+        f: column(offsets.f),
+        key: column(offsets.key),
+        value: column(offsets.value),
+        result: column(offsets.result),
+    };
+    placed.event = draft.event;
+    placed.is_indexed = draft.indexed;
+    if is_ours {
+        settle(&mut placed.event, draft.told_swapped, draft.no_match);
+    }
+    let shows = draft.pairs == Pairs::Tagged || placed.event.is_call();
+    Ok((syntax.at, if shows { draft.pairs } else { Pairs::Possible }))
+}
+
+/// Sets `swapped` on the completion of a compare-and-set in our own EDN.
+fn settle(event: &mut Event, told_swapped: bool, no_match: bool) {
+    if event.f != Function::Cas || !event.is_of_client() {
+        return;
+    }
+    match event.kind {
+        Kind::Ok if !told_swapped => event.swapped = Some(true),
+        Kind::Fail if no_match => {
+            refuse(event);
+            event.error = match event.error.take() {
+                // Keep the real error of `[:no-match error]`.
+                Some(Value::List(parts)) => parts.get(1).cloned(),
+                _ => None,
+            };
+        }
+        _ => {}
+    }
+}
+
+/// Reads all the forms of a text.
+pub(crate) fn forms(text: &str) -> Parsed<Vec<Form<'_>>> {
+    let mut syntax = EdnSyntax::new(text);
+    let mut forms = Vec::new();
+    while syntax.next()?.is_some() {
+        forms.push(syntax.form()?);
+    }
+    Ok(forms)
+}
+
+/// The event of a line that has nothing else, and whether it has an index of its own.
+pub(crate) fn event_of_line(line: &[u8]) -> Option<(Event, bool)> {
+    let mut syntax = EdnSyntax::new(str::from_utf8(line).ok()?);
+    let draft = events::event(&mut syntax, &mut Keys::default()).ok()?;
+    let is_alone = syntax.next().ok()?.is_none();
+    // A time below zero means something only beside the other times of its file.
+    let is_whole = is_alone && draft.event.time.is_none_or(|time| time.cast_signed() >= 0);
+    is_whole.then_some((draft.event, draft.indexed))
+}
+
+/// The first map of a text as JSON, unless it is an event that a history may begin with: a call,
+/// a transaction or an action of the nemesis.
+pub(crate) fn first_operation(text: &str) -> Option<String> {
+    let mut syntax = EdnSyntax::new(text);
+    syntax.at = text.find('{')?;
+    let map = syntax.form().ok()?.value().ok()?;
+    let Value::Map(entries) = &map else {
+        return None;
+    };
+    let plain = entries
+        .iter()
+        .map(|(key, value)| (key.trim_start_matches(':').into(), value.clone()));
+    let begins =
+        |value: &Value| is_transaction(value) || matches!(&*word_of(value), "invoke" | "nemesis");
+    (!entries.iter().any(|(_, value)| begins(value)))
+        .then(|| Value::Map(plain.collect()).to_string())
+}

@@ -1,0 +1,479 @@
+//! Times as people write them: numbers in one unit for the whole file, or dates.
+
+use testimony_core::place::excerpt;
+use testimony_core::value::decimal::billionths;
+use testimony_core::{Place, ReadError, ReadProblem, Value, Warning};
+
+use crate::account::ledger::Ledger;
+use crate::account::{Concern, Doubt};
+use crate::decode::date;
+use crate::reading::definition::Entry;
+use crate::reading::fields::Unit;
+use crate::reading::outcomes::word_of;
+
+/// A number in steps of a billionth.
+type Fine = i128;
+
+const FINE: Fine = 1_000_000_000;
+
+/// A time as it stands in the file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Moment {
+    /// In nanoseconds: a date, or a number whose name tells the unit.
+    Known(i128),
+    /// A bare number, in the unit that is inferred for the whole file.
+    Counted(Fine),
+}
+
+impl Moment {
+    /// The time that a value says; `Ok(None)` if it says that there is none.
+    #[inline(always)]
+    pub(super) fn of(value: &Value, unit: Option<Unit>) -> Result<Option<Self>, ReadProblem> {
+        Ok(match (value, unit) {
+            // Some programs write `i64::MAX` as the end of a call that never returned.
+            (Value::Int(i64::MAX), _) => None,
+            (Value::Int(number), Some(unit)) => {
+                Some(Moment::Known(i128::from(*number) * unit.nanoseconds()))
+            }
+            (Value::Int(number), None) => Some(Moment::Counted(Fine::from(*number) * FINE)),
+            _ => return Moment::of_other(value, unit),
+        })
+    }
+
+    fn of_other(value: &Value, unit: Option<Unit>) -> Result<Option<Self>, ReadProblem> {
+        let number = match value {
+            Value::Null => return Ok(None),
+            Value::Number(digits) => billionths(digits),
+            Value::Str(text) if text.trim().is_empty() => return Ok(None),
+            Value::Str(text) => match billionths(text.trim()) {
+                // Go writes an unset time as a date in the year 1.
+                None if text.starts_with("0001-01-01") => return Ok(None),
+                None => {
+                    let date = date::nanoseconds(text.trim()).ok_or_else(|| no_time(text));
+                    return date.map(|date| Some(Moment::Known(date)));
+                }
+                number => number,
+            },
+            _ => None,
+        };
+        let number = number.ok_or_else(|| no_time(&value.to_string()))?;
+        Ok(Some(match unit {
+            Some(unit) => Moment::Known(number.saturating_mul(unit.nanoseconds()) / FINE),
+            None => Moment::Counted(number),
+        }))
+    }
+
+    /// Whether the time is a bare number, whose unit has to be inferred for the whole file.
+    pub(super) fn is_counted(self) -> bool {
+        matches!(self, Moment::Counted(_))
+    }
+
+    /// Whether the time's unit is known, because it is stated or the number fits a recent date.
+    pub(super) fn is_date(self) -> bool {
+        match self {
+            Moment::Known(_) => true,
+            Moment::Counted(number) => Unit::of_date(number / FINE).is_some(),
+        }
+    }
+
+    /// Adds a duration. Returns `None` if the two units cannot be reconciled.
+    pub(super) fn after(self, duration: Moment) -> Option<Self> {
+        match (self, duration) {
+            (Moment::Known(start), Moment::Known(took)) => {
+                Some(Moment::Known(start.saturating_add(took)))
+            }
+            (Moment::Counted(start), Moment::Counted(took)) => {
+                Some(Moment::Counted(start.saturating_add(took)))
+            }
+            (Moment::Counted(start), Moment::Known(took)) => {
+                let took = took.saturating_mul(FINE) / Unit::of_date(start / FINE)?.nanoseconds();
+                Some(Moment::Counted(start.saturating_add(took)))
+            }
+            _ => None,
+        }
+    }
+
+    /// Subtracts a duration. Returns `None` if the two units cannot be reconciled.
+    pub(super) fn before(self, duration: Moment) -> Option<Self> {
+        self.after(match duration {
+            Moment::Known(took) => Moment::Known(took.saturating_neg()),
+            Moment::Counted(took) => Moment::Counted(took.saturating_neg()),
+        })
+    }
+
+    /// A number that orders the times of one field.
+    pub(super) fn number(self) -> i128 {
+        let (Moment::Known(number) | Moment::Counted(number)) = self;
+        number
+    }
+
+    /// Whether the time is -1, in any unit.
+    fn is_minus_one(self) -> bool {
+        match self {
+            Moment::Known(time) => {
+                time < 0 && Unit::ALL.iter().any(|unit| time == -unit.nanoseconds())
+            }
+            Moment::Counted(number) => number == -FINE,
+        }
+    }
+
+    /// Whether this end time is a placeholder such as 0 or -1 for an operation that never ended.
+    pub(super) fn is_never(self, start: Moment) -> bool {
+        let end = self.number();
+        let is_alike = self.is_counted() == start.is_counted();
+        end <= 0 && end < start.number() && is_alike && (start.number() >= 0 || self.is_minus_one())
+    }
+}
+
+fn no_time(found: &str) -> ReadProblem {
+    ReadProblem::Expected {
+        expected: "a time: a number, or a date such as 2026-01-31T12:00:00.000Z",
+        found: excerpt(found),
+    }
+}
+
+/// A time exactly as the file spells it, before rounding.
+pub(super) struct WrittenTime<'a> {
+    pub(super) value: &'a Value,
+    pub(super) unit: Option<Unit>,
+    pub(super) place: Place,
+}
+
+/// A time in nanoseconds, with the fraction that a history cannot keep.
+struct ExactTime {
+    whole: i128,
+    rest: f64,
+    /// The rounding error that floating-point arithmetic may have left in the time, as in
+    /// 0.30000000000000004.
+    noise: f64,
+    place: Place,
+}
+
+impl ExactTime {
+    fn of(time: &WrittenTime<'_>, unit: Unit) -> Option<Self> {
+        let text = word_of(time.value);
+        let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((&text, "0"));
+        let exponent =
+            i64::from(exponent.parse::<i32>().ok()?) + i64::from(unit.nanoseconds().ilog10());
+        let nanoseconds = format!("{digits}e{exponent}");
+        let fine = billionths(&nanoseconds)?;
+        let rounded: f64 = nanoseconds.parse().ok()?;
+        let significant = digits.trim_matches(['-', '0', '.']).replace('.', "").len();
+        // A floating-point number is printed with at most 17 digits.
+        let error = if significant <= 17 { 1e-14 } else { 0.0 };
+        Some(ExactTime {
+            whole: fine / FINE,
+            rest: if fine == 0 {
+                rounded
+            } else {
+                (fine % FINE) as f64 / 1e9
+            },
+            noise: rounded.abs() * error,
+            place: time.place,
+        })
+    }
+}
+
+/// The earliest or the latest time of a file, and the place that an error about it names.
+#[derive(Clone, Copy)]
+struct TimeBound {
+    number: i128,
+    place: Place,
+}
+
+/// The range and the unit of a file's times.
+#[derive(Default)]
+pub(super) struct Clock {
+    /// The least and the greatest number without a unit, and where they stand.
+    counted: Option<[TimeBound; 2]>,
+    /// The earliest time whose unit is known.
+    known: Option<TimeBound>,
+    has_fractions: bool,
+    /// Whether times go below zero, as Java's `nanoTime` may.
+    is_below_zero: bool,
+    /// The unit of numbers that are not dates, where the format suggests one.
+    pub(super) usual: Option<Unit>,
+    /// The unit of numbers, once the first records have shown it.
+    unit: Option<Unit>,
+}
+
+impl Clock {
+    /// Takes note of a time.
+    pub(super) fn see(&mut self, moment: Moment, place: Place) {
+        self.is_below_zero |= moment.number() < 0;
+        match moment {
+            Moment::Known(time) => {
+                let earliest = self.known.get_or_insert(TimeBound {
+                    number: time,
+                    place,
+                });
+                earliest.number = earliest.number.min(time);
+            }
+            Moment::Counted(number) => {
+                let [least, most] = self.counted.get_or_insert([TimeBound { number, place }; 2]);
+                if number < least.number {
+                    *least = TimeBound { number, place };
+                }
+                if number > most.number {
+                    *most = TimeBound { number, place };
+                }
+                self.has_fractions |= number % FINE != 0;
+            }
+        }
+    }
+
+    /// Whether an event's time is a real time. Jepsen writes -1 for "unknown", so -1 counts only
+    /// after other times have shown that the clock goes below zero.
+    pub(super) fn knows(&self, moment: Moment) -> bool {
+        self.is_below_zero || !moment.is_minus_one()
+    }
+
+    /// Whether the times so far, read as nanoseconds, span at least a millisecond, as any test
+    /// does.
+    fn has_usual_span(&self) -> bool {
+        self.counted.is_some_and(|[least, most]| {
+            most.number.saturating_sub(least.number) >= 1_000_000 * FINE
+        })
+    }
+
+    /// The first records have been seen. Refuses their times if whole nanoseconds cannot tell them
+    /// apart.
+    pub(super) fn settle(&mut self, times: &[WrittenTime<'_>]) -> Result<(), ReadError> {
+        if self.has_fractions && !self.has_usual_span() {
+            self.usual = None;
+        }
+        let mut exact = Vec::new();
+        for time in times {
+            let unit = time.unit.unwrap_or_else(|| self.suggested());
+            exact.extend(ExactTime::of(time, unit));
+        }
+        exact.sort_by(|left, right| {
+            left.whole
+                .cmp(&right.whole)
+                .then(left.rest.total_cmp(&right.rest))
+        });
+        for pair in exact.windows(2) {
+            if let [earlier, later] = pair
+                && earlier.whole == later.whole
+                && later.rest - earlier.rest > later.noise.min(earlier.noise)
+            {
+                let place = later.place;
+                let why = "this time differs from another by less than a nanosecond, so their \
+                           order would be lost; name a larger unit (--time-unit), or multiply \
+                           the times";
+                let problem = ReadProblem::CannotObey(why.into());
+                return Err(ReadError { place, problem });
+            }
+        }
+        Ok(())
+    }
+
+    /// The unit that the numbers so far suggest.
+    fn suggested(&self) -> Unit {
+        let date = self
+            .counted
+            .and_then(|[least, _]| Unit::of_date(least.number / FINE));
+        date.or(self.usual).unwrap_or(if self.has_fractions {
+            Unit::Seconds
+        } else {
+            Unit::Nanoseconds
+        })
+    }
+
+    /// Takes note of a time, and returns it in nanoseconds. The times seen before the first call
+    /// decide the unit.
+    pub(super) fn nanoseconds(&mut self, moment: Moment, place: Place) -> i128 {
+        self.see(moment, place);
+        match moment {
+            Moment::Known(time) => time,
+            Moment::Counted(number) => {
+                let unit = self.unit.unwrap_or_else(|| self.suggested());
+                self.unit = Some(unit);
+                number.saturating_mul(unit.nanoseconds()) / FINE
+            }
+        }
+    }
+
+    /// A time in 64 bits. One below zero wraps around, until [`Clock::zero`] is taken off.
+    pub(super) fn wrapped(&self, time: i128) -> u64 {
+        let signed = || time.clamp(i64::MIN.into(), i64::MAX.into());
+        if self.is_below_zero {
+            i64::try_from(signed()).unwrap_or(0).cast_unsigned()
+        } else {
+            u64::try_from(time).unwrap_or(u64::MAX)
+        }
+    }
+
+    /// Notes an event's time, and returns it in nanoseconds unless it stands for "unknown".
+    #[inline]
+    pub(super) fn of_event(&mut self, moment: Moment, place: Place) -> Option<u64> {
+        if !self.knows(moment) {
+            return None;
+        }
+        let time = self.nanoseconds(moment, place);
+        Some(self.wrapped(time))
+    }
+
+    /// Checks that all times have one unit, and returns the first if they are dates or go below
+    /// zero, else 0.
+    pub(super) fn zero(&self) -> Result<u64, ReadError> {
+        let start = match self.counted {
+            None => {
+                let start = self.known.map_or(0, |earliest| earliest.number);
+                Unit::of_date(start).map_or(start.min(0), |_| start)
+            }
+            Some([least, most]) => {
+                let units = [least, most].map(|bound| Unit::of_date(bound.number / FINE));
+                // Nanoseconds since a start pass through the range of dates in seconds.
+                let are_counted = units[0].is_none() && self.usual.is_some();
+                if (units[0] != units[1] && !are_counted) || self.known.is_some() {
+                    let line = self.known.unwrap_or(least).place.line;
+                    return Err(ReadError {
+                        place: most.place,
+                        problem: ReadProblem::TimesOfTwoUnits { line },
+                    });
+                }
+                let latest = most.number.saturating_mul(self.suggested().nanoseconds()) / FINE;
+                let is_cut = self.usual.is_some() && units[0].is_none() && !self.has_usual_span();
+                let loses_digits = self.has_fractions && (is_cut || latest > u64::MAX.into());
+                if loses_digits || self.unit.is_some_and(|unit| unit != self.suggested()) {
+                    return Err(ReadError {
+                        place: most.place,
+                        problem: ReadProblem::TimesWithoutUnit,
+                    });
+                }
+                let start = least.number.saturating_mul(self.suggested().nanoseconds()) / FINE;
+                units[0].map_or(start.min(0), |_| start)
+            }
+        };
+        // Times beyond 64 bits would all be clamped to one instant.
+        if let Some(TimeBound {
+            number: earliest,
+            place,
+        }) = self.known
+            && !(i64::MIN.into()..u64::MAX.into()).contains(&earliest)
+        {
+            let expected = "times within 292 years of zero (is their unit right?)";
+            let found = format!("{earliest} ns").into();
+            return Err(ReadError {
+                place,
+                problem: ReadProblem::Expected { expected, found },
+            });
+        }
+        Ok(self.wrapped(start))
+    }
+
+    /// Raises doubts if the unit of the times was guessed, and returns the warning about it. Only
+    /// promises with a duration, and a clock error, depend on the unit.
+    pub(super) fn doubt(
+        &self,
+        first: Place,
+        clock_error: u64,
+        ledger: &mut Ledger,
+    ) -> Result<Option<Warning>, ReadError> {
+        let Some([least, most]) = self.counted else {
+            return Ok(None);
+        };
+        let unit = self.suggested();
+        let line = first.line;
+        let span = most.number.saturating_sub(least.number) / FINE;
+        let is_usual = self.usual.is_some() && self.has_usual_span();
+        if Unit::of_date(least.number / FINE).is_some() || is_usual {
+            return Ok(None);
+        }
+        if clock_error > 0 && self.usual.is_none() {
+            return Err(ReadError {
+                place: first,
+                problem: ReadProblem::TimesWithoutUnit,
+            });
+        }
+        let month = 30 * 86_400 * 1_000_000_000;
+        let is_plausible = |other: &Unit| {
+            let is_whole = *other == Unit::Nanoseconds && self.has_fractions;
+            *other != unit && !is_whole && span.saturating_mul(other.nanoseconds()) < month
+        };
+        use Unit::{Microseconds, Milliseconds, Nanoseconds, Seconds};
+        let others = [Milliseconds, Seconds, Microseconds, Nanoseconds];
+        for other in others.into_iter().filter(is_plausible) {
+            let question = format!("the times have no unit, and were read as {}", unit.name());
+            let doubt = Doubt::new(Concern::Durations, line, question, Entry::Unit(other));
+            let doubt = doubt.confirmed_by(Entry::Unit(unit));
+            // If the assumed unit is too small, the clock error makes all calls concurrent, and
+            // anything passes.
+            if clock_error > 0 {
+                ledger.doubt(Doubt {
+                    concern: Concern::Pass,
+                    ..doubt.clone()
+                });
+            }
+            ledger.doubt(doubt);
+        }
+        let unit = unit.name();
+        Ok(self
+            .usual
+            .is_none()
+            .then_some(Warning::TimesWithoutUnit { line, unit }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_stands_for_no_time_is_none() {
+        for text in [
+            "null",
+            "\"\"",
+            "9223372036854775807",
+            "\"0001-01-01T00:00:00Z\"",
+        ] {
+            assert_eq!(
+                Moment::of(&Value::parse(text).unwrap(), None),
+                Ok(None),
+                "{text}"
+            );
+        }
+        for text in ["\"01/02/2026\"", "true", "\"soon\""] {
+            assert!(
+                Moment::of(&Value::parse(text).unwrap(), None).is_err(),
+                "{text}"
+            );
+        }
+    }
+
+    fn scaled(numbers: &[&str]) -> Result<Vec<u64>, ()> {
+        let moments = numbers.iter().map(|number| {
+            let number = Value::parse(number).unwrap();
+            Moment::of(&number, None).unwrap().unwrap()
+        });
+        let moments: Vec<Moment> = moments.collect();
+        let mut clock = Clock::default();
+        moments
+            .iter()
+            .for_each(|moment| clock.see(*moment, Place::default()));
+        let zero = clock.zero().map_err(|_| ())?;
+        let time = |moment| {
+            let time = clock.nanoseconds(moment, Place::default());
+            clock.wrapped(time).wrapping_sub(zero)
+        };
+        Ok(moments.into_iter().map(time).collect())
+    }
+
+    #[test]
+    fn dates_in_every_unit_are_told_by_their_magnitude() {
+        let half = Ok(vec![0, 500_000_000]);
+        assert_eq!(scaled(&["1769860800", "1769860800.5"]), half);
+        assert_eq!(scaled(&["1769860800000", "1769860800500"]), half);
+        assert_eq!(scaled(&["1769860800000000", "1769860800500000"]), half);
+        assert_eq!(
+            scaled(&["1769860800000000000", "1769860800500000000"]),
+            half
+        );
+        assert_eq!(scaled(&["1.7698608e9", "17698608005e-1"]), half);
+        assert_eq!(scaled(&["1769860800", "1769860800500"]), Err(()));
+        assert_eq!(scaled(&["10", "20"]), Ok(vec![10, 20]));
+        assert_eq!(scaled(&["-30", "-1", "20"]), Ok(vec![0, 29, 50]));
+        assert_eq!(scaled(&["0.5", "1"]), Ok(vec![500_000_000, 1_000_000_000]));
+    }
+}

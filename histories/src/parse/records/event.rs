@@ -1,0 +1,300 @@
+//! Records of events: calls, and what became of them.
+
+use testimony_core::Model;
+pub(super) mod returns;
+
+use testimony_core::place::excerpt;
+use testimony_core::{Event, Function, Kind, ReadError, ReadProblem, Value};
+
+use super::RecordCollector;
+use super::record::Record;
+use crate::account::ledger::Why;
+use crate::interpret::packed::Placed;
+use crate::interpret::{
+    SuggestedOutcome, is_known, is_read, names_fault, removes, unnamed_process, writes,
+};
+use crate::reading::definition::is_same_word;
+use crate::reading::fields::Part;
+use crate::reading::outcomes::{Meaning, is_zero, says_swapped, truth, word_of};
+
+/// The meaning of the word for an event's type.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum EventWord {
+    Call,
+    /// The call returned, and the rest of the record may say how it went.
+    Return,
+    Told(Kind),
+    /// The call ended with a word such as `timeout`, which is read as its status.
+    Otherwise,
+}
+
+impl EventWord {
+    fn of(value: &Value) -> Option<Self> {
+        let Value::Str(word) = value else { return None };
+        if let Some(kind) = Kind::from_name(word) {
+            return Some(if kind == Kind::Invoke {
+                EventWord::Call
+            } else {
+                EventWord::Told(kind)
+            });
+        }
+        let word: String = word.chars().filter(|next| next.is_alphanumeric()).collect();
+        Some(match &*word.to_lowercase() {
+            "invoke" | "invocation" | "invoked" | "inv" | "call" | "called" | "start"
+            | "started" | "begin" | "request" | "req" => EventWord::Call,
+            "return" | "returned" | "response" | "resp" | "res" | "reply" | "end" | "ended"
+            | "finish" | "finished" | "complete" | "completed" | "completion" | "done" => {
+                EventWord::Return
+            }
+            "ok" | "success" | "succeeded" => EventWord::Told(Kind::Ok),
+            "fail" => EventWord::Told(Kind::Fail),
+            "info" => EventWord::Told(Kind::Info),
+            "failed" | "failure" | "error" | "timeout" | "timedout" | "abort" | "aborted"
+            | "cancelled" | "canceled" | "unknown" | "crash" | "crashed" => EventWord::Otherwise,
+            _ => return None,
+        })
+    }
+}
+
+/// The type of an event that the fast path can read.
+#[derive(Clone, Copy)]
+pub(super) struct UsualKind {
+    pub(super) kind: Kind,
+    /// Whether the type only says that the call returned, so that other fields give the outcome.
+    pub(super) is_return: bool,
+}
+
+/// The meaning of an event's type; `None` if the event needs the general reader.
+pub(super) fn usual_kind(word: &str) -> Option<UsualKind> {
+    let word = EventWord::of(&Value::str(word))?;
+    let kind = match word {
+        EventWord::Call => Kind::Invoke,
+        EventWord::Told(kind) if kind != Kind::Fail => kind,
+        EventWord::Return => Kind::Info,
+        _ => return None,
+    };
+    Some(UsualKind {
+        kind,
+        is_return: word == EventWord::Return,
+    })
+}
+
+/// Whether a record is one of an event. One with a start and an end is a whole operation, whose
+/// type is its outcome.
+pub(super) fn is_event(record: &Record) -> bool {
+    let word = record.value(Part::Type).and_then(EventWord::of);
+    let is_whole = record.value(Part::Start).is_some() && record.value(Part::End).is_some();
+    let is_typed = word.is_some_and(|word| word == EventWord::Call || !is_whole);
+    is_typed && (record.cell(Part::F).is_some() || record.has_micros())
+}
+
+/// Whether a record is a call, and if so, whether it is called `invoke`, as Jepsen and we do. Then
+/// `fail` is certain, and times are in nanoseconds.
+pub(super) fn invokes(record: &Record) -> Option<bool> {
+    let word = record
+        .value(Part::Type)
+        .filter(|word| EventWord::of(word) == Some(EventWord::Call))?;
+    Some(is_same_word(&word_of(word), "invoke"))
+}
+
+/// Whether a record is a completion whose other fields say how it went.
+pub(super) fn returns(record: &Record) -> bool {
+    record.value(Part::Type).and_then(EventWord::of) == Some(EventWord::Return)
+}
+
+impl RecordCollector<'_, '_> {
+    /// Whether a record only marks a moment, such as a phase of the test: it has no client, no data
+    /// and no operation. A damaged operation has one of these, and stays an error.
+    pub(super) fn is_marker(&self, record: &Record) -> bool {
+        let parts = [Part::Key, Part::Value, Part::Output, Part::Transaction];
+        let is_nemesis = |client| &*word_of(client) == "nemesis" && record.value(Part::F).is_none();
+        if !record.value(Part::Process).is_none_or(is_nemesis)
+            || parts.into_iter().any(|part| record.value(part).is_some())
+        {
+            return false;
+        }
+        let is_linked = self
+            .returns
+            .as_ref()
+            .is_some_and(|returns| returns.name(record).is_some());
+        let has_ended = record
+            .value(Part::End)
+            .or(record.value(Part::Duration))
+            .is_some();
+        let is_called = record.value(Part::F).is_some() || has_ended;
+        match &record.f {
+            _ if is_linked => false,
+            Some(f) if names_fault(f.name()) => self.raw.model() != Some(Model::Own) || !is_called,
+            Some(f) if self.raw.ledger.told.function(f.name()) == Some(None) => true,
+            Some(f) if is_known(None, f) || matches!(f.name(), "invoke" | "ok" | "fail") => false,
+            _ => !is_called,
+        }
+    }
+
+    pub(super) fn take_event(&mut self, record: &mut Record) -> Result<(), ReadError> {
+        if let Some(returns) = &mut self.returns {
+            returns.link(record)?;
+        }
+        let is_txn = record.has_micros();
+        let time = match record.span {
+            Some((time, _)) => Some(time),
+            None => self.layout.time(record)?,
+        };
+        let time = time.and_then(|time| self.clock.of_event(time, record.place(Part::Time)));
+        let columns = record.columns();
+        let f = match record.cell(Part::F) {
+            None if is_txn => Function::Txn,
+            None if self.returns.is_some()
+                && let Some(f) = &record.f =>
+            {
+                f.clone()
+            }
+            None => return Err(record.error(Part::F, ReadProblem::MissingPart("f"))),
+            Some(_) => record.function()?,
+        };
+        self.has_compared |= f == Function::Cas;
+        let (kind, mut said) = self.kind(record, &f)?;
+        record.spread(&f, &self.layout);
+        let process = record.process().or_else(|| is_txn.then(unnamed_process));
+        let process = process
+            .ok_or_else(|| record.error(Part::Process, ReadProblem::MissingPart("process")))?;
+        let mut event = Event::new(process, kind, f);
+        event.time = time;
+        event.key = record.key(self.key_fields);
+        event.node = record.node();
+        event.error = record.told(Part::Error);
+        event.actual = record.take(Part::Actual);
+        let answer = record.take(Part::Output);
+        event.value = record.argument(&event.f);
+        if said.is_some() && event.f == Function::Cas {
+            self.compare(record, &mut event, answer.as_ref(), &mut said);
+        } else {
+            self.answer(&mut event, answer);
+            match (record.flag(), &event.f) {
+                (Some(Value::Bool(got)), Function::Acquire)
+                    if kind != Kind::Invoke && (!got || event.value.is_none()) =>
+                {
+                    event.value = Some(Value::Bool(got));
+                }
+                (Some(Value::Bool(swapped)), f)
+                    if kind != Kind::Invoke && (*f == Function::Cas || writes(f)) =>
+                {
+                    event.swapped = Some(swapped);
+                }
+                _ => {}
+            }
+        }
+        event.extra = record.rest(&self.layout, true);
+        let placed = Placed {
+            event,
+            line: record.line,
+            columns,
+            is_indexed: false,
+        };
+        self.raw.event(placed, said)
+    }
+
+    /// The kind of event if its type states one, or else the outcome that the record suggests.
+    fn kind(
+        &mut self,
+        record: &Record,
+        f: &Function,
+    ) -> Result<(Kind, SuggestedOutcome), ReadError> {
+        let value = record.cell(Part::Type).map(|cell| &cell.value);
+        let ledger = &mut self.raw.ledger;
+        let is_told = |value: &Value| ledger.told_meaning(&word_of(value)).is_some();
+        let otherwise = |value| is_told(value).then_some(EventWord::Otherwise);
+        let word = value.and_then(|value| EventWord::of(value).or_else(|| otherwise(value)));
+        let (Some(word), Some(value)) = (word, value) else {
+            let found = value.map_or("nothing".into(), |value| excerpt(&value.to_string()));
+            let problem = ReadProblem::WrongType {
+                key: "type",
+                expected: "invoke, ok, fail or info",
+                found,
+            };
+            return Err(record.error(Part::Type, problem));
+        };
+        Ok(match word {
+            EventWord::Call => (Kind::Invoke, None),
+            EventWord::Told(kind) if kind != Kind::Fail || self.are_invoked => (kind, None),
+            EventWord::Told(_) | EventWord::Otherwise => {
+                // Treat the event's type as its status, which an error field may refine.
+                let mut record = record.clone();
+                record.state(value.clone());
+                let said = self.outcomes.of(&record, f, &self.layout, ledger);
+                (Kind::Info, Some(said))
+            }
+            EventWord::Return => {
+                let said = self.outcomes.of(record, f, &self.layout, ledger);
+                (Kind::Info, Some(said))
+            }
+        })
+    }
+
+    /// Says whether a compare-and-set that succeeded has matched. An answer that tells neither is
+    /// an outcome that is not understood.
+    pub(super) fn compare(
+        &mut self,
+        record: &mut Record,
+        end: &mut Event,
+        answer: Option<&Value>,
+        said: &mut SuggestedOutcome,
+    ) {
+        self.has_compared = true;
+        let flag = record.flag();
+        let is_empty =
+            |value: &Value| is_zero(value) && *value != Value::Int(0) && *value != Value::Int(-1);
+        let answer = flag.as_ref().or(answer).filter(|answer| !is_empty(answer));
+        end.swapped = match answer {
+            Some(Value::Bool(swapped)) => Some(*swapped),
+            // The meaning of a missing answer is inferred later, from the whole file.
+            None => (self.raw.model() == Some(Model::Own)).then_some(true),
+            Some(_) => None,
+        };
+        let (None, Some((Meaning::Completed, _)), Some(answer)) = (end.swapped, &said, answer)
+        else {
+            return;
+        };
+        let word = word_of(answer);
+        let ledger = &mut self.raw.ledger;
+        let familiar =
+            Meaning::of_familiar(&word).or(says_swapped(&word).then_some(Meaning::Completed));
+        let (meaning, why) = match (familiar, answer) {
+            (Some(meaning), Value::Str(_)) if ledger.told_meaning(&word).is_none() => {
+                (meaning, Why::Word(word))
+            }
+            _ => ledger.unfamiliar(word),
+        };
+        // Only a string or 1 may mean success. Another number may be the value that the
+        // compare-and-set found.
+        if let (Why::Unfamiliar(word), Value::Str(_) | Value::Int(1)) = (&why, answer) {
+            ledger.note_answer(word, record.line);
+        }
+        end.swapped = (meaning == Meaning::Completed).then_some(true);
+        *said = Some((meaning, why));
+    }
+
+    /// Puts the answer from a record's answer field into its completion's `value` or `result`.
+    pub(super) fn answer(&self, event: &mut Event, answer: Option<Value>) {
+        if event.kind == Kind::Invoke {
+            return;
+        }
+        let Some(answer) = answer else {
+            return;
+        };
+        let has_value = event
+            .value
+            .as_ref()
+            .is_some_and(|value| *value != Value::Null);
+        let has_no_place = match &event.f {
+            f if writes(f) => answer != Value::Bool(false),
+            f => removes(f) && event.key.is_some() && truth(&answer).is_none(),
+        };
+        let is_aside = has_no_place && self.raw.model() != Some(Model::Own);
+        if has_value || is_aside || (self.are_invoked && !is_read(&event.f)) {
+            event.result = Some(answer);
+        } else {
+            event.value = Some(answer);
+        }
+    }
+}

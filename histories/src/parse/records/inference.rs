@@ -1,0 +1,201 @@
+//! Infers from the first records of a file what the names of its fields do not tell.
+
+use rustc_hash::FxHashSet;
+use testimony_core::pairing::answers::{is_error_text, looks_like_failure};
+use testimony_core::{Function, Value};
+
+use super::event::invokes;
+use super::layout::Layout;
+use super::record::Record;
+use crate::account::unread::{may_hide_key, may_name_answer};
+use crate::interpret::{is_blank, writes};
+use crate::reading::fields::{Named, Part};
+use crate::reading::outcomes::{Meaning, is_no_error, is_zero, names_success, truth};
+
+/// How many records at the start of a file are used to infer its layout.
+pub(super) const SAMPLE: usize = 2_000;
+
+/// The first records, with the parts that the names of their fields give them.
+pub(super) struct Sample<'a> {
+    records: &'a [Record],
+    /// The arguments of updates.
+    written: FxHashSet<&'a Value>,
+}
+
+impl<'a> Sample<'a> {
+    pub(super) fn of(records: &'a [Record]) -> Self {
+        let updates = records.iter().filter(|record| !record.asks());
+        let arguments =
+            updates.flat_map(|record| [Part::Value, Part::New].map(|part| record.value(part)));
+        let written = arguments.flatten().flat_map(|value| match value {
+            Value::List(parts) => parts.iter().chain([value]).collect(),
+            value => vec![value],
+        });
+        Sample {
+            records,
+            written: written.collect(),
+        }
+    }
+
+    /// Whether values that look like errors are written, so that a read may answer with one.
+    pub(super) fn writes_error_texts(&self) -> bool {
+        let mut written = self.written.iter();
+        written.any(|value| matches!(value, Value::Str(text) if is_error_text(text)))
+    }
+
+    /// Whether a record has no error at all. Go writes that as null, and most errors as `{}`.
+    pub(super) fn omits_errors(&self) -> bool {
+        let mut ends = self
+            .records
+            .iter()
+            .filter(|record| record.f.is_some() && invokes(record).is_none());
+        ends.any(|end| {
+            end.value(Part::Error)
+                .is_none_or(|error| !matches!(error, Value::Map(_)) && is_no_error(error))
+        })
+    }
+
+    /// The values of a field, but for null, in the records that `keeps` asks for.
+    fn values(&self, field: usize, keeps: impl Fn(&Record) -> bool) -> Vec<&'a Value> {
+        let cells = self
+            .records
+            .iter()
+            .filter(|record| keeps(record))
+            .flat_map(|record| &record.cells);
+        let cells = cells.filter(|cell| {
+            cell.field as usize == field && cell.value != Value::Null && !cell.is_supplied()
+        });
+        cells.map(|cell| &cell.value).collect()
+    }
+
+    fn has(&self, part: Part) -> bool {
+        self.records
+            .iter()
+            .any(|record| record.cell(part).is_some())
+    }
+
+    /// Whether values are words for outcomes that nothing wrote, and one of them tells of success.
+    fn are_outcomes(&self, values: &[&Value]) -> bool {
+        let is_outcome = |value: &&Value| {
+            let is_word = |word| Meaning::of_familiar(word).is_some() || looks_like_failure(word);
+            !self.written.contains(value) && matches!(value, Value::Str(word) if is_word(word))
+        };
+        let succeeds = |value: &&Value| matches!(value, Value::Str(word) if names_success(word));
+        values.iter().any(succeeds) && values.iter().all(is_outcome)
+    }
+
+    /// Whether a field holds the answers that reads lack: it stands on reads alone, and has values
+    /// that were written.
+    fn holds_answers(&self, field: usize) -> bool {
+        let answered = |record: &Record| {
+            [Part::Output, Part::Value]
+                .iter()
+                .any(|part| record.value(*part).is_some())
+        };
+        let values = self.values(field, Record::reads);
+        !self
+            .records
+            .iter()
+            .any(|record| record.reads() && answered(record))
+            && self.values(field, |record| !record.reads()).is_empty()
+            && !values.is_empty()
+            && values.iter().all(|value| self.written.contains(value))
+    }
+
+    /// Whether reads leave the answer field empty, and have written values in the argument field.
+    pub(super) fn reads_into_values(&self) -> bool {
+        let reads = || self.records.iter().filter(|record| record.reads());
+        let is_answered = |read: &Record| {
+            read.value(Part::Output)
+                .is_some_and(|answer| !is_blank(answer))
+        };
+        let mut values = reads().filter_map(|read| read.value(Part::Value));
+        !reads().any(is_answered)
+            && self
+                .records
+                .iter()
+                .any(|record| record.f.as_ref().is_some_and(writes))
+            && values.any(|value| !is_zero(value) && self.written.contains(value))
+    }
+
+    /// Whether a status is a flag that only comparisons have, beside the status of their call.
+    fn tells_swaps(&self, field: usize) -> bool {
+        let is_second = |record: &Record| {
+            record.f == Some(Function::Cas) && record.outranked(Part::Status).next().is_some()
+        };
+        let flags = self.values(field, is_second);
+        !flags.is_empty()
+            && flags.iter().all(|flag| truth(flag).is_some())
+            && self
+                .values(field, |record| record.f != Some(Function::Cas))
+                .is_empty()
+            && self
+                .records
+                .iter()
+                .any(|record| record.f != Some(Function::Cas))
+            && !self.has(Part::Swapped)
+    }
+
+    /// Corrects the role that a field's name suggested, if its sampled values show another one.
+    /// Fields that the user named are left alone.
+    pub(super) fn correct(&self, layout: &mut Layout, are_events: bool) {
+        let has_outcomes = self.has(Part::Status) || self.has(Part::Error);
+        let has_two_ends = |field: usize| {
+            let ends = |record: &Record| {
+                record
+                    .cell(Part::End)
+                    .is_some_and(|end| end.field as usize != field)
+            };
+            !self.values(field, ends).is_empty()
+        };
+        let mut answers = Vec::new();
+        for number in 0..layout.fields.len().min(256) {
+            let field = &layout.fields[number];
+            let all = || self.values(number, |_| true);
+            let part = match field.part() {
+                _ if field.is_told => continue,
+                // If another field holds the end time, as in `"end":20,"return":7`, then `return`
+                // is the answer.
+                Some(Part::End) if field.is_called(&["return"]) && has_two_ends(number) => {
+                    Some(Part::Output)
+                }
+                Some(Part::Type) if !are_events && self.has(Part::F) => {
+                    self.are_outcomes(&all()).then_some(Part::Status)
+                }
+                Some(Part::Output) if self.are_outcomes(&self.values(number, Record::reads)) => {
+                    Some(Part::Status)
+                }
+                Some(Part::Status) if self.tells_swaps(number) => Some(Part::Swapped),
+                Some(Part::Node | Part::Index) => {
+                    let of_calls =
+                        self.values(number, |record| !are_events || invokes(record).is_some());
+                    if !may_hide_key(&field.name, &of_calls, self.has(Part::Key)) {
+                        continue;
+                    }
+                    None
+                }
+                None if !are_events && !has_outcomes && self.are_outcomes(&all()) => {
+                    Some(Part::Status)
+                }
+                None if may_name_answer(&field.name) && self.holds_answers(number) => {
+                    answers.push(number);
+                    continue;
+                }
+                _ => continue,
+            };
+            assign_part(layout, number, part);
+        }
+        if let [only] = answers[..] {
+            assign_part(layout, only, Some(Part::Output));
+        }
+    }
+}
+
+fn assign_part(layout: &mut Layout, number: usize, part: Option<Part>) {
+    let usual = part.map(|part| Named {
+        part,
+        rank: 2 * Named::USUAL,
+        unit: None,
+    });
+    layout.fields[number].named = layout.part_of(&layout.fields[number].name, usual);
+}

@@ -1,0 +1,430 @@
+//! Records in JSON: a list of objects, alone or somewhere in an object, or one object after the
+//! other.
+
+use testimony_core::json::strings::Strings;
+use testimony_core::json::syntax::{JsonSyntax, LineError, duplicate};
+use testimony_core::place::excerpt;
+use testimony_core::{ReadError, ReadProblem, Value, Warning};
+
+use super::RecordCollector;
+use super::layout::{Field, Layout};
+use super::part::{Parser, RecordScanner};
+use super::record::{Cell, Record};
+use super::usual::{Found, UsualReader, UsualRecord};
+use crate::decode::window::{Starts, Window};
+use crate::reading::fields::Part;
+
+/// Under which names an object keeps the records of a run.
+const LISTS: [&str; 8] = [
+    "ops",
+    "operations",
+    "events",
+    "history",
+    "records",
+    "calls",
+    "entries",
+    "log",
+];
+
+/// Hands the records of a text to a collector. O(n) in its length.
+pub(super) fn read(
+    text: &mut Window<'_>,
+    collector: &mut RecordCollector<'_, '_>,
+) -> Result<(), ReadError> {
+    let mut objects = Objects {
+        text,
+        scanners: collector.scanners(Fields::default),
+        collector,
+        fields: Fields::default(),
+        at: 0,
+        record: Record::default(),
+    };
+    while let Some(next) = objects.next()? {
+        if next == b'[' {
+            objects.list()?;
+            continue;
+        }
+        objects.read_in_parts(false)?;
+        // The recorder may have been killed while it wrote the last of several lines.
+        let (before, rest) = objects.text.text().split_at(objects.at);
+        let is_last_line =
+            before.ends_with('\n') && memchr::memchr(b'\n', rest.as_bytes()).is_none();
+        match objects.object() {
+            Err(ReadError {
+                place,
+                problem: ReadProblem::Unfinished(_),
+            }) if is_last_line => {
+                objects.text.confirm(usize::MAX)?;
+                let line = place.line;
+                objects
+                    .collector
+                    .raw
+                    .warnings
+                    .push(Warning::TornLastLine { line });
+                return Ok(());
+            }
+            read => read?,
+        }
+    }
+    Ok(())
+}
+
+/// The objects of a text.
+struct Objects<'a, 'w, 'c, 'r> {
+    text: &'a mut Window<'w>,
+    collector: &'a mut RecordCollector<'c, 'r>,
+    fields: Fields,
+    scanners: Vec<RecordScanner<Fields>>,
+    at: usize,
+    record: Record,
+}
+
+/// Reads the fields of objects.
+#[derive(Default)]
+struct Fields {
+    strings: Strings,
+    /// The fields of the record before, in order. Most records have the same.
+    expected: Vec<u32>,
+    /// The quoted JSON keys of the layout's first 64 fields, prepared for fast comparison.
+    keys: Vec<QuotedKey>,
+    has_records: bool,
+    /// Whether commas stand between the objects.
+    is_in_list: bool,
+}
+
+impl Objects<'_, '_, '_, '_> {
+    /// The next byte that is no white space.
+    fn next(&mut self) -> Result<Option<u8>, ReadError> {
+        self.at = self.text.advance(self.at)?;
+        let next = self.parse(|syntax| Ok(syntax.next()))?;
+        self.text.confirm(self.at).map(|()| next)
+    }
+
+    fn parse<T>(
+        &mut self,
+        parse: impl FnOnce(&mut JsonSyntax<'_, '_>) -> Result<T, LineError>,
+    ) -> Result<T, ReadError> {
+        let mut syntax = JsonSyntax::new(self.text.text(), &mut self.fields.strings);
+        syntax.at = self.at;
+        let parsed = parse(&mut syntax);
+        self.at = syntax.at;
+        parsed.map_err(|error| self.placed(error))
+    }
+
+    fn placed(&mut self, LineError { at, problem }: LineError) -> ReadError {
+        let place = self.text.place(at);
+        ReadError { place, problem }
+    }
+
+    /// Passes over a comma or the closing byte, and returns whether that was the comma.
+    fn goes_on(
+        &mut self,
+        close: u8,
+        what: &'static str,
+        expected: &'static str,
+    ) -> Result<bool, ReadError> {
+        match self.next()? {
+            Some(next) if next == b',' || next == close => {
+                self.at += 1;
+                Ok(next == b',')
+            }
+            _ => self.parse(|syntax| Err(syntax.unexpected(what, expected))),
+        }
+    }
+
+    fn list(&mut self) -> Result<(), ReadError> {
+        self.at += 1;
+        if self.next()? == Some(b']') {
+            self.at += 1;
+            return Ok(());
+        }
+        loop {
+            self.next()?;
+            self.read_in_parts(true)?;
+            self.object()?;
+            if !self.goes_on(b']', "a list", "a comma or ]")? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Reads as many objects as possible in parallel chunks. At least one object is left for the
+    /// caller.
+    fn read_in_parts(&mut self, is_in_list: bool) -> Result<(), ReadError> {
+        if !self.fields.has_records {
+            return Ok(());
+        }
+        for RecordScanner { parser, .. } in &mut self.scanners {
+            parser.has_records = true;
+            parser.is_in_list = is_in_list;
+            // The scanner's copy of the layout may have given a new field another number.
+            parser.keys.clear();
+        }
+
+        let at = self.collector.read_in_parts(
+            self.text,
+            self.at,
+            Starts::FirstKey,
+            &mut self.scanners,
+        )?;
+        self.at = self.text.advance(at)?;
+        Ok(())
+    }
+
+    /// Reads an object, which either is a record or contains the list of records.
+    fn object(&mut self) -> Result<(), ReadError> {
+        let start = self.at;
+        if self.text.text().as_bytes().get(start) != Some(&b'{') {
+            let found = excerpt(&self.parse(|syntax| syntax.value())?.to_string());
+            let expected = "an object";
+            let problem = ReadProblem::Expected { expected, found };
+            return Err(self.placed(LineError { at: start, problem }));
+        }
+        let layout = &mut self.collector.layout;
+        let read = self.fields.read(self.text, start, layout, &mut self.record);
+        let has_list;
+        (self.at, has_list) = read.map_err(|error| self.placed(error))?;
+        if has_list {
+            self.collector.take_settings(&self.record);
+            self.fields.has_records = true;
+            self.list()?;
+            return self.rest_of_the_run();
+        }
+        self.collector.take(&mut self.record)
+    }
+
+    /// Reads the fields behind the list of records.
+    fn rest_of_the_run(&mut self) -> Result<(), ReadError> {
+        while self.goes_on(b'}', "an object", "a comma or }")? {
+            let (key, value) = self.parse(|syntax| {
+                let key = syntax.string("a key")?.into_owned();
+                syntax.expect(b':', "a colon")?;
+                Ok((key, syntax.value()?))
+            })?;
+            let field = self.collector.layout.field(&key);
+            self.record.cells = vec![Cell::new(field, value, 0)];
+            self.collector.take_settings(&self.record);
+        }
+        Ok(())
+    }
+}
+
+impl Fields {
+    /// Where the object starts that follows one that ends here.
+    #[inline]
+    fn next_object(&mut self, text: &str, end: usize) -> Option<usize> {
+        let mut syntax = JsonSyntax::new(text, &mut self.strings);
+        syntax.at = end;
+        if self.is_in_list {
+            syntax.expect(b',', "a comma").ok()?;
+        }
+        (syntax.next()? == b'{').then_some(syntax.at)
+    }
+
+    /// Reads the object at `start` into a record. Returns where it stopped, and whether that is at
+    /// a list of records.
+    fn read(
+        &mut self,
+        text: &mut Window<'_>,
+        start: usize,
+        layout: &mut Layout,
+        record: &mut Record,
+    ) -> Result<(usize, bool), LineError> {
+        let place = text.place(start);
+        record.begin(place);
+        let may_list = !self.has_records;
+        let mut has_list = false;
+        let mut syntax = JsonSyntax::new(text.text(), &mut self.strings);
+        syntax.at = start;
+        let read = syntax.members(|syntax| {
+            let at = syntax.at;
+            let position = record.cells.len();
+            let is_next = |field: &u32| {
+                let field = layout.fields.get(*field as usize);
+                field.is_some_and(|field| field.is_plain && syntax.has_key(&field.name))
+            };
+            let expected = if may_list {
+                None
+            } else {
+                self.expected.get(position)
+            };
+            let field = match expected.copied().filter(is_next) {
+                Some(field) => field,
+                None => {
+                    let key = syntax.key()?;
+                    let names_list = || LISTS.iter().any(|list| list.eq_ignore_ascii_case(&key));
+                    if may_list && names_list() && syntax.next() == Some(b'[') {
+                        has_list = true;
+                        return Err(syntax.error(ReadProblem::NoRecord));
+                    }
+                    self.expected.truncate(position);
+                    *self.expected.push_mut(layout.field(&key))
+                }
+            };
+            // Until the end of the object is known, a cell has its distance in place of its column.
+            let distance = u32::try_from(syntax.at - start).unwrap_or(u32::MAX);
+            let value = match layout.fields[field as usize].part() {
+                None | Some(Part::Value | Part::Output) => syntax.value()?,
+                Some(part) => {
+                    self.has_records |= matches!(part, Part::F | Part::Type | Part::Process);
+                    syntax.recurring()?
+                }
+            };
+            if layout.meet(field, place) {
+                return Err(duplicate(at, &layout.fields[field as usize].name));
+            }
+            record.cells.push(Cell::new(field, value, distance));
+            Ok(())
+        });
+        let end = syntax.at;
+        if !has_list {
+            read?;
+            let column = text.columns(place, start, end);
+            for cell in &mut record.cells {
+                cell.column = column(start + cell.column as usize);
+            }
+        }
+        Ok((end, has_list))
+    }
+}
+
+impl Parser for Fields {
+    fn parse(
+        &mut self,
+        text: &mut Window<'_>,
+        at: usize,
+        layout: &mut Layout,
+        record: &mut Record,
+    ) -> Option<usize> {
+        if text.text().as_bytes().get(at) != Some(&b'{') {
+            return None;
+        }
+        let (end, _) = self.read(text, at, layout, record).ok()?;
+        self.next_object(text.text(), end)
+    }
+
+    fn parse_usual(
+        &mut self,
+        text: &mut Window<'_>,
+        start: usize,
+        layout: &mut Layout,
+        reader: &mut UsualReader,
+        record: &mut UsualRecord,
+    ) -> Option<usize> {
+        let place = text.place(start);
+        reader.begin(record, place);
+        let fields = layout.fields[..layout.fields.len().min(64)].iter();
+        self.keys
+            .extend(fields.skip(self.keys.len()).map(QuotedKey::of));
+        let text = text.text();
+        let mut at = start;
+        let bytes = text.as_bytes();
+        let mut seen = 0_u64;
+        let mut field = 0;
+        let mut follows = b'{';
+        while *bytes.get(at)? == follows {
+            at = behind_spaces(bytes, at + 1);
+            follows = b',';
+            // Most records have their fields in the order in which the first had them.
+            let is_next = |field: &usize| self.keys[*field].begins(&bytes[at..]);
+            field = (field..self.keys.len()).chain(0..field).find(is_next)?;
+            if seen >> field & 1 == 1 {
+                return None;
+            }
+            seen |= 1 << field;
+            at = behind_spaces(bytes, at + self.keys[field].length);
+            let column = place.column.checked_add(u32::try_from(at - start).ok()?)?;
+            let (token, end) = token(text, at)?;
+            reader.cell(u32::try_from(field).ok()?, column, token, layout, record)?;
+            at = behind_spaces(bytes, end);
+            field += 1;
+        }
+        if seen == 0 || bytes[at] != b'}' {
+            return None;
+        }
+        self.next_object(text, at + 1)
+    }
+}
+
+/// A field's `"name":` as masked integers, so that up to 32 bytes are compared at once.
+struct QuotedKey {
+    bytes: [u128; 2],
+    masks: [u128; 2],
+    length: usize,
+}
+
+impl QuotedKey {
+    fn of(field: &Field) -> Self {
+        let key = format!("\"{}\":", field.name);
+        let mut bytes = [0; 32];
+        let mut masks = [0; 32];
+        let length = key.len();
+        // A member of a map has a dot in its name here, and not in the file.
+        if field.is_plain && length <= bytes.len() && !field.name.contains('.') {
+            bytes[..length].copy_from_slice(key.as_bytes());
+            masks[..length].fill(u8::MAX);
+        } else {
+            // A set bit outside the empty mask makes sure that this key never matches.
+            bytes[0] = 1;
+        }
+        QuotedKey {
+            bytes: halves(&bytes),
+            masks: halves(&masks),
+            length,
+        }
+    }
+
+    #[inline(always)]
+    fn begins(&self, text: &[u8]) -> bool {
+        let text = text.first_chunk().map(halves);
+        text.is_some_and(|halves| {
+            [halves[0] & self.masks[0], halves[1] & self.masks[1]] == self.bytes
+        })
+    }
+}
+
+#[inline(always)]
+fn halves(bytes: &[u8; 32]) -> [u128; 2] {
+    let (halves, _) = bytes.as_chunks();
+    [halves[0], halves[1]].map(u128::from_ne_bytes)
+}
+
+#[inline(always)]
+fn behind_spaces(bytes: &[u8], mut at: usize) -> usize {
+    while bytes.get(at) == Some(&b' ') {
+        at += 1;
+    }
+    at
+}
+
+/// The value at `at` and its end, unless it is a list, a map or a text with an escape.
+#[inline(always)]
+fn token(text: &str, at: usize) -> Option<(Found<'_>, usize)> {
+    let rest = text.as_bytes().get(at..)?;
+    if let [b'"', inside @ ..] = rest {
+        let length = inside
+            .iter()
+            .position(|byte| matches!(byte, b'"' | b'\\' | ..0x20))?;
+        if inside[length] != b'"' {
+            return None;
+        }
+        let word = text.get(at + 1..at + 1 + length)?;
+        return Some((Found::Text(word), at + length + 2));
+    }
+    let (value, length) = match Found::natural(rest) {
+        Some((number, digits)) if matches!(rest.get(digits)?, b',' | b'}') => (number, digits),
+        _ if rest.starts_with(b"null") => (Value::Null, 4),
+        _ => rarer_value(text.get(at..)?)?,
+    };
+    Some((Found::Other(value), at + length))
+}
+
+#[inline(never)]
+fn rarer_value(text: &str) -> Option<(Value, usize)> {
+    if !matches!(text.as_bytes().first()?, b'-' | b'0'..=b'9' | b't' | b'f') {
+        return None;
+    }
+    let mut strings = Strings::default();
+    let mut syntax = JsonSyntax::new(text, &mut strings);
+    Some((syntax.value().ok()?, syntax.at))
+}

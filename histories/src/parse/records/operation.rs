@@ -1,0 +1,221 @@
+//! Records of whole operations, each with its start and its end.
+
+use testimony_core::pairing::answers::is_plain_ack;
+use testimony_core::{
+    Columns, Event, Function, Kind, Model, Place, Process, ReadError, ReadProblem, Value,
+};
+
+use super::RecordCollector;
+use super::clock::Moment;
+use super::layout::Layout;
+use super::record::Record;
+use crate::account::ledger::Why;
+use crate::interpret::packed::{NAMELESS, Pair, Placed};
+use crate::interpret::{SuggestedOutcome, removes, writes};
+use crate::reading::fields::Part;
+use crate::reading::outcomes::Meaning;
+
+impl RecordCollector<'_, '_> {
+    pub(super) fn take_operation(&mut self, record: &mut Record) -> Result<(), ReadError> {
+        let (start, returned) = self.times(record)?;
+        let columns = record.columns();
+        let f = record.function()?;
+        self.are_numbered |=
+            matches!(record.called(), Some(Value::Int(_))) && !self.layout.renames_numbers;
+        let mut said = Some(match returned {
+            Some(_) => self
+                .outcomes
+                .of(record, &f, &self.layout, &mut self.raw.ledger),
+            None if self.outcomes.are_ours => (Meaning::Unknown, Why::Stated),
+            None => (Meaning::Unknown, Why::NoEnd),
+        });
+        record.spread(&f, &self.layout);
+        let process = record.process();
+        self.raw.has_clients |= process.is_some();
+        let nameless = if self.separates_clients {
+            self.raw.ledger.account.records
+        } else {
+            NAMELESS
+        };
+        let process = process.unwrap_or(Process::Client(nameless));
+        let placed = |event, value| {
+            Some(Placed {
+                event,
+                line: record.line,
+                columns: Columns { value, ..columns },
+                is_indexed: false,
+            })
+        };
+        let mut pair = Pair {
+            call: placed(
+                Event::new(process.clone(), Kind::Invoke, f.clone()),
+                columns.value,
+            ),
+            end: placed(Event::new(process, Kind::Info, f), columns.result),
+        };
+        if let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
+            call.event.time = Some(start);
+            end.event.time = returned;
+            self.fill(record, &mut call.event, &mut end.event, &mut said);
+        }
+        self.raw.operation(&mut pair, said)
+    }
+
+    /// Moves the parts of a record into its two events, which are too large to be moved often.
+    fn fill(
+        &mut self,
+        record: &mut Record,
+        call: &mut Event,
+        end: &mut Event,
+        said: &mut SuggestedOutcome,
+    ) {
+        call.key = record
+            .key(self.key_fields)
+            .filter(|key| *key != Value::Null);
+        call.node = record.node();
+        end.key.clone_from(&call.key);
+        end.error = record.told(Part::Error);
+        end.actual = record.told(Part::Actual);
+        let answer = record.take(Part::Output);
+        (call.value, end.value) = argument_and_answer(
+            &call.f,
+            record.argument(&call.f),
+            answer,
+            self.reads_into_values,
+        );
+        if call.f == Function::Cas {
+            let answer = end.value.take();
+            self.compare(record, end, answer.as_ref(), said);
+        } else if let Some(Value::Bool(got)) = record.flag() {
+            match &call.f {
+                // A lock that was granted keeps its token.
+                Function::Acquire if !got || !matches!(end.value, Some(Value::Int(2..))) => {
+                    end.value = Some(Value::Bool(got));
+                }
+                f if (writes(f) || removes(f)) && self.raw.model() != Some(Model::Own) => {
+                    end.swapped = Some(got);
+                }
+                _ => {}
+            }
+        }
+        end.extra = record.rest(&self.layout, false);
+    }
+
+    /// When an operation started and ended, in nanoseconds.
+    fn times(&mut self, record: &Record) -> Result<(u64, Option<u64>), ReadError> {
+        let (start, end) = record
+            .span
+            .map_or_else(|| self.layout.moments(record), Ok)?;
+        self.has_ends |= record
+            .cell(Part::End)
+            .or(record.cell(Part::Duration))
+            .is_some();
+        let end = end.map(|end| (end, record.place(Part::End)));
+        self.span((start, record.place(Part::Start)), end, record.start())
+    }
+
+    /// The start and the end of the operation at a place, in nanoseconds.
+    #[inline]
+    pub(super) fn span(
+        &mut self,
+        start: (Moment, Place),
+        end: Option<(Moment, Place)>,
+        place: Place,
+    ) -> Result<(u64, Option<u64>), ReadError> {
+        let (start, start_place) = start;
+        let start = self.clock.nanoseconds(start, start_place);
+        let end = end.map(|(end, place)| self.clock.nanoseconds(end, place));
+        if end.is_some_and(|end| end < start) {
+            // Report mixed time units first, since they are the likelier reason for an end before
+            // its start.
+            self.clock.zero()?;
+            let problem = ReadProblem::EndsBeforeItStarts;
+            return Err(ReadError { place, problem });
+        }
+        Ok((
+            self.clock.wrapped(start),
+            end.map(|end| self.clock.wrapped(end)),
+        ))
+    }
+}
+
+impl Layout {
+    fn moment(&self, record: &Record, part: Part) -> Result<Option<Moment>, ReadError> {
+        let Some(cell) = record.cell(part) else {
+            return Ok(None);
+        };
+        let unit = cell.named.and_then(|named| named.unit).or(self.unit);
+        Moment::of(&cell.value, unit).map_err(|problem| record.error(part, problem))
+    }
+
+    /// When an event happened.
+    pub(super) fn time(&self, record: &Record) -> Result<Option<Moment>, ReadError> {
+        match record.cell(Part::Time) {
+            Some(_) => self.moment(record, Part::Time),
+            None if record.cell(Part::Start).is_some() => self.moment(record, Part::Start),
+            // Calls that have a start are completed by events that have an end.
+            None if self
+                .fields
+                .iter()
+                .any(|field| field.part() == Some(Part::Start)) =>
+            {
+                self.moment(record, Part::End)
+            }
+            None => Ok(None),
+        }
+    }
+
+    /// When an operation started, and when it ended if it did.
+    pub(super) fn moments(&self, record: &Record) -> Result<(Moment, Option<Moment>), ReadError> {
+        let start = match self.moment(record, Part::Start)? {
+            None => self.moment(record, Part::Time)?,
+            start => start,
+        };
+        let other = |time: Moment, shift: fn(Moment, Moment) -> Option<Moment>| {
+            let Some(took) = self.moment(record, Part::Duration)? else {
+                return Ok(None);
+            };
+            if took.is_counted() && time.is_date() {
+                return Err(record.error(Part::Duration, ReadProblem::DurationWithoutUnit));
+            }
+            let unitless = || record.error(Part::Start, ReadProblem::TimesWithoutUnit);
+            shift(time, took).ok_or_else(unitless).map(Some)
+        };
+        let (start, end) = match (start, self.moment(record, Part::End)?) {
+            (Some(start), None) => (Some(start), other(start, Moment::after)?),
+            (None, Some(end)) => (other(end, Moment::before)?, Some(end)),
+            both => both,
+        };
+        let start =
+            start.ok_or_else(|| record.error(Part::Start, ReadProblem::MissingPart("start")))?;
+        Ok((start, end.filter(|end| !end.is_never(start))))
+    }
+}
+
+/// The argument and the answer of a call. If the file has no field for answers, the value of a call
+/// that takes no argument is its answer.
+#[inline]
+pub(super) fn argument_and_answer(
+    f: &Function,
+    argument: Option<Value>,
+    answer: Option<Value>,
+    reads_into_values: bool,
+) -> (Option<Value>, Option<Value>) {
+    let asks = match f {
+        Function::Read | Function::Dequeue | Function::Acquire => true,
+        Function::Other(word) => &**word == "get",
+        _ => false,
+    };
+    match (asks, answer) {
+        // Without a separate answer, a transaction's list of steps is both its argument and its
+        // answer.
+        (_, None | Some(Value::Null)) if *f == Function::Txn => (argument.clone(), argument),
+        (true, None) => (None, argument),
+        (true, Some(Value::Null)) if reads_into_values && argument.is_some() => (None, argument),
+        // Drop a placeholder that a program wrote because the call has no argument.
+        (true, answer) => (argument.filter(|argument| !is_plain_ack(argument)), answer),
+        // Keep a write's `OK`: if the write has a condition, it says that the condition held.
+        (false, answer) if writes(f) || *f == Function::Cas => (argument, answer),
+        (false, answer) => (argument, answer.filter(|answer| !is_plain_ack(answer))),
+    }
+}

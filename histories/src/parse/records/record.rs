@@ -1,0 +1,425 @@
+//! One record of a file: an object of JSON, or a row of a table, with its parts told apart.
+
+use std::sync::Arc;
+
+use testimony_core::event::Extra;
+use testimony_core::place::excerpt;
+use testimony_core::{Columns, Function, Place, Process, ReadError, ReadProblem, Value};
+
+use super::clock::Moment;
+use super::layout::Layout;
+use crate::interpret::{is_read, is_transaction, known, writes};
+use crate::parse::jsonl::is_field;
+use crate::reading::fields::{Named, PARTS, Part};
+use crate::reading::outcomes::{is_zero, truth};
+
+/// The content of one field.
+#[derive(Clone, Debug)]
+pub(super) struct Cell {
+    pub(super) value: Value,
+    pub(super) field: u32,
+    pub(super) column: u32,
+    pub(super) named: Option<Named>,
+    /// Whether the cell's value was taken, or taken apart.
+    is_taken: bool,
+}
+
+impl Cell {
+    /// Whether the reader supplied the cell's value, which is then not in the file.
+    pub(super) fn is_supplied(&self) -> bool {
+        self.named.is_some_and(|named| named.rank == usize::MAX)
+    }
+
+    pub(super) fn new(field: u32, value: Value, column: u32) -> Self {
+        Cell {
+            value,
+            field,
+            column,
+            named: None,
+            is_taken: false,
+        }
+    }
+}
+
+/// The cells of a record, and which of them has each part.
+#[derive(Clone, Default)]
+pub(super) struct Record {
+    pub(super) cells: Vec<Cell>,
+    places: [Option<u32>; PARTS],
+    /// The function that the record calls, once that is known.
+    pub(super) f: Option<Function>,
+    /// The record's start and its end, if a scanner has read them already.
+    pub(super) span: Option<(Moment, Option<Moment>)>,
+    pub(super) line: u32,
+    /// Where the record starts in its line.
+    pub(super) column: u32,
+}
+
+impl Record {
+    /// Clears the record, to reuse it for the one that starts at `place`.
+    pub(super) fn begin(&mut self, place: Place) {
+        self.cells.clear();
+        self.places = [None; PARTS];
+        self.f = None;
+        self.span = None;
+        self.line = place.line;
+        self.column = place.column;
+    }
+
+    /// Assigns a part to a cell. If two cells have the same part, one with a value wins over null,
+    /// and then the one whose field name has the lower rank.
+    #[inline]
+    pub(super) fn place_cell(&mut self, at: usize, named: Option<Named>) {
+        self.cells[at].named = named;
+        let Some(named) = named else { return };
+        let merit = |cell: &Cell| {
+            (
+                cell.value == Value::Null,
+                cell.named.map(|named| named.rank),
+            )
+        };
+        let other = self.cell(named.part);
+        if other.is_none_or(|other| merit(&self.cells[at]) < merit(other)) {
+            self.places[named.part as usize] = u32::try_from(at).ok();
+        }
+    }
+
+    /// Gives the record a status that outranks any other.
+    pub(super) fn state(&mut self, status: Value) {
+        self.cells.push(Cell::new(u32::MAX, status, 0));
+        self.place_cell(
+            self.cells.len() - 1,
+            Some(Named {
+                part: Part::Status,
+                rank: 0,
+                unit: None,
+            }),
+        );
+    }
+
+    /// Gives the record a fallback value for a part, as if it stood in `field`.
+    pub(super) fn supply(&mut self, part: Part, field: u32, value: Value) {
+        let named = Named {
+            part,
+            rank: usize::MAX,
+            unit: None,
+        };
+        self.cells.push(Cell::new(field, value, 0));
+        self.place_cell(self.cells.len() - 1, Some(named));
+    }
+
+    pub(super) fn cell(&self, part: Part) -> Option<&Cell> {
+        self.places[part as usize].map(|at| &self.cells[at as usize])
+    }
+
+    /// Whether the cell at this position is the one that counts for its part.
+    pub(super) fn is_placed(&self, at: usize) -> bool {
+        let named = self.cells[at].named;
+        named.is_some_and(|named| self.places[named.part as usize] == u32::try_from(at).ok())
+    }
+
+    /// The value of a part, unless that is null.
+    pub(super) fn value(&self, part: Part) -> Option<&Value> {
+        let value = self.cell(part).map(|cell| &cell.value);
+        value.filter(|value| **value != Value::Null)
+    }
+
+    /// The values of the fields that also have this part, but lost to another field.
+    pub(super) fn outranked(&self, part: Part) -> impl Iterator<Item = &Value> {
+        let first = self.cell(part).map(|cell| cell.field);
+        let cells = self.cells.iter().filter(move |cell| {
+            let is_of_part = cell.named.is_some_and(|named| named.part == part);
+            is_of_part && Some(cell.field) != first && cell.value != Value::Null
+        });
+        cells.map(|cell| &cell.value)
+    }
+
+    pub(super) fn remove(&mut self, at: usize) -> Value {
+        let cell = &mut self.cells[at];
+        cell.is_taken = true;
+        if let Some(named) = cell.named {
+            self.places[named.part as usize].take_if(|place| *place as usize == at);
+        }
+        std::mem::take(&mut cell.value)
+    }
+
+    pub(super) fn take(&mut self, part: Part) -> Option<Value> {
+        self.places[part as usize].map(|at| self.remove(at as usize))
+    }
+
+    /// Takes a part that has a value.
+    pub(super) fn told(&mut self, part: Part) -> Option<Value> {
+        self.take(part).filter(|value| *value != Value::Null)
+    }
+
+    /// The key. Several fields that the user named form it together.
+    pub(super) fn key(&mut self, fields: usize) -> Option<Value> {
+        if fields < 2 {
+            return self.take(Part::Key);
+        }
+        let mut parts = vec![Value::Null; fields];
+        for at in 0..self.cells.len() {
+            if let Some(named) = self.cells[at].named.filter(|named| named.part == Part::Key)
+                && let Some(part) = parts.get_mut(named.rank)
+            {
+                *part = self.remove(at);
+            }
+        }
+        let has_any = parts.iter().any(|part| *part != Value::Null);
+        has_any.then(|| Value::list(parts))
+    }
+
+    /// The fields that no part was read from, and the one that names a transaction.
+    pub(super) fn rest(&mut self, layout: &Layout, are_events: bool) -> Option<Extra> {
+        let places = &self.places;
+        let f = self.f.as_ref();
+        let cells = (0..)
+            .zip(&mut self.cells)
+            .filter(|(at, cell)| match cell.named {
+                _ if cell.is_taken => false,
+                None => true,
+                Some(named) if named.part == Part::Transaction => true,
+                // Only a `cas` reads the old and new values, so other calls keep them as extra
+                // fields. A zero is dropped as a default, unless a write may expect it.
+                Some(Named {
+                    part: part @ (Part::Old | Part::New),
+                    ..
+                }) => {
+                    let may_expect = part == Part::Old
+                        && f.is_some_and(writes)
+                        && (layout.spells_null || cell.value != Value::Null);
+                    f != Some(&Function::Cas) && (may_expect || !is_zero(&cell.value))
+                }
+                Some(named) => {
+                    let may_matter = matches!(named.part, Part::Key | Part::Value | Part::Output);
+                    may_matter
+                        && places[named.part as usize] != Some(*at)
+                        && cell.value != Value::Null
+                }
+            });
+        let mut rest = Vec::new();
+        for (_, cell) in cells {
+            let name = &layout.fields[cell.field as usize].name;
+            // An unread `index` field may be a key, so keep it for inference. It is dropped
+            // afterwards.
+            if !(are_events && is_field(name)) || (cell.named.is_none() && &**name == "index") {
+                rest.push((Arc::clone(name), std::mem::take(&mut cell.value)));
+            }
+        }
+        (!rest.is_empty()).then(|| rest.into())
+    }
+
+    pub(super) fn column(&self, part: Part) -> u32 {
+        self.cell(part).map_or(0, |cell| cell.column)
+    }
+
+    pub(super) fn columns(&self) -> Columns {
+        Columns {
+            event: self.column,
+            process: self.column(Part::Process),
+            f: self.column(Part::F),
+            key: self.column(Part::Key),
+            value: self.column(Part::Value),
+            result: self.column(Part::Output),
+        }
+    }
+
+    pub(super) fn start(&self) -> Place {
+        Place {
+            line: self.line,
+            column: self.column,
+        }
+    }
+
+    /// The place of a part, or of the record where that is absent.
+    pub(super) fn place(&self, part: Part) -> Place {
+        let column = match self.column(part) {
+            0 => self.column,
+            column => column,
+        };
+        Place {
+            line: self.line,
+            column,
+        }
+    }
+
+    pub(super) fn error(&self, part: Part, problem: ReadProblem) -> ReadError {
+        let place = self.place(part);
+        ReadError { place, problem }
+    }
+
+    /// The name of the operation: the function field, or `type` if there is no such field.
+    pub(super) fn called(&self) -> Option<&Value> {
+        let cell = self.cell(Part::F).or_else(|| self.cell(Part::Type));
+        cell.map(|cell| &cell.value)
+    }
+
+    /// The function called.
+    pub(super) fn function(&mut self) -> Result<Function, ReadError> {
+        if let Some(f) = &self.f {
+            return Ok(f.clone());
+        }
+        let part = self.cell(Part::F).map_or(Part::Type, |_| Part::F);
+        let problem = match self.value(part) {
+            None => ReadProblem::MissingPart("f"),
+            Some(other) => ReadProblem::WrongType {
+                key: "f",
+                expected: "the name of an operation, such as \"read\"",
+                found: excerpt(&other.to_string()),
+            },
+        };
+        Err(self.error(part, problem))
+    }
+
+    /// Whether the record's value is a transaction. elle-cli's examples then leave out function and
+    /// process.
+    pub(super) fn has_micros(&self) -> bool {
+        self.value(Part::Value).is_some_and(is_transaction)
+    }
+
+    /// Whether the record reads a value.
+    pub(super) fn reads(&self) -> bool {
+        self.f
+            .as_ref()
+            .is_some_and(|f| matches!(f.name(), "read" | "get"))
+    }
+
+    /// Whether the record is a read, a dequeue or an acquire, whose answer is a value.
+    pub(super) fn asks(&self) -> bool {
+        let takes = |f: &Function| matches!(f, Function::Dequeue | Function::Acquire);
+        self.f.as_ref().is_some_and(|f| is_read(f) || takes(f))
+    }
+
+    /// Whether the record has a field for the answer, and null in it.
+    pub(super) fn answers_null(&self) -> bool {
+        let cell = self.cell(Part::Output).or_else(|| self.cell(Part::Value));
+        cell.is_some_and(|cell| cell.value == Value::Null)
+    }
+
+    /// Splits the key from the value if a call's arguments are one list, such as `["x", 1]`.
+    pub(super) fn spread(&mut self, f: &Function, layout: &Layout) {
+        let (Some(cell), None) = (self.cell(Part::Value), self.cell(Part::Key)) else {
+            return;
+        };
+        let Value::List(parts) = &cell.value else {
+            return;
+        };
+        let field = &layout.fields[cell.field as usize];
+        if !field.is_called(&["args", "arguments", "params"]) || *f == Function::Txn {
+            return;
+        }
+        let (key, value) = match (&parts[..], *f == Function::Cas) {
+            ([key], _) if is_read(f) => (Some(key), None),
+            ([value], _) => (None, Some(value.clone())),
+            ([key, value], false) => (Some(key), Some(value.clone())),
+            ([key, old, new], true) => (Some(key), Some(Value::list([old.clone(), new.clone()]))),
+            _ => return,
+        };
+        let key = key.cloned();
+        let cell = cell.clone();
+        self.take(Part::Value);
+        for (part, value) in [(Part::Key, key), (Part::Value, value)] {
+            let Some(value) = value else { continue };
+            self.cells.push(Cell::new(cell.field, value, cell.column));
+            self.place_cell(
+                self.cells.len() - 1,
+                cell.named.map(|named| Named { part, ..named }),
+            );
+        }
+    }
+
+    /// The function that a number means to Porcupine's map and to the courses that teach with it: 0
+    /// gets, 1 puts, 2 appends. Another recorder may count otherwise, so the operation has to look
+    /// like one.
+    pub(super) fn numbered(&self) -> Option<&'static str> {
+        let says = |part| {
+            let value = self.cell(part).map(|cell| &cell.value);
+            value.is_some_and(|value| *value != Value::Null && *value != Value::str(""))
+        };
+        let f = self.cell(Part::F).map(|cell| &cell.value);
+        match (f?, says(Part::Value), says(Part::Output)) {
+            (Value::Int(0), false, _) => Some("get"),
+            (Value::Int(1), true, false) => Some("put"),
+            (Value::Int(2), true, false) => Some("append"),
+            _ => None,
+        }
+    }
+
+    /// Takes the flag that says whether a comparison matched or a lock was granted.
+    pub(super) fn flag(&mut self) -> Option<Value> {
+        let flag = self.told(Part::Swapped)?;
+        Some(truth(&flag).map_or(flag, Value::Bool))
+    }
+
+    /// The client that called.
+    pub(super) fn process(&mut self) -> Option<Process> {
+        self.told(Part::Process).map(process_named)
+    }
+
+    /// The node that was asked.
+    pub(super) fn node(&mut self) -> Option<Arc<str>> {
+        self.told(Part::Node).map(node_named)
+    }
+
+    /// The argument of a call: `old` and `new` are those of a compare-and-set.
+    pub(super) fn argument(&mut self, f: &Function) -> Option<Value> {
+        let value = self.take(Part::Value);
+        if writes(f) && matches!(value, None | Some(Value::Null)) {
+            return self.told(Part::New).or(value);
+        }
+        if *f != Function::Cas || matches!(value, Some(Value::List(_))) {
+            return value;
+        }
+        let old = self.take(Part::Old);
+        match (old, self.told(Part::New).or(value)) {
+            (None, value) => value,
+            (Some(old), new) => Some(Value::list([old, new.unwrap_or_default()])),
+        }
+    }
+}
+
+/// A client: a number, also if it is written as a text, or a name.
+#[inline]
+pub(super) fn process_named(client: Value) -> Process {
+    if let Value::Int(number @ 0..) = client {
+        return Process::Client(number.cast_unsigned());
+    }
+    let number = client.to_u64().or_else(|| match &client {
+        // `01` and `1` may be two clients.
+        Value::Str(text) => text
+            .trim()
+            .parse()
+            .ok()
+            .filter(|number: &u64| number.to_string() == text.trim()),
+        _ => None,
+    });
+    match (number, client) {
+        (Some(number), _) => Process::Client(number),
+        (None, Value::Str(name)) if &*name == ":nemesis" => Process::Named("nemesis".into()),
+        (None, Value::Str(name)) => Process::Named(name),
+        (None, other) => Process::Named(Arc::from(other.to_string())),
+    }
+}
+
+/// A node's name as a string, whatever its type in the file.
+pub(super) fn node_named(node: Value) -> Arc<str> {
+    match node {
+        Value::Str(name) => name,
+        other => Arc::from(other.to_string()),
+    }
+}
+
+/// The function that a name stands for, ignoring case and resolving synonyms.
+pub(super) fn function(word: &str) -> Function {
+    let word = word.trim().trim_start_matches(':');
+    let joined: String = word.chars().filter(|next| next.is_alphanumeric()).collect();
+    let joined = joined.to_lowercase();
+    if let Some(known) = known(&joined) {
+        return known;
+    }
+    match &*joined {
+        "compareandswap" | "compareandset" => Function::Cas,
+        _ if word.chars().any(char::is_uppercase) => Function::from_name(&word.to_lowercase()),
+        _ => Function::from_name(word),
+    }
+}

@@ -1,0 +1,519 @@
+//! Records as rows of a table: CSV as programs and spreadsheets write it, with commas, semicolons,
+//! tabs or bars between the cells, and perhaps a title above the names of the columns.
+//!
+//! This module has its own CSV parser because quoting matters: in our own tables `""` is the empty
+//! string, and an empty cell is null.
+
+pub(crate) mod writer;
+
+use std::borrow::Cow;
+
+use testimony_core::json::strings::Strings;
+use testimony_core::place::{excerpt, ordinal};
+use testimony_core::{Place, ReadError, ReadProblem, Value, Warning};
+
+use super::RecordCollector;
+use super::layout::{Layout, lacking};
+use super::part::Parser;
+use super::record::{self, Record};
+use super::usual::{Found, UsualReader, UsualRecord};
+use crate::decode::window::{Starts, Window};
+use crate::interpret::Conventions;
+use crate::parse::records::table::writer::{COLUMNS, unmarked};
+use crate::reading::fields::{Named, Part};
+
+const SEPARATORS: [u8; 4] = *b",;\t|";
+
+/// How many lines may stand above the names of the columns.
+const TITLES_MAX: usize = 20;
+
+/// Whether a text begins with a table of events or operations.
+pub(crate) fn has_columns(text: &str, conventions: &Conventions) -> bool {
+    // Errors in the user's field names are reported when the table is read.
+    let told = conventions.told();
+    told.map_or(true, |told| {
+        Heading::find(text, &Layout::new(told)).is_some()
+    })
+}
+
+/// Hands the rows of a text to a collector. O(n) in its length.
+pub(super) fn read(
+    window: &mut Window<'_>,
+    collector: &mut RecordCollector<'_, '_>,
+) -> Result<(), ReadError> {
+    let text = window.text();
+    let Some(heading) = Heading::find(text, &collector.layout) else {
+        let line = text.lines().find(|line| !line.trim().is_empty());
+        return Err(ReadError {
+            place: Place { line: 1, column: 1 },
+            problem: match line {
+                None => ReadProblem::Empty,
+                Some(line) => ReadProblem::NoColumns(excerpt(line)),
+            },
+        });
+    };
+    collector.outcomes.are_ours = heading.is_ours;
+    let fields = heading.fields(&mut collector.layout);
+    if !heading.lacking.is_empty() {
+        let parts: Vec<String> = heading
+            .lacking
+            .iter()
+            .map(|part| format!("the {}", part.name()))
+            .collect();
+        return Err(ReadError::of_file(ReadProblem::LacksColumns(
+            parts.join(" and ").into(),
+        )));
+    }
+    let rows = || Rows {
+        heading: &heading,
+        fields: &fields,
+        strings: Strings::default(),
+    };
+    let mut scanners = collector.scanners(rows);
+    let mut rows = rows();
+    let mut record = Record::default();
+    let mut at = heading.end;
+    loop {
+        at = collector.read_in_parts(window, at, Starts::Line, &mut scanners)?;
+        at = window.advance(at)?;
+        if at == window.text().len() {
+            return window.confirm(at);
+        }
+        let row = rows.read(window, at, &mut record)?;
+        at = row.end;
+        window.confirm(at)?;
+        if row.is_blank {
+            continue;
+        }
+        if !row.has_newline && row.cells < fields.len() {
+            let line = window.place(at).line;
+            collector.raw.warnings.push(Warning::TornLastLine { line });
+            return Ok(());
+        }
+        if let Some(place) = row.surplus {
+            let problem = ReadProblem::RowTooLong {
+                cells: row.cells,
+                columns: fields.len(),
+            };
+            return Err(ReadError { place, problem });
+        }
+        collector.take(&mut record)?;
+    }
+}
+
+/// Reads the rows under a heading.
+struct Rows<'a> {
+    heading: &'a Heading,
+    /// The field of each column that is read.
+    fields: &'a [Option<u32>],
+    strings: Strings,
+}
+
+/// The properties of a row, besides the values of its cells.
+struct RowTraits {
+    cells: usize,
+    is_blank: bool,
+    /// The first cell with a value behind the last column.
+    surplus: Option<Place>,
+    has_newline: bool,
+    end: usize,
+}
+
+impl Rows<'_> {
+    /// Reads the row at `at` into a record.
+    fn read(
+        &mut self,
+        text: &mut Window<'_>,
+        at: usize,
+        record: &mut Record,
+    ) -> Result<RowTraits, ReadError> {
+        let place = text.place(at);
+        record.begin(place);
+        let line = place.line as usize - 1;
+        let mut cells = Cells::of(text.text(), self.heading.separator, at, line);
+        let mut count = 0;
+        let mut is_blank = true;
+        let mut surplus = None;
+        let has_newline = cells.row(|cell| {
+            let is_empty = || cell.text.trim().is_empty();
+            is_blank = is_blank && is_empty();
+            match self.fields.get(count) {
+                Some(Some(field)) => {
+                    let value = self.heading.value(&cell, &mut self.strings);
+                    let cell = record::Cell::new(*field, value, cell.place.column);
+                    record.cells.push(cell);
+                }
+                None if surplus.is_none() && !is_empty() => surplus = Some(cell.place),
+                _ => {}
+            }
+            count += 1;
+        })?;
+        Ok(RowTraits {
+            cells: count,
+            is_blank,
+            surplus,
+            has_newline,
+            end: cells.at,
+        })
+    }
+}
+
+impl Parser for Rows<'_> {
+    fn parse(
+        &mut self,
+        text: &mut Window<'_>,
+        at: usize,
+        _: &mut Layout,
+        record: &mut Record,
+    ) -> Option<usize> {
+        let row = self.read(text, at, record).ok()?;
+        (row.has_newline && !row.is_blank && row.surplus.is_none()).then_some(row.end)
+    }
+
+    fn parse_usual(
+        &mut self,
+        text: &mut Window<'_>,
+        start: usize,
+        layout: &mut Layout,
+        reader: &mut UsualReader,
+        record: &mut UsualRecord,
+    ) -> Option<usize> {
+        let place = text.place(start);
+        reader.begin(record, place);
+        let text = text.text();
+        let separator = self.heading.separator;
+        let mut at = start;
+        for (number, field) in (1..).zip(self.fields) {
+            let column = u32::try_from(at - start + 1).ok()?;
+            let (token, end) = self.token(text, at)?;
+            let is_last = number == self.fields.len();
+            let terminator = if is_last { b'\n' } else { separator };
+            if text.as_bytes()[end] != terminator {
+                return None;
+            }
+            if let Some(field) = field {
+                reader.cell(*field, column, token, layout, record)?;
+            }
+            at = end + 1;
+        }
+        Some(at)
+    }
+}
+
+impl Rows<'_> {
+    /// The cell at `at` and the place of what ends it, unless it has a quote, a list or a map.
+    #[inline(always)]
+    fn token<'t>(&mut self, text: &'t str, at: usize) -> Option<(Found<'t>, usize)> {
+        let rest = text.as_bytes().get(at..)?;
+        let ends = |next: &u8| *next == self.heading.separator || *next == b'\n';
+        if let Some((number, digits)) = Found::natural(rest)
+            && ends(rest.get(digits)?)
+        {
+            return Some((Found::Other(number), at + digits));
+        }
+        let length = rest.iter().position(|next| ends(next) || *next == b'"')?;
+        if rest[length] == b'"' {
+            return None;
+        }
+        let cell = text.get(at..at + length)?;
+        let token = match cell.trim_end_matches('\r') {
+            "" => Found::Other(Value::Null),
+            word if is_word(word) => Found::Text(word),
+            other => {
+                let cell = TableCell {
+                    text: other.into(),
+                    is_quoted: false,
+                    place: Place::default(),
+                };
+                match self.heading.value(&cell, &mut self.strings) {
+                    Value::List(_) | Value::Map(_) => return None,
+                    value => Found::Other(value),
+                }
+            }
+        };
+        Some((token, at + length))
+    }
+}
+
+/// A quick test that a cell is a string, and not a number, a boolean or null.
+#[inline(always)]
+fn is_word(cell: &str) -> bool {
+    match cell.as_bytes() {
+        b"false" | b"nil" | b"null" | b"true" | b"False" | b"FALSE" | b"None" | b"NULL"
+        | b"True" | b"TRUE" => false,
+        bytes => matches!(bytes, [b'a'..=b'z' | b'A'..=b'Z', .., b'!'..=b'~']),
+    }
+}
+
+/// The names of the columns, and how cells are told apart.
+struct Heading {
+    titles: Vec<String>,
+    /// How many columns have a known part.
+    known: usize,
+    /// The parts that a history needs and no column has.
+    lacking: Vec<Part>,
+    separator: u8,
+    /// Where the rows begin.
+    end: usize,
+    is_ours: bool,
+}
+
+impl Heading {
+    /// The first line that names the parts of an event or an operation, or else the very first if
+    /// it heads a table.
+    fn find(text: &str, layout: &Layout) -> Option<Self> {
+        Heading::first(text, layout, TITLES_MAX, |heading| {
+            heading.lacking.is_empty()
+        })
+        .or_else(|| Heading::first(text, layout, 1, |heading| heading.heads_rows(text)))
+    }
+
+    /// Whether the line has at least three plausible column names, and the next row as many cells.
+    fn heads_rows(&self, text: &str) -> bool {
+        let is_name = |title: &String| title.starts_with(char::is_alphabetic) && title.len() <= 40;
+        let mut cells = 0;
+        let row = Cells::of(text, self.separator, self.end, 1).row(|_| cells += 1);
+        self.titles.len() >= 3
+            && self.titles.iter().all(is_name)
+            && row.is_ok()
+            && cells == self.titles.len()
+    }
+
+    /// The first heading within the first `lines` lines that `fits` accepts, with any separator.
+    fn first(
+        text: &str,
+        layout: &Layout,
+        lines: usize,
+        fits: impl Fn(&Heading) -> bool,
+    ) -> Option<Self> {
+        let mut end = 0;
+        for line in text.split_inclusive('\n').take(lines) {
+            end += line.len();
+            let headings = SEPARATORS.map(|separator| {
+                let mut cells = Vec::new();
+                Cells::of(line, separator, 0, 0)
+                    .row(|cell| cells.push(cell))
+                    .ok()?;
+                let titles = cells.iter().map(|cell| cell.text.trim());
+                let named = titles
+                    .clone()
+                    .map(|title| layout.part_of(title, Named::of(title)));
+                let parts: Vec<Part> = named.flatten().map(|named| named.part).collect();
+                Some(Heading {
+                    lacking: lacking(&parts),
+                    titles: titles.map(str::to_owned).collect(),
+                    known: parts.len(),
+                    separator,
+                    end,
+                    is_ours: line.trim_end() == COLUMNS.trim_end(),
+                })
+            });
+            let best = headings
+                .into_iter()
+                .flatten()
+                .filter(&fits)
+                .max_by_key(|heading| heading.known);
+            if best.is_some() {
+                return best;
+            }
+        }
+        None
+    }
+
+    /// The field of each column that is read. Of two columns with one name, the first is.
+    fn fields(&self, layout: &mut Layout) -> Vec<Option<u32>> {
+        let field = |title: &String| {
+            if title.is_empty() {
+                return None;
+            }
+            let field = layout.field(title);
+            (!layout.meet(field, Place { line: 0, column: 1 })).then_some(field)
+        };
+        self.titles.iter().map(field).collect()
+    }
+
+    #[inline]
+    fn value(&self, cell: &TableCell<'_>, strings: &mut Strings) -> Value {
+        // Nearly all cells are a whole number, or a word.
+        match cell.text.as_bytes() {
+            [b'1'..=b'9', ..] | [b'0']
+                if !cell.is_quoted
+                    && let Ok(number) = cell.text.parse() =>
+            {
+                return Value::Int(number);
+            }
+            _ if is_word(&cell.text) => return Value::Str(strings.shared(&cell.text)),
+            _ => {}
+        }
+        match (self.is_ours, cell.is_quoted) {
+            (true, true) => match is_nested(&cell.text).then(|| Value::parse(&cell.text)) {
+                Some(Ok(nested)) => nested,
+                _ => Value::str(unmarked(&cell.text)),
+            },
+            (true, false) => match unmarked(&cell.text) {
+                marked if marked.len() < cell.text.len() => Value::str(marked),
+                _ => value(&cell.text, false),
+            },
+            (false, _) => value(cell.text.trim_matches(is_blank), self.separator == b';'),
+        }
+    }
+}
+
+/// Parses a cell as a number, a truth value, null, JSON, or else a text.
+fn value(text: &str, has_decimal_comma: bool) -> Value {
+    match text {
+        "" | "null" | "NULL" | "nil" | "<nil>" | "None" => return Value::Null,
+        "true" | "True" | "TRUE" => return Value::Bool(true),
+        "false" | "False" | "FALSE" => return Value::Bool(false),
+        _ => {}
+    }
+    let number = match text.split_once(',') {
+        Some((whole, part)) if has_decimal_comma || !is_of_thousands(part) => {
+            format!("{whole}.{part}").into()
+        }
+        _ => Cow::Borrowed(text),
+    };
+    let json = if is_number(&number) { &*number } else { text };
+    match (is_number(json) || is_nested(json)).then(|| Value::parse(json)) {
+        Some(Ok(value)) => value,
+        _ => Value::str(text),
+    }
+}
+
+/// Whether the digits after a comma come in threes, so that it may separate thousands.
+fn is_of_thousands(behind_comma: &str) -> bool {
+    behind_comma.split(',').all(|digits| digits.len() == 3)
+}
+
+/// Whether a cell is a number: also `1.5E+03`, but no identifier such as 12e4.
+fn is_number(text: &str) -> bool {
+    let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "+"));
+    let digits = |next: u8| next.is_ascii_digit() || matches!(next, b'.' | b'-');
+    exponent.starts_with(['+', '-'])
+        && exponent.bytes().skip(1).all(|next| next.is_ascii_digit())
+        && number.bytes().all(digits)
+}
+
+/// Whether a string is read back unchanged from a cell without quotes.
+pub(crate) fn is_plain(text: &str) -> bool {
+    value(text, false) == Value::str(text)
+}
+
+/// White space, and the zeros that fill columns of a fixed width.
+fn is_blank(next: char) -> bool {
+    next.is_whitespace() || next == '\0'
+}
+
+fn is_nested(text: &str) -> bool {
+    text.starts_with(['[', '{'])
+}
+
+/// A cell, and where it stands.
+struct TableCell<'a> {
+    text: Cow<'a, str>,
+    is_quoted: bool,
+    place: Place,
+}
+
+/// The cells of a text, row by row (RFC 4180).
+struct Cells<'a> {
+    text: &'a str,
+    separator: u8,
+    at: usize,
+    /// How many lines have ended, and where the last one did.
+    line: usize,
+    start: usize,
+}
+
+impl<'a> Cells<'a> {
+    fn of(text: &'a str, separator: u8, at: usize, line: usize) -> Self {
+        Cells {
+            text,
+            separator,
+            at,
+            line,
+            start: at,
+        }
+    }
+
+    /// Hands on the cells of the next row, at least one. Returns whether a newline ends it.
+    #[inline]
+    fn row(&mut self, mut take: impl FnMut(TableCell<'a>)) -> Result<bool, ReadError> {
+        loop {
+            take(self.cell()?);
+            let Some(next) = self.text.as_bytes().get(self.at) else {
+                return Ok(false);
+            };
+            self.at += 1;
+            if *next != self.separator {
+                return Ok(true);
+            }
+        }
+    }
+
+    /// The next cell, up to what ends it.
+    #[inline(always)]
+    fn cell(&mut self) -> Result<TableCell<'a>, ReadError> {
+        let place = Place {
+            line: ordinal(self.line),
+            column: ordinal(self.at - self.start),
+        };
+        let rest = &self.text[self.at..];
+        let blank = rest.bytes().take_while(|next| *next == b' ').count();
+        if !rest[blank..].starts_with('"') {
+            let end = self.end(self.at);
+            let text = self.text[self.at..end].trim_end_matches('\r').into();
+            self.at = end;
+            return Ok(TableCell {
+                text,
+                is_quoted: false,
+                place,
+            });
+        }
+        self.at += blank + 1;
+        let mut text = self.quoted(place)?;
+        let end = self.end(self.at);
+        text += self.text[self.at..end].trim_end();
+        self.at = end;
+        Ok(TableCell {
+            text,
+            is_quoted: true,
+            place,
+        })
+    }
+
+    /// Where the next separator or end of a line is.
+    fn end(&self, at: usize) -> usize {
+        let rest = &self.text.as_bytes()[at..];
+        let ends = |next: &u8| *next == self.separator || *next == b'\n';
+        at + rest.iter().position(ends).unwrap_or(rest.len())
+    }
+
+    /// Reads a quoted cell, starting after its opening quote.
+    fn quoted(&mut self, place: Place) -> Result<Cow<'a, str>, ReadError> {
+        let mut text = Cow::Borrowed("");
+        loop {
+            let rest = &self.text[self.at..];
+            let Some(length) = rest.find('"') else {
+                let problem = ReadProblem::Unclosed("a cell in quotes");
+                return Err(ReadError { place, problem });
+            };
+            let part = &rest[..length];
+            for end in memchr::memchr_iter(b'\n', part.as_bytes()) {
+                self.line += 1;
+                self.start = self.at + end + 1;
+            }
+            text = if text.is_empty() {
+                part.into()
+            } else {
+                text + part
+            };
+            self.at += length + 1;
+            if !self.text[self.at..].starts_with('"') {
+                return Ok(text);
+            }
+            text += "\"";
+            self.at += 1;
+        }
+    }
+}

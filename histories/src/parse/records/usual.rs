@@ -1,0 +1,444 @@
+//! The fast path for *usual* records, which nearly all are: they have only known fields, plain
+//! values and an outcome that needs no inference. Their cells go straight into their parts.
+//!
+//! A [`Record`](super::record::Record) keeps every cell as a value and finds the parts afterwards,
+//! which takes more than twice as long. Whatever is not certain to be usual is read that way.
+
+use std::sync::Arc;
+
+use testimony_core::json::strings::Strings;
+use testimony_core::pairing::answers::{is_error_text, looks_like_failure};
+use testimony_core::{Columns, Event, Function, Kind, Place, Process, ReadError, Value};
+
+use super::RecordCollector;
+use super::clock::Moment;
+use super::event::{UsualKind, usual_kind};
+use super::layout::Layout;
+use super::operation::argument_and_answer;
+use super::record::{node_named, process_named};
+use crate::account::ledger::Why;
+use crate::interpret::packed::{Pair, Placed};
+use crate::interpret::{RecordShape, is_read, writes};
+use crate::parse::jsonl::is_field;
+use crate::reading::fields::{Part, Unit};
+use crate::reading::outcomes::{Meaning, is_no_error, is_zero};
+
+/// The size of the caches for event types and for function names.
+const WORDS_MAX: usize = 16;
+
+/// The content of a cell. A text is not copied unless it is kept.
+pub(super) enum Found<'a> {
+    Text(&'a str),
+    /// Any other value but a list or a map.
+    Other(Value),
+}
+
+/// How a field is read.
+#[derive(Clone, Copy)]
+enum FieldUse {
+    Part(Part, Option<Unit>),
+    Unread,
+    /// A record with this field needs the general reader.
+    Unusual,
+}
+
+/// The fields of an event or operation that the fast path has read.
+#[derive(Default)]
+pub(super) struct UsualRecord {
+    line: u32,
+    columns: Columns,
+    process: Option<Process>,
+    /// The type of an event; `None` for a whole operation.
+    kind: Option<UsualKind>,
+    f: Option<Function>,
+    key: Option<Value>,
+    value: Option<Value>,
+    answer: Option<Value>,
+    error: Option<Value>,
+    node: Option<Arc<str>>,
+    /// The record's start, or the time of an event, and its end; each with its column.
+    times: [Option<(Moment, u32)>; 2],
+    extra: Vec<(Arc<str>, Value)>,
+}
+
+/// One thread's state for reading records on the fast path.
+#[derive(Default)]
+pub(super) struct UsualReader {
+    /// How each field of the layout is read.
+    uses: Vec<FieldUse>,
+    are_events: bool,
+    are_ours: bool,
+    /// The status that is known to mean success.
+    success: Option<Value>,
+    trusts_silence: bool,
+    kinds: Words<UsualKind>,
+    functions: Words<Function>,
+    strings: Strings,
+    /// One bit for each part that the current record has.
+    parts: u32,
+    /// Whether the record's status is the known one of success; `None` if it has no status.
+    has_succeeded: Option<bool>,
+    duration: Option<Moment>,
+    /// The index in `extra` of a zero or empty expected value, which is kept only on a write.
+    expected: Option<usize>,
+}
+
+/// A cache of words and their meanings. `None` marks a word that needs the general reader.
+type Words<T> = Vec<(Box<str>, Option<T>)>;
+
+/// The meaning of a word, cached for the first few words.
+#[inline(always)]
+fn remembered<T: Clone>(
+    words: &mut Words<T>,
+    word: &str,
+    meaning: impl FnOnce() -> Option<T>,
+) -> Option<T> {
+    if let Some((_, known)) = words.iter().find(|(cached, _)| is_same(cached, word)) {
+        return known.clone();
+    }
+    if words.len() >= WORDS_MAX {
+        return None;
+    }
+    let (_, meaning) = words.push_mut((word.into(), meaning()));
+    meaning.clone()
+}
+
+/// Compares two words byte by byte. They are so short that a call of `memcmp` would take longer.
+#[inline(always)]
+fn is_same(one: &str, other: &str) -> bool {
+    one.len() == other.len() && one.bytes().zip(other.bytes()).all(|(a, b)| a == b)
+}
+
+impl UsualReader {
+    /// Copies the collector's current knowledge of fields and outcomes.
+    pub(super) fn follow(&mut self, collector: &RecordCollector<'_, '_>) {
+        self.are_events = collector.raw.shape != RecordShape::Operations;
+        self.are_ours = collector.outcomes.are_ours;
+        self.success = collector.outcomes.success();
+        self.trusts_silence = collector.outcomes.trusts_silence(&collector.raw.ledger);
+        let uses = collector
+            .layout
+            .fields
+            .iter()
+            .map(|field| match field.named {
+                _ if !field.is_met || collector.key_fields > 1 || collector.returns.is_some() => {
+                    FieldUse::Unusual
+                }
+                Some(named) if field.is_read => FieldUse::Part(named.part, named.unit),
+                None if !(self.are_events && is_field(&field.name)) => FieldUse::Unread,
+                _ => FieldUse::Unusual,
+            });
+        self.uses = uses.collect();
+    }
+
+    /// Begins the record at a place.
+    #[inline]
+    pub(super) fn begin(&mut self, record: &mut UsualRecord, place: Place) {
+        self.parts = 0;
+        self.has_succeeded = None;
+        self.duration = None;
+        record.line = place.line;
+        self.expected = None;
+        record.columns = Columns {
+            event: place.column,
+            ..Columns::default()
+        };
+    }
+
+    fn has(&self, part: Part) -> bool {
+        self.parts >> part as u32 & 1 == 1
+    }
+
+    /// Stores a cell in the record on the fast path. Returns `None` if the general reader is
+    /// needed.
+    #[inline(always)]
+    pub(super) fn cell(
+        &mut self,
+        field: u32,
+        column: u32,
+        token: Found<'_>,
+        layout: &mut Layout,
+        record: &mut UsualRecord,
+    ) -> Option<()> {
+        let (part, unit) = match *self.uses.get(field as usize)? {
+            FieldUse::Part(part, unit) if !self.has(part) => (part, unit),
+            FieldUse::Unread => {
+                let name = Arc::clone(&layout.fields[field as usize].name);
+                record.extra.push((name, self.value(token)));
+                return Some(());
+            }
+            _ => return None,
+        };
+        self.parts |= 1 << part as u32;
+        let columns = &mut record.columns;
+        let told = |value: &Value| *value != Value::Null;
+        match (part, token) {
+            (Part::Type, Found::Text(word)) if self.are_events => {
+                record.kind = Some(remembered(&mut self.kinds, word, || usual_kind(word))?);
+            }
+            (Part::F, Found::Text(word)) => {
+                let is_plain =
+                    |f: &Function| !matches!(f, Function::Cas | Function::Txn | Function::Acquire);
+                let meaning = || Some(layout.function(&word.into())).filter(is_plain);
+                columns.f = column;
+                record.f = Some(remembered(&mut self.functions, word, meaning)?);
+            }
+            (Part::Process, token) => {
+                columns.process = column;
+                record.process = Some(process_named(Some(self.value(token)).filter(told)?));
+            }
+            (Part::Key, token) => {
+                columns.key = column;
+                record.key = Some(self.value(token));
+            }
+            (Part::Value, token) => {
+                columns.value = column;
+                record.value = Some(token.owned());
+            }
+            (Part::Output, token) => {
+                columns.result = column;
+                record.answer = Some(token.owned());
+            }
+            (Part::Node, token) => {
+                record.node = Some(self.value(token)).filter(told).map(node_named);
+            }
+            (Part::Error, token) => record.error = Some(self.value(token)).filter(told),
+            (Part::Status, Found::Other(Value::Null)) => {}
+            (Part::Status, token) => {
+                self.has_succeeded = Some(
+                    self.success
+                        .as_ref()
+                        .is_some_and(|success| token.is(success)),
+                );
+            }
+            (Part::Start | Part::Time | Part::End | Part::Duration, token) => {
+                let moment = Moment::of(&token.owned(), unit.or(layout.unit)).ok()??;
+                match part {
+                    Part::Duration => self.duration = Some(moment),
+                    _ => record.times[usize::from(part == Part::End)] = Some((moment, column)),
+                }
+            }
+            (Part::Index, _) | (Part::New | Part::Swapped, Found::Other(Value::Null)) => {}
+            (Part::Old, Found::Other(Value::Null)) if !layout.spells_null => {}
+            (Part::Old | Part::New, token) => {
+                let zero = Some(self.value(token)).filter(is_zero)?;
+                if part == Part::Old {
+                    self.expected = Some(record.extra.len());
+                    record
+                        .extra
+                        .push((Arc::clone(&layout.fields[field as usize].name), zero));
+                }
+            }
+            (Part::Actual, Found::Other(Value::Null)) if !self.are_events => {}
+            _ => return None,
+        }
+        Some(())
+    }
+
+    #[inline(always)]
+    fn value(&mut self, token: Found<'_>) -> Value {
+        match token {
+            Found::Text(text) => Value::Str(self.strings.shared(text)),
+            Found::Other(value) => value,
+        }
+    }
+
+    /// Finishes a record on the fast path. Returns `None` if it lacks a field or has an unclear
+    /// outcome, and so needs the general reader.
+    #[inline]
+    pub(super) fn end(&self, record: &mut UsualRecord) -> Option<()> {
+        let has_two_starts = self.has(Part::Start) && self.has(Part::Time);
+        if !self.has(Part::Process) || !self.has(Part::F) || has_two_starts {
+            return None;
+        }
+        if self.has(Part::Old) || self.has(Part::New) {
+            match (record.f.as_ref().is_some_and(writes), self.expected) {
+                (true, _) if matches!(record.value, None | Some(Value::Null)) => return None,
+                (false, Some(at)) => drop(record.extra.remove(at)),
+                _ => {}
+            }
+        }
+        // An error about a time points at the record, unless the field has the expected part.
+        let expected = if self.are_events {
+            Part::Time
+        } else {
+            Part::Start
+        };
+        if !self.has(expected)
+            && let Some((_, column)) = &mut record.times[0]
+        {
+            *column = record.columns.event;
+        }
+        if self.are_events {
+            let has_only_end = record.times[0].is_none() && self.has(Part::End);
+            if !self.has(Part::Type) || has_only_end {
+                return None;
+            }
+            let is_return = record.kind?.is_return;
+            return (!is_return || self.has_completed(record)).then_some(());
+        }
+        let (start, _) = record.times[0]?;
+        if record.times[1].is_none() {
+            let took = self
+                .duration
+                .filter(|took| !(took.is_counted() && start.is_date()))?;
+            record.times[1] = Some((start.after(took)?, record.columns.event));
+        }
+        let has_ended = record.times[1].is_some_and(|(end, _)| !end.is_never(start));
+        (has_ended && self.has_completed(record)).then_some(())
+    }
+
+    /// Whether it is certain that [`RecordOutcomes`](super::outcome::RecordOutcomes) would count
+    /// the operation as completed, and would learn nothing from it.
+    #[inline]
+    fn has_completed(&self, record: &UsualRecord) -> bool {
+        let is_told = |value: &&Value| **value != Value::Null;
+        let reads = record.f.as_ref().is_some_and(is_read);
+        let is_success = match (self.has_succeeded, record.answer.as_ref().filter(is_told)) {
+            (Some(has_succeeded), _) => has_succeeded,
+            _ if self.are_ours => false,
+            // As Go writes it, an error that is nil tells of success.
+            _ if self.has(Part::Error) => true,
+            (None, Some(Value::Str(text))) => {
+                !is_error_text(text) && (reads || !looks_like_failure(text))
+            }
+            (None, Some(_)) => true,
+            (None, None) => {
+                self.trusts_silence && (!reads || record.value.as_ref().filter(is_told).is_some())
+            }
+        };
+        is_success && record.error.as_ref().is_none_or(is_no_error)
+    }
+}
+
+impl Found<'_> {
+    /// The whole number that some bytes begin with, and its length: at most 18 digits, and no
+    /// leading zero.
+    #[inline(always)]
+    pub(super) fn natural(bytes: &[u8]) -> Option<(Value, usize)> {
+        let mut number = 0_i64;
+        let mut digits = 0;
+        while let Some(digit @ b'0'..=b'9') = bytes.get(digits) {
+            number = number
+                .wrapping_mul(10)
+                .wrapping_add(i64::from(digit - b'0'));
+            digits += 1;
+        }
+        let is_plain = digits == 1 || ((2..=18).contains(&digits) && bytes[0] != b'0');
+        is_plain.then_some((Value::Int(number), digits))
+    }
+
+    #[inline(always)]
+    fn owned(self) -> Value {
+        match self {
+            Found::Text(text) => Value::str(text),
+            Found::Other(value) => value,
+        }
+    }
+
+    #[inline(always)]
+    fn is(&self, value: &Value) -> bool {
+        match (self, value) {
+            (Found::Text(text), Value::Str(other)) => is_same(text, other),
+            (Found::Text(_), _) => false,
+            (Found::Other(other), _) => other == value,
+        }
+    }
+}
+
+impl UsualRecord {
+    /// An event with only the record's client, function and position in the file.
+    #[inline(always)]
+    fn placed(&self, kind: Kind) -> Option<Placed> {
+        Some(Placed {
+            event: Event::new(self.process.clone()?, kind, self.f.clone()?),
+            line: self.line,
+            columns: self.columns,
+            is_indexed: false,
+        })
+    }
+
+    /// Moves the record's error and extra fields into an event.
+    #[inline(always)]
+    fn complete(&mut self, event: &mut Event) {
+        event.error = self.error.take();
+        if !self.extra.is_empty() {
+            event.extra = Some(self.extra.drain(..).collect());
+        }
+    }
+
+    fn time(&mut self, end: usize) -> Option<(Moment, Place)> {
+        let (moment, column) = self.times[end].take()?;
+        let line = self.line;
+        Some((moment, Place { line, column }))
+    }
+}
+
+impl RecordCollector<'_, '_> {
+    /// Adds a record from the fast path to the recording, and leaves it empty for reuse.
+    pub(super) fn take_usual(&mut self, record: &mut UsualRecord) -> Result<(), ReadError> {
+        let times = [record.time(0), record.time(1)];
+        match (record.kind, times) {
+            (Some(kind), [time, _]) => self.take_usual_event(record, kind, time),
+            (None, [Some(start), end]) => {
+                let place = Place {
+                    line: record.line,
+                    column: record.columns.event,
+                };
+                let (start, returned) = self.span(start, end, place)?;
+                self.take_usual_operation(record, start, returned)
+            }
+            (None, [None, _]) => unreachable!("a usual operation has a start"),
+        }
+    }
+
+    fn take_usual_event(
+        &mut self,
+        record: &mut UsualRecord,
+        usual: UsualKind,
+        time: Option<(Moment, Place)>,
+    ) -> Result<(), ReadError> {
+        let mut slot = record.placed(usual.kind);
+        if let Some(Placed { event, .. }) = &mut slot {
+            event.time = time.and_then(|(time, place)| self.clock.of_event(time, place));
+            event.key = record.key.take();
+            event.value = record.value.take();
+            event.node = record.node.take();
+            self.answer(event, record.answer.take());
+            record.complete(event);
+        }
+        let said = usual.is_return.then_some((Meaning::Completed, Why::Stated));
+        self.raw.take_event(&mut slot, said)
+    }
+
+    fn take_usual_operation(
+        &mut self,
+        record: &mut UsualRecord,
+        start: u64,
+        returned: Option<u64>,
+    ) -> Result<(), ReadError> {
+        self.has_ends = true;
+        self.raw.has_clients = true;
+        let mut pair = Pair {
+            call: record.placed(Kind::Invoke),
+            end: record.placed(Kind::Info),
+        };
+        if let (Some(Placed { event: call, .. }), Some(end)) = (&mut pair.call, &mut pair.end) {
+            end.columns.value = end.columns.result;
+            call.time = Some(start);
+            end.event.time = returned;
+            call.key = record.key.take().filter(|key| *key != Value::Null);
+            call.node = record.node.take();
+            end.event.key.clone_from(&call.key);
+            (call.value, end.event.value) = argument_and_answer(
+                &call.f,
+                record.value.take(),
+                record.answer.take(),
+                self.reads_into_values,
+            );
+            record.complete(&mut end.event);
+        }
+        self.raw
+            .operation(&mut pair, Some((Meaning::Completed, Why::Stated)))
+    }
+}
