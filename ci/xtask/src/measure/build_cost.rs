@@ -50,7 +50,7 @@ const EDITS: [Edit; 2] = [
 ];
 
 /// A figure in seconds, of the earlier commit and of the working tree.
-struct Row {
+struct Figure {
     what: String,
     seconds: [f64; 2],
     ratio_max: f64,
@@ -62,22 +62,22 @@ pub(crate) fn compare(commit: &str) -> Result<()> {
     let hash = hash_of(commit)?;
     let old = clone_of(&hash)?;
     let new = copy_of_working_tree()?;
-    let rows = measure([old.path(), new.path()])?;
+    let figures = measure([old.path(), new.path()])?;
 
     print(&format!(
         "| processor time | | in {commit} | ratio | limit |"
     ));
     print("|---|--:|--:|--:|--:|");
     let mut too_high = Vec::new();
-    for row in rows {
-        let [then, now] = row.seconds;
+    for figure in figures {
+        let [then, now] = figure.seconds;
         let ratio = now / then;
         print(&format!(
             "| {} | {now:.0} s | {then:.0} s | {ratio:.2} | {} |",
-            row.what, row.ratio_max
+            figure.what, figure.ratio_max
         ));
-        if hash.starts_with(BASELINE) && ratio > row.ratio_max {
-            too_high.push(row.what);
+        if hash.starts_with(BASELINE) && ratio > figure.ratio_max {
+            too_high.push(figure.what);
         }
     }
     ensure!(
@@ -88,7 +88,7 @@ pub(crate) fn compare(commit: &str) -> Result<()> {
     Ok(())
 }
 
-fn measure(trees: [&Path; 2]) -> Result<Vec<Row>> {
+fn measure(trees: [&Path; 2]) -> Result<Vec<Figure>> {
     let in_both = |arguments: &str| toolbox::side_by_side(trees, |tree| cost_of(tree, arguments));
     in_both("fetch")?;
     // A constant that has gone is to be noticed before the builds.
@@ -96,18 +96,18 @@ fn measure(trees: [&Path; 2]) -> Result<Vec<Row>> {
         toolbox::side_by_side(trees, |tree| edit.file_in(tree))?;
     }
 
-    let mut rows = vec![
-        Row {
+    let mut figures = vec![
+        Figure {
             what: "`cargo build --release`, from an empty `target`".to_owned(),
             seconds: in_both(RELEASE)?,
             ratio_max: COLD_BUILD_MAX,
         },
-        Row {
+        Figure {
             what: "its longest chain".to_owned(),
             seconds: toolbox::side_by_side(trees, chain::measure)?,
             ratio_max: CHAIN_MAX,
         },
-        Row {
+        Figure {
             what: "building all tests, from an empty `target`".to_owned(),
             seconds: in_both(ALL_TESTS)?,
             ratio_max: COLD_BUILD_MAX,
@@ -123,14 +123,14 @@ fn measure(trees: [&Path; 2]) -> Result<Vec<Row>> {
             // One crate's tests may need other features of its dependencies than all tests do.
             in_both(arguments)?;
             toolbox::side_by_side(trees, |tree| edit.apply(tree))?;
-            rows.push(Row {
+            figures.push(Figure {
                 what: format!("building {whose} tests, after an edit of {}", edit.what),
                 seconds: in_both(arguments)?,
                 ratio_max,
             });
         }
     }
-    Ok(rows)
+    Ok(figures)
 }
 
 impl Edit {
