@@ -17,7 +17,6 @@ use std::path::{Component, Path, PathBuf};
 use libc::{AT_FDCWD, SYS_creat, SYS_open, SYS_openat};
 use rustix::fs::FileType;
 use rustix::io::{Errno, Result};
-use testimony_engine::plan::virtual_lab::Revision;
 
 use crate::kernel::page::SCRATCH;
 use crate::kernel::tracee::Tracee;
@@ -127,7 +126,7 @@ impl Files {
         {
             self.note(machine, &path);
             machine.process(call.process)?.mappings = None;
-            if machine.revision >= Revision::Second && is_cpp_library(&path) {
+            if machine.behaviours.seeds_random_device && is_cpp_library(&path) {
                 let path = path.clone();
                 machine.process(call.process)?.cpp_library = Some(OpenFile { number, path });
             }

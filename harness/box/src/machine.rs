@@ -18,7 +18,7 @@ use rustix::io::{Errno, Result};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 use testimony_engine::Moments;
 use testimony_engine::Nanos;
-use testimony_engine::plan::virtual_lab::Revision;
+use testimony_engine::plan::virtual_lab::Behaviours;
 
 use crate::clocks::{Clock, NEVER, START};
 use crate::kernel::tracee::{Stop, Tracee};
@@ -41,10 +41,7 @@ pub(crate) struct Machine {
     pub(crate) moment: u64,
     pub(crate) scheduler: Scheduler,
     pub(crate) journal: Journal,
-    /// See [`Order::lean`].
-    pub(crate) is_lean: bool,
-    /// See [`Order::revision`].
-    pub(crate) revision: Revision,
+    pub(crate) behaviours: Behaviours,
     /// Whether a disk's size has been limited, so that it can become full.
     pub(crate) has_small_disks: bool,
     /// The process of the command that the box runs.
@@ -78,8 +75,7 @@ impl Machine {
             moment: START,
             scheduler: Scheduler::new(order.seed, order.interleaving),
             journal: Journal::new(order.trace)?,
-            is_lean: order.lean,
-            revision: order.revision,
+            behaviours: order.behaviours(),
             has_small_disks: false,
             first_process: first,
             exit_code: None,
@@ -185,7 +181,7 @@ impl Machine {
     /// the eventfds that stand in for them.
     pub(crate) fn read_only_descriptors(&self, call: &Call) -> impl Iterator<Item = i32> {
         let mut process = None;
-        if self.revision >= Revision::Second {
+        if self.behaviours.has_read_only_descriptors {
             process = self.processes.get(&call.process);
         }
         process.into_iter().flat_map(Process::emulated)

@@ -25,13 +25,12 @@ use std::rc::Rc;
 use rustix::event::PollFlags;
 use rustix::io::{Errno, Result};
 use rustix::net::{self, sockopt};
-use testimony_engine::plan::virtual_lab::Revision;
+use testimony_engine::plan::virtual_lab::{Behaviours, Difference};
 
 use crate::kernel::{int, register};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::{Descriptor, FileId};
-use crate::machine::journal::Difference;
 use crate::terms::Order;
 use crate::terms::requests::{Conditions, Host, Route};
 use crate::waiting::streams::{may_block, wait_for};
@@ -44,7 +43,7 @@ use relay::Relay;
 use socket::{Handshake, Socket, State, index_in};
 
 pub(crate) struct Network {
-    revision: Revision,
+    behaviours: Behaviours,
     /// Every socket that there has been. The supervisor does not see when one is closed.
     sockets: Vec<Socket>,
     /// The index of the socket that a program's open file stands for.
@@ -65,7 +64,7 @@ pub(crate) struct Network {
 impl Network {
     pub(crate) fn new(order: &Order) -> Result<Self> {
         Ok(Network {
-            revision: order.revision,
+            behaviours: order.behaviours(),
             sockets: Vec::new(),
             indexes: BTreeMap::new(),
             bound: BTreeMap::new(),
@@ -94,7 +93,7 @@ impl Network {
     pub(crate) fn socket(&mut self, machine: &mut Machine, call: &mut Call) -> Answer {
         if call.int(0) == libc::AF_NETLINK {
             // The kernel knows no TCP socket of the box. Without its answer, `ss` reads `/proc`.
-            if call.int(2) == libc::NETLINK_SOCK_DIAG && self.revision >= Revision::Second {
+            if call.int(2) == libc::NETLINK_SOCK_DIAG && self.behaviours.lists_listeners {
                 return Err(Errno::PROTONOSUPPORT);
             }
             return self.list_interfaces(machine, call);
@@ -166,7 +165,7 @@ impl Network {
 
     /// Where the bytes arrive that the socket with this index sends to the address `asked`.
     fn destination(&self, index: usize, mut asked: SocketAddr) -> Result<SocketAddr> {
-        if self.revision == Revision::First {
+        if !self.behaviours.has_address_rules {
             return self.hosts.destination(asked);
         }
         let socket = &self.sockets[index];
@@ -242,7 +241,7 @@ impl Network {
             let mailbox = self.mailboxes.get(&index);
             return Ok(mailbox.and_then(|mailbox| mailbox.partner));
         };
-        if self.revision >= Revision::Second
+        if self.behaviours.has_tcp_states
             && matches!(self.state(index, of)?, State::SynSent | State::Close)
         {
             return Ok(None);

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use testimony_engine::CodeSample;
-use testimony_engine::plan::virtual_lab::{CodeAddress, Revision};
+use testimony_engine::plan::virtual_lab::{Behaviours, CodeAddress, Revision};
 
 use landmarks::{Breakpoint, Hold, Landmark, Standstill};
 
@@ -128,7 +128,7 @@ impl Order {
             trace: false,
             survey: false,
             lean: false,
-            revision: Revision::First,
+            revision: Default::default(),
             breakpoints: Vec::new(),
             hit: None,
             sampling: None,
@@ -136,6 +136,10 @@ impl Order {
             finds_loops: false,
             breakpoint: None,
         }
+    }
+
+    pub(crate) fn behaviours(&self) -> Behaviours {
+        Behaviours::of_box(self.revision, self.lean)
     }
 }
 

@@ -6,6 +6,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use testimony_engine::plan::virtual_lab::Difference;
 use xxhash_rust::xxh64::{Xxh64, xxh64};
 
 use super::call::Call;
@@ -16,78 +17,6 @@ use crate::terms::{Account, Ending, paths};
 
 /// How much of what a call writes is shown in a trace.
 const TRACED_BYTES: usize = 80;
-
-/// A known way in which the box behaves unlike Linux. A run's result lists the differences that it
-/// has met.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Difference {
-    AnonymousChild,
-    ControlMessages,
-    EarlyBrokenPipe,
-    FullSocket,
-    Interfaces,
-    Multicast,
-    OtherFamily,
-    OtherProtocol,
-    Reuse,
-    ShutForReading,
-    SocketList,
-    TcpInfo,
-    TerminalStop,
-    TimeWait,
-}
-
-impl Difference {
-    fn sentence(self) -> &'static str {
-        match self {
-            Difference::AnonymousChild => {
-                "the SIGCHLD for a child that stopped or continued did not name the child; on \
-                 Linux it does"
-            }
-            Difference::ControlMessages => {
-                "a UDP socket asked for control messages, such as IP_PKTINFO, and got none"
-            }
-            Difference::EarlyBrokenPipe => {
-                "sendfile or sendmmsg to a closed peer failed with EPIPE; Linux accepts the first \
-                 such call"
-            }
-            Difference::FullSocket => {
-                "a TCP socket was full or nearly so; it holds at most about 400 kB in the box, and \
-                 megabytes on Linux"
-            }
-            Difference::Interfaces => {
-                "a list of the network interfaces showed only 127.0.0.1, and not the node's address"
-            }
-            Difference::Multicast => "a datagram for broadcast or multicast was refused",
-            Difference::OtherFamily => {
-                "a connected UDP socket turned to the other family of addresses, and kept its \
-                 source address; Linux has one for each family"
-            }
-            Difference::OtherProtocol => {
-                "a socket for another protocol than TCP or UDP was refused"
-            }
-            Difference::Reuse => {
-                "a TCP socket was used for bind, listen or connect after its connection had ended; \
-                 Linux may answer those calls otherwise"
-            }
-            Difference::ShutForReading => {
-                "bytes for a peer that had called shutdown(SHUT_RD) were dropped; Linux delivers \
-                 them"
-            }
-            Difference::SocketList => "/proc/net/tcp listed the listeners, but no connections",
-            Difference::TcpInfo => {
-                "TCP_INFO gave the true state of a socket, but fixed times and sizes, and no counts"
-            }
-            Difference::TerminalStop => {
-                "SIGTSTP, SIGTTIN or SIGTTOU did not stop a process; only SIGSTOP does in the box"
-            }
-            Difference::TimeWait => {
-                "a port with earlier connections was bound without SO_REUSEADDR; Linux may fail \
-                 that with EADDRINUSE until a minute after they end"
-            }
-        }
-    }
-}
 
 pub(crate) struct Journal {
     digest: Xxh64,
@@ -166,7 +95,7 @@ impl Journal {
         landmarks: Vec<Landmark>,
         length: Duration,
     ) -> Account {
-        let differences = self.differences.into_iter().map(Difference::sentence);
+        let differences = self.differences.into_iter().map(Difference::stored);
         Account {
             ending,
             digest: self.digest.digest(),

@@ -8,7 +8,6 @@
 use rustix::event::PollFlags;
 use rustix::io::{Errno, Result};
 use rustix::net::{self, Shutdown, sockopt};
-use testimony_engine::plan::virtual_lab::Revision;
 
 use super::Network;
 use super::socket::{Handshake, State};
@@ -103,9 +102,10 @@ impl Network {
         };
         let state = self.state(index, on)?;
         let socket = &mut self.sockets[index];
-        let is_closed = match self.revision {
-            Revision::First => socket.is_reset || socket.peer.is_none() && !socket.is_listening,
-            _ => state == State::Close,
+        let is_closed = if self.behaviours.has_tcp_states {
+            state == State::Close
+        } else {
+            socket.is_reset || socket.peer.is_none() && !socket.is_listening
         };
         if is_closed && !socket.is_udp {
             return Err(Errno::NOTCONN);

@@ -8,14 +8,13 @@ use std::rc::Rc;
 
 use rustix::event::PollFlags;
 use rustix::io::{Errno, Result};
-use testimony_engine::plan::virtual_lab::Revision;
+use testimony_engine::plan::virtual_lab::Difference;
 
 use super::socket::{Handshake, Socket, State};
 use super::{Network, address};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, OnSignal, Reply};
 use crate::machine::descriptor::Descriptor;
-use crate::machine::journal::Difference;
 use crate::terms::requests::Host;
 use crate::waiting::locks::retry_soon;
 use crate::waiting::streams::{wait_for, without_blocking};
@@ -61,7 +60,7 @@ impl Network {
         let handshake = match connected {
             // The listener's queue is full.
             Err(Errno::AGAIN) => return retry_soon(machine),
-            _ if self.revision == Revision::First => return connected.and(Reply::DONE),
+            _ if !self.behaviours.has_tcp_states => return connected.and(Reply::DONE),
             Ok(()) if self.sockets[index].handshake == Handshake::AwaitsHeal => {
                 Handshake::AwaitsHeal
             }

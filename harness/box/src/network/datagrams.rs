@@ -13,7 +13,7 @@ use libc::{SYS_recvfrom, SYS_recvmmsg, SYS_recvmsg, SYS_sendmmsg, SYS_sendmsg, S
 use rustix::event::PollFlags;
 use rustix::io::{Errno, Result};
 use rustix::net::{self, AddressFamily, SendFlags, SocketAddrUnix, SocketType, sockopt};
-use testimony_engine::plan::virtual_lab::Revision;
+use testimony_engine::plan::virtual_lab::Difference;
 
 use super::address::{self, Slot};
 use super::buffer::BUFFER_BYTES;
@@ -25,7 +25,6 @@ use crate::kernel::register;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
-use crate::machine::journal::Difference;
 use crate::terms::requests::Host;
 use crate::waiting::streams::{self, Outgoing, flags, may_block, wait_for};
 
@@ -39,7 +38,7 @@ const QUEUE_TIME: u64 = SECOND;
 /// The state of a UDP socket, besides its address.
 pub(super) struct Mailbox {
     feed: OwnedFd,
-    /// The sender of each unread datagram, oldest first. In the first revision, `None` stands for
+    /// The sender of each unread datagram, oldest first. Without UDP states, `None` stands for
     /// a pending `ECONNREFUSED`.
     senders: VecDeque<Option<SocketAddr>>,
     /// The only address that the socket talks to, if it is connected.
@@ -138,7 +137,7 @@ impl Network {
             return self.disconnect(index).and(Reply::DONE);
         }
         // Linux chooses a port before it looks at the destination.
-        if self.revision >= Revision::Second {
+        if self.behaviours.has_udp_states {
             self.choose_port(on, index)?;
         }
         let asked = address::read(call, call.args[1], call.int(2))?;
@@ -155,7 +154,7 @@ impl Network {
     /// connects one socket to both families in turn, and aborts if the source keeps its family.
     fn disconnect(&mut self, index: usize) -> Result<()> {
         self.mailbox(index)?.partner = None;
-        if self.revision == Revision::First {
+        if !self.behaviours.has_udp_states {
             return Ok(());
         }
         if let Some(bound) = self.mailbox(index)?.unconnected.take() {
@@ -187,7 +186,7 @@ impl Network {
         index: usize,
     ) -> Answer {
         // Linux chooses a port before it looks at the destination.
-        if self.revision >= Revision::Second {
+        if self.behaviours.has_udp_states {
             self.choose_port(on, index)?;
         }
         let [place, length] = match call.number {
@@ -394,7 +393,7 @@ impl Network {
 
     /// Gives a socket the error `ECONNREFUSED`, which its next call returns.
     fn refuse(&mut self, index: usize) -> Result<()> {
-        if self.revision == Revision::First {
+        if !self.behaviours.has_udp_states {
             self.mailbox(index)?.put(None, &[]);
             return Ok(());
         }

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use libc::{IPPROTO_IPV6, IPPROTO_TCP, IPV6_V6ONLY, SOL_SOCKET};
-use libc::{SO_DOMAIN, SO_ERROR, SO_LINGER, SO_PROTOCOL, SO_RCVBUF, SO_SNDBUF};
+use libc::{
+    IPPROTO_IPV6, IPPROTO_TCP, IPV6_V6ONLY, SO_DOMAIN, SO_ERROR, SO_LINGER, SO_PROTOCOL, SO_RCVBUF,
+    SO_SNDBUF, SOL_SOCKET,
+};
 use rustix::io::Errno;
+use testimony_engine::plan::virtual_lab::Difference;
 
 use super::Network;
 use super::buffer::BUFFER_BYTES;
@@ -12,7 +15,6 @@ use super::socket::State;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
-use crate::machine::journal::Difference;
 
 /// Longer than the value of any option.
 const VALUE_BYTES_MAX: usize = 512;

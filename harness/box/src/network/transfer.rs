@@ -5,7 +5,7 @@ use std::rc::Rc;
 use libc::{SYS_recvfrom, SYS_recvmsg, SYS_sendmsg, SYS_sendto};
 use rustix::event::PollFlags;
 use rustix::io::{Errno, Result, ioctl_fionread};
-use testimony_engine::plan::virtual_lab::Revision;
+use testimony_engine::plan::virtual_lab::Difference;
 
 use super::Network;
 use super::buffer::{self, BUFFER_BYTES};
@@ -13,7 +13,6 @@ use super::socket::Handshake;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
-use crate::machine::journal::Difference;
 use crate::waiting::streams::{self, Outgoing, flags, may_block, wait_for};
 
 impl Network {
@@ -61,7 +60,7 @@ impl Network {
 
     /// Answers a read with no bytes, and with no address of a sender.
     fn end_of_stream(&self, call: &Call) -> Answer {
-        if self.revision >= Revision::Second
+        if self.behaviours.clears_sender
             && let Some(length) = sender_length(call)?
         {
             call.thread.write(length, &[0; 4])?;

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use rustix::io::{Errno, Result};
+use testimony_engine::plan::virtual_lab::Difference;
 
 use crate::kernel::int;
 use crate::kernel::tracee::Tracee;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, Reply, Wait};
 use crate::machine::descriptor::process_of;
-use crate::machine::journal::Difference;
 use crate::machine::thread::Change;
 use crate::sandbox::facts::USER;
 

@@ -3,13 +3,13 @@
 
 use libc::{SIGCONT, SIGKILL, SIGSTOP};
 use rustix::io::Result;
+use testimony_engine::plan::virtual_lab::Difference;
 
 use super::children::{group_of, tell_parent};
 use crate::kernel::tracee::Tracee;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::process_of;
-use crate::machine::journal::Difference;
 use crate::machine::signals::{Signals, set_of};
 use crate::machine::thread::Change;
 

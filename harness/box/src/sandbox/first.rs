@@ -143,7 +143,7 @@ fn become_command(order: &Order, free: &[i64]) -> io::Error {
             .envs(&order.environment)
             .env(INSIDE, "1");
         reset_inherited_state()?;
-        install_filter(&filter(free, order.lean))?;
+        install_filter(&filter(free, order.behaviours().is_lean))?;
         Ok(command)
     };
     prepare().map_or_else(|error| error, |mut command| command.exec())

@@ -11,7 +11,6 @@ use rustix::mount::{MountFlags, MountPropagationFlags, UnmountFlags};
 use rustix::mount::{
     mount, mount_bind, mount_bind_recursive, mount_change, mount_remount, unmount,
 };
-use testimony_engine::plan::virtual_lab::Revision;
 
 use super::facts::FILES;
 use super::refusal;
@@ -60,7 +59,7 @@ pub(super) fn build(order: &Order) -> io::Result<()> {
     for own in ["/dev/shm", "/run", "/tmp", paths::HOME, SUPERVISOR_FOLDER] {
         fs::create_dir_all(own)?;
     }
-    if order.revision >= Revision::Second {
+    if order.behaviours().hides_jvm_counters {
         fs::write(JVM_COUNTERS, "")?;
     }
     if Path::new("/var/tmp").is_dir() {

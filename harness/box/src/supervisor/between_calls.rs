@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use rustix::io::Result;
-use testimony_engine::plan::virtual_lab::{CodeAddress, Revision};
+use testimony_engine::plan::virtual_lab::CodeAddress;
 
 use super::Supervisor;
 use super::counting::{self, Observed, Sequel, Suspect};
@@ -185,7 +185,7 @@ impl Supervisor {
     fn examine(&mut self, thread: Tracee, process: Tracee) -> Result<Course> {
         match spinning::examine(&mut self.machine, thread)? {
             Activity::Spins(state) => {
-                if self.machine.revision >= Revision::Second {
+                if self.machine.behaviours.finds_loops {
                     self.machine.process(process)?.spin = Some(state);
                 }
                 self.defer_spinning(thread)

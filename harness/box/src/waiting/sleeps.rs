@@ -33,7 +33,8 @@ pub(crate) fn sleep(machine: &mut Machine, call: &mut Call) -> Answer {
         let span = read_span(call.thread, span, 1)?;
         let asked = if is_absolute {
             day.instant(call.int(0), span, now)
-        } else if machine.is_lean && call.number == libc::SYS_nanosleep && span == GO_NAP {
+        } else if machine.behaviours.is_lean && call.number == libc::SYS_nanosleep && span == GO_NAP
+        {
             now + LEAN_GO_NAP
         } else {
             now.saturating_add(span)

@@ -7,7 +7,6 @@ use std::rc::Rc;
 use libc::CLOCK_MONOTONIC;
 use rustix::io::{Errno, Result};
 use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
-use testimony_engine::plan::virtual_lab::Revision;
 
 use crate::clocks::{MICROSECOND, NEVER, SECOND, read_span, span_words};
 use crate::kernel::tracee::Tracee;
@@ -218,7 +217,7 @@ fn set(
         1
     };
     let now = machine.clock.now();
-    let follows_itimer = timer_id == TimerId::Alarm && machine.revision >= Revision::Second;
+    let follows_itimer = timer_id == TimerId::Alarm && machine.behaviours.follows_itimer;
     let process = machine.process(call.process)?;
     let cell = process.timers.get(&timer_id).ok_or(Errno::INVAL)?;
     let mut timer = cell.get();

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use testimony_engine::plan::virtual_lab::{CodeAddress, Revision};
+use testimony_engine::plan::virtual_lab::CodeAddress;
 use testimony_engine::{Chance, CodeSample, PlanError, RunSpec};
 
 /// The most instructions that a sample steps, which takes about ten seconds.
@@ -65,10 +65,9 @@ fn to_index(number: u64) -> usize {
 
 /// Whether a hunt may give this plan breakpoints: its lab has them, and its scenario lists none.
 pub(crate) fn may_deal(plan: &RunSpec) -> bool {
-    let settings = plan.virtual_lab();
     plan.lab_kind().row().has_interleavings
-        && settings.revision.unwrap_or_default() >= Revision::Second
-        && settings.breakpoints.is_none()
+        && plan.behaviours().holds_threads
+        && plan.virtual_lab().breakpoints.is_none()
 }
 
 pub(crate) fn with_breakpoints(plan: &RunSpec, breakpoints: Vec<CodeAddress>) -> RunSpec {

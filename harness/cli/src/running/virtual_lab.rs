@@ -19,7 +19,7 @@ use std::process::Command;
 
 use anyhow::Context;
 use testimony_box::{Account, Ending, Order, Sampling, paths};
-use testimony_engine::plan::virtual_lab::{CodeAddress, Fingerprint, Revision};
+use testimony_engine::plan::virtual_lab::{CodeAddress, Fingerprint};
 use testimony_engine::proof::BreakOff;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{NodeName, RunSpec};
@@ -240,7 +240,7 @@ impl VirtualRun {
     /// loops.
     fn first_order(&self, folder: &RunFolder) -> Result<Order, Failure> {
         let mut order = self.order(folder)?;
-        order.finds_loops = order.revision >= Revision::Second;
+        order.finds_loops = self.plan.behaviours().finds_loops;
         order.sampling = self.sample.map(|steps| Sampling {
             steps,
             over: self.plan.warm_up + self.plan.time,
@@ -263,8 +263,8 @@ impl VirtualRun {
         let data = |node| format!("nodes/{node}/data").into();
         let with_data = [self.plan.node_names(), self.plan.service_names()].concat();
         order.in_memory = with_data.into_iter().map(data).collect();
-        order.lean = virtual_lab.lean.unwrap_or(false);
-        order.revision = virtual_lab.revision.unwrap_or_default();
+        order.lean = self.plan.behaviours().is_lean;
+        order.revision = self.plan.behaviours().revision;
         order.breakpoints = virtual_lab.breakpoints().to_vec();
         order.hit = virtual_lab.hit;
         order.loops.clone_from(&virtual_lab.loops);

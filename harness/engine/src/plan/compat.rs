@@ -18,7 +18,7 @@ use testimony_core::{Level, Promise, Property};
 use super::draft::{Draft, NemesisDraft};
 use super::spec::RunSpec;
 use super::spec::keys::ScenarioKeys;
-use super::virtual_lab::{Revision, Virtual};
+use super::virtual_lab::Virtual;
 use super::{Plan, PlanError, Scenario, TargetInfo};
 use crate::fault::UnknownFaultKind;
 use crate::scenario::{Description, OwnSystem, SETTING as SYSTEM};
@@ -170,9 +170,9 @@ impl RunSpec {
         if lab.row().has_interleavings {
             let has_exits = self.declared_faults().iter().any(|(_, fault)| fault.exits);
             return self.with_virtual_lab(|settings| {
-                settings.lean = settings.lean.or(is_new.then_some(true));
-                settings.revision = settings.revision.or(is_new.then_some(Revision::LATEST));
-                settings.exits |= is_new && has_exits;
+                if is_new {
+                    settings.switch_on_for_new_plan(has_exits);
+                }
             });
         }
         self.virtual_lab = Virtual::default();

@@ -16,7 +16,7 @@ use std::ops::Deref;
 use testimony_core::{Header, Property};
 
 use super::Plan;
-use super::virtual_lab::Virtual;
+use super::virtual_lab::{Behaviours, Virtual};
 use crate::scenario::Description;
 use keys::ScenarioKeys;
 
@@ -70,11 +70,21 @@ impl RunSpec {
         &self.virtual_lab
     }
 
+    /// The behaviours of this plan's run. A stored plan of the virtual lab keeps its own.
+    #[doc(hidden)]
+    pub fn behaviours(&self) -> Behaviours {
+        if self.lab_kind().row().has_interleavings {
+            Behaviours::of_virtual_lab(&self.virtual_lab)
+        } else {
+            Behaviours::latest()
+        }
+    }
+
     /// Whether the run writes `ending.json`, lowers its load on an overloaded cluster, and repeats
     /// failed final reads at their node. Only a virtual plan from before 0.1.4 does not; see
     /// [`Virtual::ending`].
     pub fn has_whole_ending(&self) -> bool {
-        self.virtual_lab.ending || !self.lab_kind().row().has_interleavings
+        self.behaviours().has_whole_ending
     }
 
     /// The scenario's keys and tables for which [`Plan`] has no field.

@@ -1,11 +1,17 @@
 //! A plan's `[virtual]`: what a run in the virtual lab depends on besides its seed.
 
+mod behaviours;
+mod difference;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use super::seed;
+
+pub use behaviours::{Behaviours, Revision};
+pub use difference::Difference;
 
 /// The table `[virtual]`: the settings of the deterministic lab, which a replay needs besides the
 /// seed.
@@ -124,48 +130,6 @@ impl TryFrom<String> for CodeAddress {
                 "`{text}` is no instruction; write a file and an offset, as in /bin/server+0x1a2b"
             )
         })
-    }
-}
-
-/// A set of answers that the virtual lab gives to system calls. A better answer changes the runs
-/// of programs that make the call, so it goes into a new revision, and stored plans keep theirs.
-/// Later releases may add revisions.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(try_from = "u32", into = "u32")]
-#[non_exhaustive]
-pub enum Revision {
-    /// The revision of a plan that names none. Every `connect` succeeds or fails at once.
-    #[default]
-    First = 1,
-    /// Sockets, timers and signal descriptors give the answers of Linux, and threads can be held at
-    /// breakpoints.
-    Second = 2,
-}
-
-impl Revision {
-    /// The revision of new plans.
-    pub const LATEST: Revision = Revision::Second;
-}
-
-impl From<Revision> for u32 {
-    fn from(revision: Revision) -> u32 {
-        revision as u32
-    }
-}
-
-impl TryFrom<u32> for Revision {
-    type Error = String;
-
-    fn try_from(number: u32) -> Result<Self, String> {
-        match number {
-            1 => Ok(Revision::First),
-            2 => Ok(Revision::Second),
-            _ => Err(format!(
-                "this version of Testimony has the revisions 1 to {} of the virtual lab, but not \
-                 {number}",
-                u32::from(Revision::LATEST)
-            )),
-        }
     }
 }
 

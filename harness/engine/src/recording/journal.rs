@@ -69,7 +69,7 @@ impl<W: Write + Send> Journal<W> {
     /// starts with the exit at the latest, and is healed only once its node answers again.
     #[must_use]
     pub fn following_exits(mut self, plan: &RunSpec) -> Self {
-        if plan.virtual_lab().exits || !plan.lab_kind().row().has_interleavings {
+        if plan.behaviours().records_exits {
             self.declared = plan.declared_faults();
         }
         self

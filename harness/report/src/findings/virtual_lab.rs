@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use testimony_engine::RunSpec;
-use testimony_engine::plan::virtual_lab::Fingerprint;
+use testimony_engine::plan::virtual_lab::{Difference, Fingerprint};
 
 use crate::decision::outcome::RunOutcome;
 
@@ -83,8 +83,10 @@ impl Repetition {
             );
             remarks.push(("calls", text));
         }
-        let differences = self.differences.iter();
-        remarks.extend(differences.map(|difference| ("differs", unlike_linux(difference))));
+        for stored in &self.differences {
+            let difference = Difference::in_words(stored);
+            remarks.push(("differs", format!("unlike on Linux, {difference}")));
+        }
         if outcome == RunOutcome::Violation && self.has_drawn_breakpoints {
             remarks.push(("held", HELD.to_owned()));
         }
@@ -93,10 +95,4 @@ impl Repetition {
         }
         remarks
     }
-}
-
-/// Plans store each difference as a sentence, which calls the virtual lab "the box".
-fn unlike_linux(difference: &str) -> String {
-    let difference = difference.replace("in the box", "in the virtual lab");
-    format!("unlike on Linux, {difference}")
 }

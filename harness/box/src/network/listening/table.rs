@@ -4,11 +4,10 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
-use testimony_engine::plan::virtual_lab::Revision;
+use testimony_engine::plan::virtual_lab::Difference;
 
 use crate::machine::Machine;
 use crate::machine::call::Call;
-use crate::machine::journal::Difference;
 use crate::network::socket::{State, is_closed};
 use crate::network::{Network, address};
 use crate::sandbox::facts::USER;
@@ -25,7 +24,7 @@ impl Network {
         name: &Path,
     ) -> Option<String> {
         let is_v6 = match name.to_str()? {
-            _ if self.revision == Revision::First => return None,
+            _ if !self.behaviours.lists_listeners => return None,
             "tcp" => false,
             "tcp6" => true,
             _ => return None,

@@ -5,7 +5,6 @@ use std::rc::Rc;
 use rustix::event::PollFlags;
 use rustix::io::{Errno, Result};
 use rustix::net::{self, RecvFlags, sockopt};
-use testimony_engine::plan::virtual_lab::Revision;
 
 use super::{End, entrance_name, stream_socket};
 use crate::machine::descriptor::Descriptor;
@@ -52,7 +51,7 @@ impl Network {
         if let Some(server_side) = server_side {
             return self.join(near, server_side);
         }
-        if self.revision >= Revision::Second {
+        if self.behaviours.has_tcp_states {
             sockopt::set_socket_send_buffer_size(on, 1)?;
             buffer::send(on, &PLUG)?;
             self.sockets[index].file = Rc::downgrade(on);
@@ -93,8 +92,8 @@ impl Network {
         (self.sockets[client].handshake == Handshake::AwaitsHeal).then_some(client)
     }
 
-    /// Ends the attempts to connect that a cut has held up, if that cut is over. In the first
-    /// revision their calls have succeeded, so a reset makes their owners try again.
+    /// Ends the attempts to connect that a cut has held up, if that cut is over. Without TCP
+    /// states their calls have succeeded, so a reset makes their owners try again.
     pub(in crate::network) fn end_attempts_during_cuts(&mut self) -> Result<()> {
         let is_free = |end: &End| end.other.is_none() && !self.links.is_severed(end.route);
         let free = self.relay.ends.iter().filter(|(_, end)| is_free(end));

@@ -82,9 +82,8 @@ impl Surroundings {
             .get_or_insert_with(|| start_of(&here, &text));
         let mut project = project_at(&here, Path::new(start))?;
         if is_first {
-            virtual_lab.ending = true;
-            virtual_lab.assertions = true;
-            virtual_lab.unbuffered = plan.searches_node_output() || plan.searches_workload_output();
+            let searches_output = plan.searches_node_output() || plan.searches_workload_output();
+            virtual_lab.switch_on_for_first_run(searches_output);
             let written = std::mem::replace(
                 &mut virtual_lab.environment,
                 inherited(plan.virtual_lab(), &project),

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use testimony_box::{Account, Ending, Order, Project, paths};
-use testimony_engine::plan::virtual_lab::Revision;
+use testimony_engine::plan::virtual_lab::Virtual;
 
 use crate::example::{PYTHON, workplace};
 use crate::program::{Answer, command, file, text_of};
@@ -28,7 +28,9 @@ pub(super) fn run_boxed(
     let folder = tempfile::tempdir().expect("a folder");
     let words = words.iter().map(|word| (*word).to_owned());
     let mut order = Order::new(words.collect(), folder.path().to_owned());
-    order.revision = Revision::LATEST;
+    let mut switches = Virtual::default();
+    switches.switch_on_for_new_plan(false);
+    order.revision = switches.revision.expect("a new plan has a revision");
     order
         .environment
         .insert("PATH".to_owned(), "/usr/bin:/bin".to_owned());
@@ -155,7 +157,8 @@ fn a_run_names_exactly_the_differences_from_linux_that_it_met() {
 fn the_first_revision_connects_at_once_as_it_always_did() {
     let program = "from socket import *\nserver = create_server(('127.0.0.1', 0))\n\
         it = socket(type=SOCK_STREAM | SOCK_NONBLOCK)\nprint(it.connect_ex(server.getsockname()))";
-    for (revision, result) in [(Revision::First, "0\n"), (Revision::Second, "115\n")] {
+    for (number, result) in [(1_u32, "0\n"), (2, "115\n")] {
+        let revision = number.try_into().expect("a revision");
         let Some((_, said)) = boxed(program, |order| order.revision = revision) else {
             return;
         };

@@ -48,8 +48,7 @@ impl RunSpec {
 
     /// Whether the run's programs get a file for their assertions, which the lab reads.
     pub fn reads_assertions(&self) -> bool {
-        self.keys.findings.assertions
-            && (self.virtual_lab.assertions || !self.lab_kind().row().has_interleavings)
+        self.keys.findings.assertions && self.behaviours().reads_assertions
     }
 
     /// Whether the plan names a text to look for in the nodes' output. A line that stays in a
@@ -73,7 +72,7 @@ impl RunSpec {
 
     /// Whether the lab may have programs write line by line, where their output is searched.
     pub fn may_unbuffer(&self) -> bool {
-        self.virtual_lab.unbuffered || !self.lab_kind().row().has_interleavings
+        self.behaviours().unbuffers
     }
 
     /// The generator of the clients' operations.

@@ -2,7 +2,6 @@
 //! nodes have to show that they recover, which a held thread could prevent.
 
 use testimony_box::inside;
-use testimony_engine::plan::virtual_lab::Revision;
 use testimony_engine::{Phase, RunSpec};
 
 pub(super) struct HoldSwitch {
@@ -13,9 +12,8 @@ pub(super) struct HoldSwitch {
 
 impl HoldSwitch {
     pub(super) fn of(plan: &RunSpec) -> Self {
-        let revision = plan.virtual_lab().revision.unwrap_or_default();
         HoldSwitch {
-            is_connected: inside::is_inside() && revision >= Revision::Second,
+            is_connected: inside::is_inside() && plan.behaviours().holds_threads,
             is_on: false,
         }
     }

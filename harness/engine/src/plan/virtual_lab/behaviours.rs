@@ -1,0 +1,205 @@
+//! The table of what the virtual lab does for one plan and not for another.
+//!
+//! A run's digest covers the system calls of its programs and of the lab itself. So a stored plan
+//! has to keep the behaviours that it ran with, and all other code asks this table for them.
+//!
+//! A new behaviour gets a field here, and no key in `[virtual]`. All that come before the next
+//! release share one new [`Revision`].
+
+use serde::{Deserialize, Serialize};
+
+use super::Virtual;
+
+/// A set of behaviours of the virtual lab. A better answer to a system call changes the runs of
+/// programs that make the call, so it goes into a new revision, and stored plans keep theirs. Each
+/// release may add one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "u32", into = "u32")]
+#[non_exhaustive]
+pub enum Revision {
+    /// The revision of a plan that names none. Every `connect` succeeds or fails at once.
+    #[default]
+    First = 1,
+    /// Sockets, timers and signal descriptors give the answers of Linux, and threads can be held at
+    /// breakpoints.
+    Second = 2,
+}
+
+impl Revision {
+    /// The revision of new plans.
+    pub const LATEST: Revision = Revision::Second;
+}
+
+impl From<Revision> for u32 {
+    fn from(revision: Revision) -> u32 {
+        revision as u32
+    }
+}
+
+impl TryFrom<u32> for Revision {
+    type Error = String;
+
+    fn try_from(number: u32) -> Result<Self, String> {
+        match number {
+            1 => Ok(Revision::First),
+            2 => Ok(Revision::Second),
+            _ => Err(format!(
+                "this version of Testimony has the revisions 1 to {} of the virtual lab, but not \
+                 {number}",
+                u32::from(Revision::LATEST)
+            )),
+        }
+    }
+}
+
+/// The behaviours of one run.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Behaviours {
+    /// Programs get a file for their assertions.
+    pub reads_assertions: bool,
+    /// The lab records the exits that declared faults cause.
+    pub records_exits: bool,
+    /// Programs whose output is searched are told to write line by line.
+    pub unbuffers: bool,
+    /// The lab writes `ending.json`, lowers its load on an overloaded cluster, and asks a node
+    /// again whose final read has failed.
+    pub has_whole_ending: bool,
+    /// The box skips work that tests nothing, such as Go's idle polls.
+    pub is_lean: bool,
+    /// The revision that gives the behaviours below.
+    pub revision: Revision,
+
+    /// Threads can be held at breakpoints.
+    pub holds_threads: bool,
+    /// The box finds the loops in which threads wait, and remembers where a process spins.
+    pub finds_loops: bool,
+    /// A TCP socket goes through the states of a handshake. Otherwise `connect` succeeds or fails
+    /// at once, also across a cut.
+    pub has_tcp_states: bool,
+    /// A UDP socket gets and loses its port when it does on Linux, and a refusal is its error.
+    pub has_udp_states: bool,
+    /// Wildcards and the two families of addresses follow the rules of Linux.
+    pub has_address_rules: bool,
+    /// `/proc/net/tcp` lists the listeners, and the kernel's own list of sockets is refused.
+    pub lists_listeners: bool,
+    /// The end of a stream has no address of a sender.
+    pub clears_sender: bool,
+    /// Timer and signal descriptors cannot be written to.
+    pub has_read_only_descriptors: bool,
+    /// The next period of `setitimer` starts when its signal is delivered.
+    pub follows_itimer: bool,
+    /// The `random_device` of libstdc++ draws from the seed.
+    pub seeds_random_device: bool,
+    /// JVMs keep their performance counters in memory.
+    pub hides_jvm_counters: bool,
+}
+
+impl Behaviours {
+    /// Reads the six switches of a plan in the virtual lab.
+    pub(crate) fn of_virtual_lab(switches: &Virtual) -> Self {
+        let revision = switches.revision.unwrap_or_default();
+        Behaviours {
+            reads_assertions: switches.assertions,
+            records_exits: switches.exits,
+            unbuffers: switches.unbuffered,
+            has_whole_ending: switches.ending,
+            ..Behaviours::of_box(revision, switches.lean.unwrap_or(false))
+        }
+    }
+
+    /// The other labs have no digest to keep, so they always behave in the latest way.
+    pub(crate) fn latest() -> Self {
+        Behaviours::of_box(Revision::LATEST, true)
+    }
+
+    /// The behaviours of a box, which runs programs without a plan.
+    pub fn of_box(revision: Revision, is_lean: bool) -> Self {
+        let since_second = revision >= Revision::Second;
+        Behaviours {
+            reads_assertions: true,
+            records_exits: true,
+            unbuffers: true,
+            has_whole_ending: true,
+            is_lean,
+            revision,
+            holds_threads: since_second,
+            finds_loops: since_second,
+            has_tcp_states: since_second,
+            has_udp_states: since_second,
+            has_address_rules: since_second,
+            lists_listeners: since_second,
+            clears_sender: since_second,
+            has_read_only_descriptors: since_second,
+            follows_itimer: since_second,
+            seeds_random_device: since_second,
+            hides_jvm_counters: since_second,
+        }
+    }
+}
+
+impl Virtual {
+    /// Gives a plan that was never stored the latest behaviours, unless its scenario names others.
+    #[doc(hidden)]
+    pub fn switch_on_for_new_plan(&mut self, has_faults_with_exits: bool) {
+        self.lean.get_or_insert(true);
+        self.revision.get_or_insert(Revision::LATEST);
+        self.exits |= has_faults_with_exits;
+    }
+
+    /// Gives the plan of a user's system the behaviours that its first run decides.
+    #[doc(hidden)]
+    pub fn switch_on_for_first_run(&mut self, searches_output: bool) {
+        self.ending = true;
+        self.assertions = true;
+        self.unbuffered = searches_output;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The latest revision of the last release. Only a release raises it.
+    const RELEASED: u32 = 2;
+
+    fn read(table: &str) -> Behaviours {
+        Behaviours::of_virtual_lab(&toml::from_str(table).unwrap())
+    }
+
+    #[test]
+    fn all_changes_until_the_next_release_share_one_revision() {
+        assert!(u32::from(Revision::LATEST) <= RELEASED + 1);
+    }
+
+    #[test]
+    fn each_switch_turns_on_its_own_behaviour_and_a_plan_without_it_has_none() {
+        let switches = ["assertions", "exits", "unbuffered", "ending", "lean"];
+        for switch in switches {
+            let behaviours = read(&format!("{switch} = true"));
+            let on = [
+                behaviours.reads_assertions,
+                behaviours.records_exits,
+                behaviours.unbuffers,
+                behaviours.has_whole_ending,
+                behaviours.is_lean,
+            ];
+            assert_eq!(on, switches.map(|other| other == switch), "{switch}");
+            assert!(!behaviours.has_tcp_states);
+        }
+        assert!(read("revision = 2").has_tcp_states);
+    }
+
+    #[test]
+    fn a_new_plan_gets_the_latest_behaviours_unless_it_names_others() {
+        let mut switches = Virtual::default();
+        switches.switch_on_for_new_plan(true);
+        switches.switch_on_for_first_run(true);
+        assert_eq!(Behaviours::of_virtual_lab(&switches), Behaviours::latest());
+
+        let mut older: Virtual = toml::from_str("revision = 1\nlean = false").unwrap();
+        older.switch_on_for_new_plan(false);
+        assert_eq!(Behaviours::of_virtual_lab(&older), read(""));
+    }
+}
