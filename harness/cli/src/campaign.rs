@@ -8,7 +8,6 @@ pub(crate) mod account;
 #[cfg(feature = "cli")]
 pub(crate) mod cluster;
 pub(crate) mod decision;
-#[cfg(feature = "cli")]
 pub(crate) mod merging;
 pub(crate) mod races;
 pub(crate) mod regressions;

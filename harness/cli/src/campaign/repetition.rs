@@ -25,7 +25,7 @@ use crate::campaign::decision::repeats::Settlement;
 use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Seeds};
-use crate::campaign::subject::{Method, Subject};
+use crate::campaign::subject::{Subject, Variety};
 use crate::campaign::sweep::{Jobs, Place, StopRule, Sweep, Wanted};
 use crate::campaign::views::files::ResultFiles;
 use crate::campaign::workers::{self, StopRequest, Workers};
@@ -147,7 +147,7 @@ impl Repetition<'_> {
         let mut red = None;
         let ends_at_red = !matches!(goal, Goal::Rate(_));
         let has_ended = |red: &Option<JudgedRun>| ends_at_red && red.is_some();
-        let mut repeated = self.read(&sweep.results, goal);
+        let mut repeated = self.read(sweep.results(), goal);
         // Runs that test nothing are made up for in a further round.
         while !has_ended(&red) && !repeated.is_over(goal) && !sweep.is_late() {
             if let Some(passes) = repeated.passes_wanted(goal) {
@@ -165,7 +165,7 @@ impl Repetition<'_> {
                 failure.is_none() && !has_ended(&red) && !so_far.is_over(goal)
             })?;
             failure.map_or(Ok(()), Err)?;
-            repeated = self.read(&sweep.results, goal);
+            repeated = self.read(sweep.results(), goal);
         }
         if repeated.is_hopeless() && !has_ended(&red) && !repeated.is_interrupted {
             return Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim())));
@@ -201,7 +201,7 @@ impl Repetition<'_> {
             duration: self.duration,
             outcome: None,
         };
-        let subject = Subject::here(Method::Run, self.plan, None);
+        let subject = Subject::here(Variety::Seeds, self.plan, None);
         Ok(Sweep::new(
             subject,
             seeds,

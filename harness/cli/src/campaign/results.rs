@@ -14,7 +14,7 @@ use crate::campaign::account::cause::Found;
 use crate::campaign::account::record::HuntRecord;
 use crate::campaign::decision::{Ruling, RunCounts};
 use crate::campaign::schedule::{Part, RunId, Seeds};
-use crate::campaign::subject::{Method, Subject};
+use crate::campaign::subject::{Subject, Variety};
 
 /// The most violations that are listed one by one. The causes count all, and have all their seeds.
 const LISTED: usize = 100_000;
@@ -72,7 +72,7 @@ impl Results {
     /// which does not see the whole coverage.
     pub(crate) fn gaps(&self) -> Vec<String> {
         let is_whole = self.is_whole || self.accounts.iter().all(|account| account.part.of == 1);
-        if is_whole && self.subject.method == Method::Hunt {
+        if is_whole && self.subject.variety() == Variety::Drawn {
             self.coverage()
                 .gaps()
                 .into_iter()
@@ -181,7 +181,7 @@ impl Results {
             open,
             thin: self.count(RunOutcome::Broken).saturating_sub(open),
             lacks_runs: !self.missing().is_empty(),
-            forgives: self.subject.method == Method::Hunt,
+            forgives: self.subject.variety() == Variety::Drawn,
         })
     }
 
@@ -242,6 +242,7 @@ fn absence(any: Part, before: u64, last: u64) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::campaign::subject::Method;
 
     #[test]
     fn merged_shards_of_a_hunt_pass_only_if_one_had_a_fault() {

@@ -47,7 +47,18 @@ const SWITCHES: [&str; 11] = [
     "-v",
 ];
 
-/// The command that makes a campaign's runs.
+/// What differs between the runs of a campaign. The code that makes and counts runs asks for this,
+/// and not for the command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Variety {
+    /// A seed varies only the faults and the operations of one scenario, so each run has to pass.
+    Seeds,
+    /// A seed also draws the settings, the load and the kind of run. A few runs may then test too
+    /// little, and all together have to cover enough.
+    Drawn,
+}
+
+/// The command that makes a campaign's runs, as its results name it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Method {
@@ -84,7 +95,11 @@ impl Method {
 impl Subject {
     /// Describes the campaign that this process's command line asks for. `plan` is the plan of any
     /// of its runs.
-    pub(crate) fn here(method: Method, plan: &RunSpec, scenario: Option<&Path>) -> Self {
+    pub(crate) fn here(variety: Variety, plan: &RunSpec, scenario: Option<&Path>) -> Self {
+        let method = match variety {
+            Variety::Seeds => Method::Run,
+            Variety::Drawn => Method::Hunt,
+        };
         let words = program::words().into_iter();
         let text = scenario.and_then(|path| fs::read_to_string(path).ok());
         // A checkout on one machine may have other line endings than on the next.
@@ -99,6 +114,13 @@ impl Subject {
             lab: plan.lab.clone(),
             with: common_words(words.map(|word| word.to_string_lossy().into_owned())),
             scenario: Some(format!("{hash:016x}")),
+        }
+    }
+
+    pub(crate) fn variety(&self) -> Variety {
+        match self.method {
+            Method::Run | Method::Simulate => Variety::Seeds,
+            Method::Hunt => Variety::Drawn,
         }
     }
 

@@ -27,9 +27,10 @@ const BAR_STEPS: u32 = 1_000;
 /// How often a waiting job checks whether the CPU has spare capacity.
 const POLL: Duration = Duration::from_millis(100);
 
-/// The runs of one shard: those that are made, and those that are left.
+/// The runs of one shard: those that are made, and those that are left. Its results change only
+/// through its methods, which also write the files.
 pub(crate) struct Sweep {
-    pub(crate) results: Results,
+    results: Results,
     pub(crate) jobs: Jobs,
     pub(crate) stop: StopRule,
     pub(crate) files: ResultFiles,
@@ -144,6 +145,14 @@ impl Sweep {
         }
     }
 
+    pub(crate) fn results(&self) -> &Results {
+        &self.results
+    }
+
+    pub(crate) fn into_results(self) -> Results {
+        self.results
+    }
+
     pub(crate) fn seeds(&self) -> &Seeds {
         self.schedule.seeds()
     }
@@ -172,9 +181,20 @@ impl Sweep {
         self.schedule.begun() > 0 && self.stop.duration.is_some_and(is_over)
     }
 
-    /// Adds a run to the results. Commands call this directly only for runs outside the range of
-    /// seeds.
+    /// Adds a run that is outside the range of seeds.
     pub(crate) fn count(&mut self, run: &RunResult) {
+        self.enter(run);
+        self.save();
+    }
+
+    /// Changes the results otherwise than by a run.
+    pub(crate) fn amend<T>(&mut self, change: impl FnOnce(&mut Results) -> T) -> T {
+        let changed = change(&mut self.results);
+        self.save();
+        changed
+    }
+
+    fn enter(&mut self, run: &RunResult) {
         self.results.add(run);
         self.results.seconds = self.watch.seconds();
     }
@@ -240,7 +260,7 @@ impl Sweep {
     }
 
     /// Writes the files of the results. If that fails, the outcome stays as it is.
-    pub(crate) fn save(&mut self) {
+    fn save(&mut self) {
         if self.files.is_empty() {
             return;
         }
@@ -314,7 +334,7 @@ impl Shared<'_, '_> {
     fn count(&mut self, run: RunResult) {
         let is_red = run.counts_as() == RunOutcome::Violation;
         let causes_before = self.sweep.results.own().causes.len();
-        self.sweep.count(&run);
+        self.sweep.enter(&run);
         let is_new = self.sweep.results.own().causes.len() > causes_before;
         let results = &self.sweep.results;
         if !(self.after_run)(results, run) || results.is_interrupted() {

@@ -1,4 +1,4 @@
-//! Describes a user's protocol as a target, and tests whether its runs repeat.
+//! Describes a user's protocol as a target.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,11 +6,9 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use testimony_consensus::replica::{Output, Role, Setup};
 use testimony_consensus::{NodeId, Replica};
-use testimony_engine::{
-    Draft, FaultKind, LabKind, NemesisDraft, RunSpec, TargetInfo, WorkloadKind,
-};
+use testimony_engine::{Draft, FaultKind, LabKind, NemesisDraft, TargetInfo, WorkloadKind};
 use testimony_history::Model;
-use testimony_sim::{SimOptions, Simulator};
+use testimony_sim::Simulator;
 
 use super::operations::Testable;
 use super::options::Options;
@@ -139,18 +137,6 @@ impl Protocol {
         draft.target = Some(info.name.clone());
         draft.change_keys(|keys| keys.name = Some(options.name.clone()))?;
         Ok((draft, info))
-    }
-
-    /// Whether two runs of the plan give the same answers, states and faults at the same times.
-    pub(super) fn repeats(self, plan: &RunSpec) -> Result<bool, Failure> {
-        let run = || {
-            let run = self.simulator.run(plan, SimOptions::default());
-            let simulated = run
-                .map_err(|error| Failure::Broken(error.into()))?
-                .simulated;
-            Ok::<_, Failure>((simulated.history, simulated.status, simulated.injections))
-        };
-        Ok(run()? == run()?)
     }
 }
 

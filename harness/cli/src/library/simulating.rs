@@ -10,7 +10,6 @@ use testimony_engine::finding::FindingKind;
 use testimony_engine::plan::Choices;
 use testimony_engine::{Draft, RunSpec, quoted};
 use testimony_report::{RunOutcome, counted};
-use xxhash_rust::xxh64::xxh64;
 
 use super::operations::Testable;
 use super::options::Options;
@@ -19,20 +18,19 @@ use super::report::{Error, Report, passed};
 use super::tracing;
 use super::watchdog::{self, PATIENCE};
 use crate::campaign::regressions;
-use crate::campaign::results::{ForcedOutcome, Results};
 use crate::campaign::review::Review;
-use crate::campaign::subject::Method;
-use crate::campaign::subject::caller::{Caller, SEED};
-use crate::campaign::views::files::ResultFiles;
+use crate::campaign::subject::Variety;
+use crate::campaign::subject::caller::SEED;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::{Runs, Storage};
 use crate::judge::judged_run::{JudgedRun, REPLAY};
 use crate::running::planning::Overrides;
 use crate::running::runner::Runner;
+use crate::running::simulation;
 use crate::search;
-use crate::search::hunt::setup::{HuntOptions, HuntSetup};
-use crate::search::hunt::{FirstFinding, Hunted};
-use crate::search::shrink::ShrinkOptions;
+use crate::search::hunt::FinishedHunt;
+use crate::search::hunt::setup::{HuntOptions, HuntSetup, RunsMin, Shrinking};
+use crate::search::shrink::{ShrinkOptions, Shrunk};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
@@ -41,6 +39,8 @@ const TRACE: &str = "TESTIMONY_TRACE";
 const USUAL_RUNS: u64 = 256;
 /// The fewest runs that a test needs to pass when its time limit ends it.
 const RUNS_MIN: u64 = 64;
+const MORE_RUNS: &str = "give a longer `.duration(..)`, set `opt-level = 2` under \
+                         `[profile.test]`, or ask for fewer `.runs(..)`";
 const SHRINKING: Duration = Duration::from_secs(30);
 /// The time under faults of the run that shows whether a protocol is deterministic.
 const TRIAL_TIME: Duration = Duration::from_secs(10);
@@ -59,7 +59,7 @@ const REGRESSION_RUNS: u64 = 50;
 /// the protocol is not deterministic; or if a call of a node has not returned after 10 s.
 pub fn hunt<R: Replica<Machine: Testable>>(options: &Options) -> Result<Report, Error> {
     watched::<R>(options, |protocol, options| {
-        test(protocol, Method::Hunt, options)
+        test(protocol, Variety::Drawn, options)
     })
 }
 
@@ -70,7 +70,7 @@ pub fn hunt<R: Replica<Machine: Testable>>(options: &Options) -> Result<Report, 
 /// As [`hunt`], but every run has to pass.
 pub fn simulate<R: Replica<Machine: Testable>>(options: &Options) -> Result<Report, Error> {
     watched::<R>(options, |protocol, options| {
-        test(protocol, Method::Run, options)
+        test(protocol, Variety::Seeds, options)
     })
 }
 
@@ -109,17 +109,21 @@ fn watched<R: Replica<Machine: Testable>>(
 
 fn shrink_again(protocol: Protocol, run: &Path, options: &Options) -> Result<Report, Failure> {
     let out = options.out_folder();
-    let within = options.duration.unwrap_or(SHRINKING);
     let again = replay(protocol, &plan_in(run)?, &out)?;
-    match again.folder() {
-        Some(folder) if again.outcome == RunOutcome::Violation => {
-            shrunk(protocol, folder, within, &out)
-        }
-        _ => Ok(again),
-    }
+    let (RunOutcome::Violation, Some(red)) = (again.outcome, again.folder()) else {
+        return Ok(again);
+    };
+
+    console::progress(&format!("shrinking {}", red.display()));
+    let shrunk = search::shrink::shrink(&ShrinkOptions {
+        within: Some(options.duration.unwrap_or(SHRINKING)),
+        simulator: protocol.simulator,
+        ..ShrinkOptions::of(red, &out, &protocol.limits())
+    })?;
+    report_of_shrunk(protocol, shrunk)
 }
 
-fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report, Failure> {
+fn test(protocol: Protocol, variety: Variety, options: &Options) -> Result<Report, Failure> {
     let (mut draft, info) = protocol.target(options)?;
     let seeds = seeds(options)?;
     draft.seed = seeds.first.or(draft.seed);
@@ -128,14 +132,24 @@ fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report,
         ..Storage::default()
     };
     let hunting = HuntOptions {
-        method,
+        variety,
         duration: options.duration,
         runs: seeds.count,
+        runs_min: Some(RunsMin {
+            count: seeds.count.unwrap_or(RUNS_MIN).min(RUNS_MIN),
+            advice: MORE_RUNS,
+        }),
         keep_going: false,
+        shrinking: match variety {
+            Variety::Drawn => Shrinking::IfNew(SHRINKING),
+            Variety::Seeds => Shrinking::Never,
+        },
         no_regressions: variable(SEED).is_some(),
         no_audit: false,
         jobs: None,
         shard: None,
+        earlier: &[],
+        shares_folder: true,
         overrides: &Overrides::default(),
         storage: &storage,
         limits: &protocol.limits(),
@@ -163,7 +177,7 @@ fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report,
         time: draft.time.or(Some(TRIAL_TIME)),
         ..draft
     });
-    if !protocol.repeats(trial.as_ref().unwrap_or(&setup.usual))? {
+    if !simulation::repeats(protocol.simulator, trial.as_ref().unwrap_or(&setup.usual))? {
         return Err(Failure::usage(anyhow!(protocol.not_deterministic())));
     }
     if !(protocol.can_show_losses)() {
@@ -173,20 +187,27 @@ fn test(protocol: Protocol, method: Method, options: &Options) -> Result<Report,
              let the model reject wrong responses"
         )));
     }
-    search(protocol, &mut setup)
+
+    // The report tells of the shrunk run in full, so the summary is taken before it has that run.
+    let mut summary = None;
+    let finished = search::hunt::run(&mut setup, &Vec::new, &mut |review, _| {
+        summary = Some(review.to_summary());
+    })?;
+    let summary = summary.unwrap_or_else(|| Review::of(&finished.results).to_summary());
+    report_of_hunt(protocol, &setup, summary, finished)
 }
 
-fn search(protocol: Protocol, setup: &mut HuntSetup<'_>) -> Result<Report, Failure> {
-    setup.announce();
-    let out = &setup.options.storage.out;
-    let mut hunted = Hunted::new(setup, result_files(setup))?;
-    hunted.run(setup, &Vec::new)?;
-    require_enough_runs(&mut hunted.sweep.results, setup.options.runs);
-    let first = hunted.keep_findings(&setup.options);
-    let results = &hunted.sweep.results;
+/// The summary of a hunt, followed by the report of the run that tells most about its outcome.
+fn report_of_hunt(
+    protocol: Protocol,
+    setup: &HuntSetup<'_>,
+    summary: String,
+    finished: FinishedHunt,
+) -> Result<Report, Failure> {
+    let results = &finished.results;
     let mut report = Report {
         outcome: results.outcome(),
-        text: Review::of(results).to_summary() + &hunted.sweep.files.to_line(),
+        text: summary + &finished.files.to_line(),
         folder: None,
     };
     if report.outcome == RunOutcome::Pass {
@@ -194,63 +215,43 @@ fn search(protocol: Protocol, setup: &mut HuntSetup<'_>) -> Result<Report, Failu
         let name = setup.usual.system_name();
         let seed = results.first_seed();
         console::tell_past_capture(&format!("testimony: {name} passed {runs} from seed {seed}"));
+        return Ok(report);
     }
-    let Some(FirstFinding { found, run }) = first else {
-        let troubled = results.troubles.keys().next();
-        if let Some(&seed) = troubled
-            && report.outcome != RunOutcome::Pass
-            && let Ok(run) = setup
-                .plan(setup.draft(seed)?)
-                .and_then(|plan| replay(protocol, &plan, out))
+
+    let Some(first) = finished.first else {
+        if let Some(&seed) = results.troubles.keys().next()
+            && let Ok(plan) = setup.plan(setup.draft(seed)?)
+            && let Ok(run) = replay(protocol, &plan, &setup.options.storage.out)
         {
             report.text += &format!("\n{}", run.text);
             report.folder = run.folder;
         }
         return Ok(report);
     };
-    let folder = Path::new(&run.folder);
-    if run.case.outcome != RunOutcome::Violation || !protocol.repeats(&plan_in(folder)?)? {
+    if first.is_erratic {
         report.text += &format!("\nwarning: {}\n", protocol.not_deterministic());
         return Ok(report);
     }
-    let is_new = !hunted.is_regression;
-    let shrinks = is_new && setup.options.method == Method::Hunt;
-    let small = if shrinks {
-        shrunk(protocol, folder, SHRINKING, out)
+
+    let of_shrunk = finished.shrunk.and_then(|shrunk| {
+        report_of_shrunk(protocol, shrunk)
             .inspect_err(|failure| console::tell(&failure.to_string()))
             .ok()
-    } else {
-        None
+    });
+    let run = match of_shrunk {
+        Some(run) => run,
+        None => {
+            let folder = RunFolder::open(first.run.folder.as_ref())?;
+            report_of(protocol, &JudgedRun::of(folder, &protocol.limits())?)
+        }
     };
-    let Report { text, folder, .. } = match small {
-        Some(small) => small,
-        None => report_of(
-            protocol,
-            &JudgedRun::of(RunFolder::open(folder)?, &protocol.limits())?,
-        ),
-    };
-    report.text += &format!("\n{text}");
-    if is_new {
-        let seed = found.seed;
+    report.text += &format!("\n{}", run.text);
+    report.folder = run.folder;
+    if !first.is_regression {
+        let seed = first.found.seed;
         report.text += &format!("find it again, on any machine: {SEED}={seed} cargo test\n");
     }
-    Ok(Report { folder, ..report })
-}
-
-/// The result files of a hunt, named by a hash of its plan, since a crate's tests run at once in
-/// one folder.
-fn result_files(setup: &HuntSetup<'_>) -> ResultFiles {
-    if setup.options.method != Method::Hunt {
-        return ResultFiles::default();
-    }
-    let hash = xxh64(setup.usual.to_toml().as_bytes(), 0) >> u32::BITS;
-    ResultFiles::beside(
-        setup
-            .options
-            .storage
-            .out
-            .join(format!("hunt-{hash:08x}.json")),
-    )
+    Ok(report)
 }
 
 /// The seeds that a test runs.
@@ -282,23 +283,6 @@ fn seeds(options: &Options) -> Result<ChosenSeeds, Failure> {
         first: None,
         count: options.runs.or(usual),
     })
-}
-
-/// Marks a passing test as broken if its time was up after too few runs.
-fn require_enough_runs(results: &mut Results, asked: Option<u64>) {
-    let needed = asked.unwrap_or(RUNS_MIN).min(RUNS_MIN);
-    if results.outcome() == RunOutcome::Pass && results.runs() < needed {
-        let runs = counted(results.runs(), "run");
-        let why = format!(
-            "the time was up after {runs}, and a pass needs {needed}: give a longer \
-             `.duration(..)`, set `opt-level = 2` under `[profile.test]`, or ask for fewer \
-             `.runs(..)`"
-        );
-        results.doubts.push(ForcedOutcome {
-            outcome: RunOutcome::Broken,
-            why,
-        });
-    }
 }
 
 fn variable(name: &str) -> Option<String> {
@@ -336,19 +320,10 @@ fn report_of(protocol: Protocol, run: &JudgedRun) -> Report {
     report
 }
 
-/// Shrinks the failed run in `red`. Returns the report of the smallest plan, with the commands that
-/// replay it and keep it as a regression.
-fn shrunk(protocol: Protocol, red: &Path, within: Duration, out: &Path) -> Result<Report, Failure> {
-    console::progress(&format!("shrinking {}", red.display()));
-    let limits = protocol.limits();
-    let shrunk = search::shrink::shrink(&ShrinkOptions {
-        within: Some(within),
-        caller: Caller::RustTest,
-        simulator: protocol.simulator,
-        ..ShrinkOptions::of(red, out, &limits)
-    })?;
+/// The report of the smallest plan, with the commands that replay it and keep it as a regression.
+fn report_of_shrunk(protocol: Protocol, shrunk: Shrunk) -> Result<Report, Failure> {
     let folder = RunFolder::open(&shrunk.folder)?;
-    let run = JudgedRun::of(folder.clone(), &limits)?;
+    let run = JudgedRun::of(folder.clone(), &protocol.limits())?;
     let explanation = report_of(protocol, &run).text;
     let finding = run.report().in_a_sentence();
     let (kept, plan) = regressions::file_of(run.plan(), &finding, REGRESSION_RUNS);

@@ -74,6 +74,18 @@ fn run_end(run: SimRun) -> RunEnd {
     }
 }
 
+/// Whether two runs of the plan give the same answers, states and faults at the same times.
+pub(crate) fn repeats(simulator: Simulator, plan: &RunSpec) -> Result<bool, Failure> {
+    let run = || match simulator.run(plan, SimOptions::default()) {
+        Ok(run) => Ok(run.simulated),
+        Err(error) => Err(Failure::Broken(error.into())),
+    };
+    let first = run()?;
+    let second = run()?;
+    Ok(first.history == second.history
+        && first.status == second.status
+        && first.injections == second.injections)
+}
 #[cfg(test)]
 mod tests {
     use std::time::Duration;

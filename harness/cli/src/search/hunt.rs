@@ -1,9 +1,11 @@
-//! Measures the failover, and then runs the seeds of a hunt until it is decided or its time is up.
+//! A hunt from its setup to its end: regressions, first runs, seeds, and the shrinking of its first
+//! finding.
 
 mod checkout;
 mod cost;
 mod evidence;
 mod examples;
+pub(crate) mod findings;
 mod first_runs;
 pub(crate) mod real_time;
 mod remembered;
@@ -17,53 +19,90 @@ use std::time::Duration;
 use chrono::{SecondsFormat, Utc};
 use testimony_engine::hunt::Hunt;
 use testimony_engine::span;
-use testimony_report::RunOutcome;
+use testimony_report::{RunOutcome, counted};
 
-use crate::campaign::account::cause::Found;
 use crate::campaign::account::hunt_facts::HuntFacts;
+use crate::campaign::merging::earlier;
 use crate::campaign::regressions::Regressions;
-use crate::campaign::results::Results;
+use crate::campaign::results::{ForcedOutcome, Results};
 use crate::campaign::review::Review;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Seeds};
-use crate::campaign::subject::{Method, Subject};
+use crate::campaign::subject::{Subject, Variety};
 use crate::campaign::sweep::{Jobs, Place, StopRule, Sweep};
 use crate::campaign::views::files::ResultFiles;
 use crate::campaign::workers::{self, GRACE};
-use crate::files::run_folder::RunFolder;
-use crate::running::rendered::Rendered;
-use crate::running::runner::Runner;
+use crate::search::shrink::Shrunk;
 use crate::shell::failure::Failure;
 use crate::shell::{chance, console, limits};
 use examples::Examples;
+use findings::FirstFinding;
 use real_time::FindLabs;
 use runs::HuntRuns;
-use setup::{HuntOptions, HuntSetup};
+use setup::{HuntOptions, HuntSetup, RunsMin};
 
-/// The most causes whose smallest run gets a recording after a hunt in the simulator.
-const CAUSES_KEPT: usize = 10;
 const USUAL_DURATION: Duration = Duration::from_secs(600);
 /// The most runs in real time that go on at once. Their clusters mostly wait, but each needs
 /// memory.
 const REAL_TIME_JOBS_MAX: usize = 8;
 
-/// A hunt's state and its results so far.
-pub(crate) struct Hunted {
-    pub(crate) sweep: Sweep,
+/// A hunt that is over, and whose files are written.
+pub(crate) struct FinishedHunt {
+    pub(crate) results: Results,
+    pub(crate) files: ResultFiles,
+    pub(crate) first: Option<FirstFinding>,
+    /// The smallest plan with the first finding, if that was shrunk.
+    pub(crate) shrunk: Option<Shrunk>,
+    /// Why the system has not answered a single call, if it has not.
+    pub(crate) why_nothing_ran: Option<String>,
+}
+
+/// Gets the first finding before it is shrunk. That may take minutes, in which the hunt may be
+/// killed.
+pub(crate) type ShowFinding<'a> = dyn FnMut(&Review<'_>, &FirstFinding) + 'a;
+
+/// Makes a hunt, keeps its findings, and shrinks the first. The files of its results are up to date
+/// after each step.
+pub(crate) fn run<'a>(
+    setup: &mut HuntSetup<'a>,
+    real_time: &FindLabs<'a>,
+    show_finding: &mut ShowFinding<'_>,
+) -> Result<FinishedHunt, Failure> {
+    setup.announce();
+    let options = setup.options;
+    let mut hunter = Hunter::new(setup)?;
+    hunter.make_runs(setup, real_time)?;
+    hunter.require_enough_runs(options.runs_min);
+
+    let why_nothing_ran = hunter.examples.why_nothing_ran(hunter.sweep.results());
+    let why_nothing_ran = why_nothing_ran.map(str::to_owned);
+    let first = hunter.keep_findings(&options)?;
+    let mut shrunk = None;
+    if let Some(first) = &first {
+        show_finding(&Review::of(hunter.sweep.results()), first);
+        shrunk = hunter.shrink(&options, first);
+    }
+
+    Ok(FinishedHunt {
+        files: hunter.sweep.files.clone(),
+        results: hunter.sweep.into_results(),
+        first,
+        shrunk,
+        why_nothing_ran,
+    })
+}
+
+/// The state of a hunt that is going on.
+struct Hunter {
+    sweep: Sweep,
     examples: Examples,
     /// Whether a stored regression plan has failed again.
-    pub(crate) is_regression: bool,
+    is_regression: bool,
 }
 
-/// The run whose report a hunt shows.
-pub(crate) struct FirstFinding {
-    pub(crate) found: Found,
-    pub(crate) run: Rendered,
-}
-
-impl Hunted {
-    /// A hunt that has not begun.
-    pub(crate) fn new(setup: &HuntSetup<'_>, files: ResultFiles) -> Result<Self, Failure> {
+impl Hunter {
+    fn new(setup: &HuntSetup<'_>) -> Result<Self, Failure> {
+        let files = setup.result_files();
         evidence::check_known(setup)?;
         let options = setup.options;
         // Shards start from seed 0 and not from a random one, so that they belong to one campaign.
@@ -79,38 +118,44 @@ impl Hunted {
             duration: options.duration.or(usual_duration),
             outcome: (!options.keep_going).then_some(RunOutcome::Violation),
         };
-        let subject = Subject::here(options.method, &setup.usual, setup.scenario.as_deref());
+        let subject = Subject::here(options.variety, &setup.usual, setup.scenario.as_deref());
         let mut sweep = Sweep::new(subject, seeds, jobs(setup)?, stop, files);
-        sweep.results.own().hunt = Some(facts(setup));
-        Ok(Hunted {
+
+        // This also writes the files, so that a killed hunt does not leave those of an earlier pass.
+        sweep.listen_for_interrupts();
+        sweep.amend(|results| {
+            results.own().hunt = Some(facts(setup));
+            earlier::add_to(results, options.earlier);
+        });
+        Ok(Hunter {
             sweep,
             examples: Examples::default(),
             is_regression: false,
         })
     }
 
-    pub(crate) fn run<'a>(
+    fn make_runs<'a>(
         &mut self,
         setup: &mut HuntSetup<'a>,
         real_time: &FindLabs<'a>,
     ) -> Result<(), Failure> {
         let runs = HuntRuns::new(setup.options, &self.sweep, real_time);
-        self.sweep.listen_for_interrupts();
-        // Write the files now, so that a killed hunt does not leave those of an earlier pass.
-        self.sweep.save();
         self.try_regressions(setup)?;
-        if setup.options.method == Method::Hunt {
+        if setup.options.variety == Variety::Drawn {
             self.make_first_runs(setup, &runs)?;
         }
-        self.facts().failover = span::format(setup.hunt.failover());
+        self.note(|facts| facts.failover = span::format(setup.hunt.failover()));
+
         let mut swept = Ok(());
         if !self.is_decided(setup.options) && !runs.is_too_late() {
             swept = self.run_seeds(setup, &runs);
         }
-        self.facts().is_out_of_time = runs.is_too_late();
-        self.facts().dropped = runs.dropped().iter().map(ToString::to_string).collect();
-        self.sweep.save();
-        let outcome = self.sweep.results.outcome();
+        self.note(|facts| {
+            facts.is_out_of_time = runs.is_too_late();
+            facts.dropped = runs.dropped().iter().map(ToString::to_string).collect();
+        });
+
+        let outcome = self.sweep.results().outcome();
         swept.or_else(|failure| console::unless_violation(failure, outcome).map(drop))
     }
 
@@ -126,59 +171,6 @@ impl Hunted {
             self.examples.offer(results, run);
             !self.examples.is_hopeless(results)
         })
-    }
-
-    /// Why the system has not answered a single call in the runs that were made.
-    pub(crate) fn why_nothing_ran(&self) -> Option<&str> {
-        self.examples.why_nothing_ran(&self.sweep.results)
-    }
-
-    /// Records the smallest run of each finding and of each unexplained symptom, for the page to
-    /// link to. Returns the first finding.
-    pub(crate) fn keep_findings(&mut self, options: &HuntOptions<'_>) -> Option<FirstFinding> {
-        let review = Review::of(&self.sweep.results);
-        let has_finding = !review.findings.is_empty();
-        let open = review
-            .troubles
-            .into_iter()
-            .filter(|trouble| trouble.cause.open);
-        let groups = review.findings.into_iter().chain(open).chain(review.known);
-        let smallest = Vec::from_iter(groups.take(CAUSES_KEPT).map(|group| group.cause.smallest));
-        let mut runner = options.runner();
-        let mut first = None;
-        // Record the first finding last, so that pruning for the others cannot remove it.
-        for found in smallest.into_iter().rev() {
-            first = self
-                .record(&found, &mut runner)
-                .map(|run| FirstFinding { found, run });
-        }
-        self.sweep.save();
-        if !has_finding {
-            return None;
-        }
-        if let Ok(recorded) = RunFolder::open(first.as_ref()?.run.folder.as_ref()) {
-            recorded.point_latest_here(&options.storage.out);
-        }
-        first
-    }
-
-    /// The rendered report of a failed run. A simulated run has no folder yet, and is run again to
-    /// write one.
-    fn record(&mut self, found: &Found, runner: &mut Runner<'_>) -> Option<Rendered> {
-        let run = self.examples.take(found.id(), &found.folder)?;
-        if run.rendered.is_some() {
-            return run.rendered;
-        }
-        let plan = run.plan.filter(|plan| plan.lab_kind().is_simulated())?;
-        let judged = runner.perform(&plan);
-        let judged = judged.inspect_err(|failure| console::tell(&failure.to_string()));
-        let rendered = Rendered::of(&judged.ok()?);
-        self.sweep.results.change_run(found.id(), &|kept| {
-            if kept.folder.is_empty() {
-                kept.folder.clone_from(&rendered.folder);
-            }
-        });
-        Some(rendered)
     }
 
     fn try_regressions(&mut self, setup: &HuntSetup<'_>) -> Result<(), Failure> {
@@ -204,12 +196,30 @@ impl Hunted {
         Ok(())
     }
 
-    fn facts(&mut self) -> &mut HuntFacts {
-        self.sweep.results.own().hunt.get_or_insert_default()
+    /// Marks a passing hunt as broken if its time was up after too few runs.
+    fn require_enough_runs(&mut self, runs_min: Option<RunsMin>) {
+        let Some(RunsMin { count, advice }) = runs_min else {
+            return;
+        };
+        let results = self.sweep.results();
+        if results.outcome() != RunOutcome::Pass || results.runs() >= count {
+            return;
+        }
+        let runs = counted(results.runs(), "run");
+        let doubt = ForcedOutcome {
+            outcome: RunOutcome::Broken,
+            why: format!("the time was up after {runs}, and a pass needs {count}: {advice}"),
+        };
+        self.sweep.amend(|results| results.doubts.push(doubt));
+    }
+
+    fn note(&mut self, change: impl FnOnce(&mut HuntFacts)) {
+        self.sweep
+            .amend(|results| change(results.own().hunt.get_or_insert_default()));
     }
 
     fn is_decided(&self, options: HuntOptions<'_>) -> bool {
-        let results = &self.sweep.results;
+        let results = self.sweep.results();
         let has_found = results.count(RunOutcome::Violation) > 0 && !options.keep_going;
         has_found || results.is_interrupted() || self.examples.is_hopeless(results)
     }
@@ -247,7 +257,7 @@ fn facts(setup: &HuntSetup<'_>) -> HuntFacts {
             .collect(),
         ..HuntFacts::default()
     };
-    if setup.options.method == Method::Hunt {
+    if setup.options.variety == Variety::Drawn {
         let mut kinds = hunt.fault_kinds();
         kinds.sort_unstable();
         facts.faults = kinds.iter().map(ToString::to_string).collect();
@@ -273,7 +283,7 @@ fn tell(setup: &HuntSetup<'_>, results: &Results, run: &RunResult) {
     let mut name = run.id.to_string();
     if is_seed && is_in_real_time {
         name += ", in real time";
-    } else if is_seed && setup.options.method == Method::Hunt {
+    } else if is_seed && setup.options.variety == Variety::Drawn {
         name += &format!(" ({})", run.faults_in_words());
     }
     let line = format!("{name}: {}", run.in_brief());

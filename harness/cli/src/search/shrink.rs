@@ -49,7 +49,6 @@ pub(crate) struct ShrinkOptions {
     pub(crate) out: PathBuf,
     pub(crate) limits: Limits,
     pub(crate) simulator: Simulator,
-    pub(crate) caller: Caller,
 }
 
 impl ShrinkOptions {
@@ -64,7 +63,6 @@ impl ShrinkOptions {
             out: out.to_owned(),
             limits: limits.clone(),
             simulator: Simulator::BUNDLED,
-            caller: Caller::Command,
         }
     }
 }
@@ -190,13 +188,13 @@ struct Allowance {
 }
 
 impl Allowance {
-    fn new(options: &ShrinkOptions, usual: Duration) -> Self {
+    fn new(options: &ShrinkOptions, plan: &RunSpec, usual: Duration) -> Self {
         let within = options.within.unwrap_or(usual);
         let within = options.time_left.map_or(within, |left| left.min(within));
         Allowance {
             left: options.tries,
             made: 0,
-            caller: options.caller,
+            caller: Caller::of(plan),
             seconds_max: within.as_secs_f64(),
             watch: Stopwatch::start(),
         }

@@ -16,7 +16,7 @@ use crate::campaign::account::circumstances::CircumstanceCounts;
 use crate::campaign::account::counts::{add_to, count_of, total};
 use crate::campaign::account::record::HuntRecord;
 use crate::campaign::results::Results;
-use crate::campaign::subject::Method;
+use crate::campaign::subject::Variety;
 use crate::judge::rate::Rate;
 use reach::Reach;
 use shared::SharedCircumstance;
@@ -101,7 +101,7 @@ impl<'a> Review<'a> {
         }
         let judged = self.results.judged();
         let further = self.results.further_signatures();
-        let is_hunt = self.results.subject.method == Method::Hunt;
+        let is_drawn = self.results.subject.variety() == Variety::Drawn;
         let compared = COMPARED_MAX.min(self.findings.len() + self.known.len());
         for (place, finding) in self.findings.iter_mut().chain(&mut self.known).enumerate() {
             let cause = &finding.cause;
@@ -111,7 +111,7 @@ impl<'a> Review<'a> {
                 let failing = &cause.circumstances;
                 finding.shared = shared::find(&cause.signature, failing, &passing, compared);
             }
-            if is_hunt && cause.known.is_none() {
+            if is_drawn && cause.known.is_none() {
                 finding.suggestion = Some(Suggestion::of(cause, &finding.shared));
             }
         }

@@ -13,7 +13,7 @@ use crate::campaign::review::reach::Reach;
 use crate::campaign::review::trend::short_commit;
 use crate::campaign::review::{Group, Review};
 use crate::campaign::schedule::FirstRun;
-use crate::campaign::subject::Method;
+use crate::campaign::subject::Variety;
 use crate::campaign::subject::caller::Caller;
 
 /// The most reasons for broken runs, and the most seeds of a cause, that the summary shows.
@@ -36,16 +36,20 @@ fn row(label: &'static str, text: impl Into<String>) -> SummaryRow {
 
 impl Review<'_> {
     pub(crate) fn to_summary(&self) -> String {
+        format!("{}\n{}", self.headline(), self.to_rows())
+    }
+
+    /// The first line of the summary.
+    pub(crate) fn headline(&self) -> String {
         let results = self.results;
         format!(
-            "{}  {} of {} in the {} lab, for {:.1} s from seed {}\n{}",
+            "{}  {} of {} in the {} lab, for {:.1} s from seed {}",
             results.outcome().name().to_uppercase(),
             results.subject.method.name(),
             results.subject.system(),
             results.subject.lab,
             results.seconds,
             results.first_seed(),
-            self.to_rows(),
         )
     }
 
@@ -228,7 +232,7 @@ impl Review<'_> {
             rows.extend(reach.unexplored().map(|words| row("unexplored", words)));
         }
         let older = self.results.sum(|account| account.hunt.is_none().into());
-        if older > 0 && self.results.subject.method == Method::Hunt {
+        if older > 0 && self.results.subject.variety() == Variety::Drawn {
             let shards = counted(older, "shard");
             rows.push(row(
                 "not recorded",
@@ -241,7 +245,7 @@ impl Review<'_> {
     /// Why a campaign without a finding still did not pass.
     pub(crate) fn why_no_pass(&self) -> Option<String> {
         let results = self.results;
-        let is_hunt = results.subject.method == Method::Hunt;
+        let is_drawn = results.subject.variety() == Variety::Drawn;
         let is_out_of_time = self
             .reach
             .as_ref()
@@ -255,14 +259,14 @@ impl Review<'_> {
                 format!("no run came to its end in the time of {option}; give more time")
             }
             _ if results.all_runs() == 0 && !is_unfinished => "it had no seed to run".to_owned(),
-            Ruling::Undecided | Ruling::Open if is_hunt => {
+            Ruling::Undecided | Ruling::Open if is_drawn => {
                 "a run is open or undecided, and may hide a bug".to_owned()
             }
             _ if !results.gaps().is_empty() => results.gaps().join("; "),
             Ruling::Incomplete if results.judged() > 0 || results.unjudged() == 0 => {
                 results.missing().into_iter().next()?
             }
-            _ if !is_hunt => "a run was broken or undecided".to_owned(),
+            _ if !is_drawn => "a run was broken or undecided".to_owned(),
             _ => format!("more than one run in {FORGIVEN_SHARE} had too few calls or faults"),
         })
     }

@@ -10,7 +10,7 @@ use crate::answer::NextStep;
 use crate::campaign::merging::{Merger, earlier, files};
 use crate::campaign::results::{ForcedOutcome, Results};
 use crate::campaign::review::Review;
-use crate::campaign::subject::Method;
+use crate::campaign::subject::Variety;
 use crate::campaign::views::files::ResultFiles;
 use crate::campaign::views::json::Lists;
 use crate::commands::args::MergeArguments;
@@ -74,7 +74,7 @@ pub(super) fn present(results: &Results, out: &Path, json: bool) -> RunOutcome {
     output::summarise_step(&review);
     let answer = if json {
         review.to_json(Lists::OfRuns, &files)
-    } else if results.subject.method == Method::Hunt || results.earlier.is_some() {
+    } else if results.subject.variety() == Variety::Drawn || results.earlier.is_some() {
         results.to_text() + &review.to_rows() + &NextStep::line_of(review.next().as_ref())
     } else {
         results.to_text()

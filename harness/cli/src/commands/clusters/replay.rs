@@ -6,7 +6,7 @@ mod stopped_replicas;
 
 use anyhow::anyhow;
 use serde::Serialize;
-use testimony_engine::{Draft, LabKind, RunSpec};
+use testimony_engine::RunSpec;
 use testimony_report::{RunOutcome, counted};
 
 use crate::answer::{Answer, NextStep, WithNext};
@@ -15,9 +15,10 @@ use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::{Hold, Runs};
 use crate::judge::judged_run::{JudgedRun, RunJson};
+use crate::running::planning;
+use crate::running::planning::targets::for_the_virtual_lab;
 use crate::running::runner::Runner;
 use crate::running::stopping::When;
-use crate::running::{planning, scenario_file};
 use crate::shell::failure::Failure;
 
 #[derive(Serialize)]
@@ -101,19 +102,4 @@ fn stop(
     } else {
         stopped_nodes::show(when, plan, earlier, arguments)
     }
-}
-
-/// The plan of an earlier run in real time, moved to the virtual lab.
-pub(super) fn for_the_virtual_lab(earlier: &RunFolder) -> Result<RunSpec, Failure> {
-    let path = earlier.file("plan.toml");
-    let lab = Some(LabKind::Virtual.to_string());
-    let draft = scenario_file::over(
-        Some(&path),
-        Draft {
-            lab,
-            ..Draft::default()
-        },
-    )?;
-    let info = planning::targets::info(&draft)?;
-    planning::resolved(draft, &info, Some(&path))
 }

@@ -15,7 +15,7 @@ use crate::campaign::regressions::Regressions;
 use crate::campaign::review::Review;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Seeds};
-use crate::campaign::subject::{Method, Subject};
+use crate::campaign::subject::{Subject, Variety};
 use crate::campaign::sweep::{Jobs, Perform, Place, StopRule, Sweep};
 use crate::campaign::views::files::ResultFiles;
 use crate::campaign::views::json::Lists;
@@ -99,7 +99,7 @@ pub(crate) fn sweep(
         duration: None,
         outcome: (!arguments.keep_going).then_some(RunOutcome::Broken),
     };
-    let subject = Subject::here(Method::Run, &usual, scenario);
+    let subject = Subject::here(Variety::Seeds, &usual, scenario);
     let files = ResultFiles::of_shard(out, arguments.shard);
     let mut sweep = Sweep::new(subject, seeds, jobs, stop, files);
     let runner = Runner {
@@ -114,7 +114,6 @@ pub(crate) fn sweep(
             output.show(red.id.seed, None, rendered);
         }
         if !arguments.keep_going {
-            sweep.save();
             return conclude(arguments, &sweep, None, output);
         }
     }
@@ -129,8 +128,8 @@ pub(crate) fn sweep(
     };
     let failure = show_each(&mut sweep, &make, output);
     let outcome = conclude(arguments, &sweep, failure, output)?;
-    if outcome == RunOutcome::Pass && sweep.results.runs() > 1 && arguments.shard.is_none() {
-        tell_untried(draft, &usual, &sweep.results.activity().faults);
+    if outcome == RunOutcome::Pass && sweep.results().runs() > 1 && arguments.shard.is_none() {
+        tell_untried(draft, &usual, &sweep.results().activity().faults);
     }
     Ok(outcome)
 }
@@ -211,7 +210,7 @@ fn conclude(
     failure: Option<Failure>,
     output: &mut Output,
 ) -> Result<RunOutcome, Failure> {
-    let results = &sweep.results;
+    let results = sweep.results();
     let left = sweep
         .seeds()
         .planned()

@@ -72,9 +72,9 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
         }
         true
     })?;
-    console::warn_on_error(keep(arguments, out, &plan, &others, &mut sweep.results));
-    sweep.save();
-    let results = &sweep.results;
+    let kept = sweep.amend(|results| keep(arguments, out, &plan, &others, results));
+    console::warn_on_error(kept);
+    let results = sweep.results();
     terminal::verdict(&if arguments.json {
         results.to_json()
     } else {

@@ -54,7 +54,10 @@ fn a_step_that_never_returns_fails_the_test_with_its_seed_its_node_and_its_plan(
             let protocol = Protocol::of::<Stuck>(watchdog);
             let (draft, target) =
                 protocol.target(&Options::new("stuck").scenario("seed = 77\nlab = 'sim'"))?;
-            protocol.repeats(&RunSpec::of(&Plan::resolve(draft, &target)?))
+            crate::running::simulation::repeats(
+                protocol.simulator,
+                &RunSpec::of(&Plan::resolve(draft, &target)?),
+            )
         },
     );
     let text = failed.unwrap_err().to_string();

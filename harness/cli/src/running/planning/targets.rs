@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
-use testimony_engine::{Draft, FaultKind, PlanError, RunSpec, TargetInfo};
+use testimony_engine::{Draft, FaultKind, LabKind, PlanError, RunSpec, TargetInfo};
 use testimony_lab::maelstrom;
 use testimony_systems::{scenario, targets};
 
-use super::server_line;
+use super::{resolved, server_line};
+use crate::files::run_folder::RunFolder;
 use crate::running::scenario_file;
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -94,4 +95,19 @@ pub(super) fn refuse_unused_server(plan: &RunSpec) -> Result<(), Failure> {
             .map_err(Failure::usage)?;
     }
     Ok(())
+}
+
+/// The plan of an earlier run in real time, moved to the virtual lab.
+pub(crate) fn for_the_virtual_lab(earlier: &RunFolder) -> Result<RunSpec, Failure> {
+    let path = earlier.file("plan.toml");
+    let lab = Some(LabKind::Virtual.to_string());
+    let draft = scenario_file::over(
+        Some(&path),
+        Draft {
+            lab,
+            ..Draft::default()
+        },
+    )?;
+    let info = info(&draft)?;
+    resolved(draft, &info, Some(&path))
 }

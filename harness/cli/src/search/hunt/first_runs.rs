@@ -14,7 +14,7 @@ use super::remembered::RememberedFailover;
 use super::repeating::FIRST_RUNS_SEED;
 use super::runs::HuntRuns;
 use super::setup::HuntSetup;
-use super::{Hunted, tell};
+use super::{Hunter, tell};
 use crate::campaign::account::hunt_facts::{NoFailover, RaceFacts};
 use crate::campaign::races::Candidates;
 use crate::campaign::run_result::RunResult;
@@ -24,7 +24,7 @@ use crate::shell::failure::Failure;
 use crate::shell::pool;
 use crate::shell::stopwatch::Stopwatch;
 
-impl Hunted {
+impl Hunter {
     pub(super) fn make_first_runs(
         &mut self,
         setup: &mut HuntSetup<'_>,
@@ -113,13 +113,13 @@ impl Hunted {
                 return Ok(());
             }
         }
-        if no_failover.is_some() && self.sweep.results.count(RunOutcome::Violation) == 0 {
+        if no_failover.is_some() && self.sweep.results().count(RunOutcome::Violation) == 0 {
             console::progress(&format!(
                 "no other node was seen to take over, so the hunt assumes a failover of {}; set \
                  `hunt.failover` to give that time and to skip the measuring",
                 span::format(setup.hunt.failover())
             ));
-            self.facts().no_failover = no_failover;
+            self.note(|facts| facts.no_failover = no_failover);
         }
         Ok(())
     }
@@ -142,15 +142,15 @@ impl Hunted {
         if let Some(sample) = &run.sample
             && run.has_answered()
         {
-            let facts = RaceFacts {
+            let races = RaceFacts {
                 instructions: sample.candidates.len() as u64,
                 has_generated_code: sample.has_generated_code,
                 lacks_debug_registers: sample.lacks_debug_registers,
             };
-            if let Some(obstacle) = facts.obstacle() {
+            if let Some(obstacle) = races.obstacle() {
                 console::tell(&format!("warning: {obstacle}"));
             }
-            self.facts().races = Some(facts);
+            self.note(|facts| facts.races = Some(races));
             let mut candidates = Candidates::default();
             candidates.add(sample);
             runs.candidates.get_or_init(|| candidates);
@@ -230,8 +230,7 @@ impl Hunted {
 
     fn count(&mut self, setup: &HuntSetup<'_>, run: RunResult) {
         self.sweep.count(&run);
-        self.sweep.save();
-        tell(setup, &self.sweep.results, &run);
-        self.examples.offer(&self.sweep.results, run);
+        tell(setup, self.sweep.results(), &run);
+        self.examples.offer(self.sweep.results(), run);
     }
 }

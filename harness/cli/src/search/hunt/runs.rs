@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::real_time::{FindLabs, RealTimeLabs};
 use crate::campaign::decision::repeats::Settlement;
-use crate::campaign::subject::Method;
+use crate::campaign::subject::Variety;
 use crate::judge::judged_run::proofs::Proofs;
 use crate::shell::interrupts;
 use anyhow::anyhow;
@@ -123,7 +123,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         if self.needs_repeat(setup, &run) {
             run = self.settled(setup, draft, run)?;
         }
-        if setup.options.method == Method::Hunt {
+        if setup.options.variety == Variety::Drawn {
             run.drawn = evidence::describe(setup, &run);
         }
         evidence::look_past_known(setup, &mut run);
@@ -167,7 +167,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         let is_trial = run.id.first_run.is_some_and(FirstRun::is_without_faults);
         let runs_here = has_answered || (had_answered && !is_trial);
         let has_ended = !run.is_interrupted && !run.is_unfinished && run.settlement.is_none();
-        setup.options.method == Method::Hunt && run.is_open() && runs_here && has_ended
+        setup.options.variety == Variety::Drawn && run.is_open() && runs_here && has_ended
     }
 
     /// The plan of a draft, without the faults that cannot take effect on this server.

@@ -8,10 +8,12 @@ use testimony_engine::hunt::Hunt;
 use testimony_engine::plan::Choices;
 use testimony_engine::{Draft, LabKind, NodeSource, PlanError, RunSpec, TargetInfo, WorkloadKind};
 use testimony_sim::Simulator;
+use xxhash_rust::xxh64::xxh64;
 
 use crate::campaign::races::{self, SAMPLE_STEPS};
 use crate::campaign::schedule::shard::Shard;
-use crate::campaign::subject::Method;
+use crate::campaign::subject::Variety;
+use crate::campaign::views::files::ResultFiles;
 use crate::files::runs::{Runs, Storage};
 use crate::running::planning::Overrides;
 use crate::running::runner::Runner;
@@ -30,21 +32,44 @@ const SAMPLE_STEPS_MIN: u64 = 150_000;
 /// The options of a hunt. Those without a comment are explained in `testimony hunt --help`.
 #[derive(Clone, Copy)]
 pub(crate) struct HuntOptions<'a> {
-    /// The kind of search. With [`Method::Run`], a seed varies only the faults and the operations.
-    pub(crate) method: Method,
+    pub(crate) variety: Variety,
     /// No run begins after this time.
     pub(crate) duration: Option<Duration>,
     /// How many seeds to run, over all shards.
     pub(crate) runs: Option<u64>,
+    /// The runs that a pass needs, if the time may end the hunt before them.
+    pub(crate) runs_min: Option<RunsMin>,
     pub(crate) keep_going: bool,
+    pub(crate) shrinking: Shrinking,
     pub(crate) no_regressions: bool,
     pub(crate) no_audit: bool,
     pub(crate) jobs: Option<u16>,
     pub(crate) shard: Option<Shard>,
+    pub(crate) earlier: &'a [PathBuf],
+    /// Whether other hunts write into the same folder at the same time, as a crate's tests do.
+    pub(crate) shares_folder: bool,
     pub(crate) overrides: &'a Overrides,
     pub(crate) storage: &'a Storage,
     pub(crate) limits: &'a Limits,
     pub(crate) simulator: Simulator,
+}
+
+/// The fewest runs for a pass.
+#[derive(Clone, Copy)]
+pub(crate) struct RunsMin {
+    pub(crate) count: u64,
+    /// What the user can do if the time was too short for them.
+    pub(crate) advice: &'static str,
+}
+
+/// Whether a hunt shrinks its first finding, and for how long.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Shrinking {
+    Never,
+    /// In what is left of the hunt's time.
+    InTimeLeft,
+    /// In a time of its own, unless the finding is that of a regression, which is small already.
+    IfNew(Duration),
 }
 
 /// A scenario in the lab that was chosen for it.
@@ -140,6 +165,19 @@ impl<'a> HuntSetup<'a> {
         }
     }
 
+    /// Where the hunt keeps its results and its page. Plain seeds have neither.
+    pub(super) fn result_files(&self) -> ResultFiles {
+        let out = &self.options.storage.out;
+        if self.options.variety == Variety::Seeds {
+            return ResultFiles::default();
+        }
+        if !self.options.shares_folder {
+            return ResultFiles::of_hunt(out, self.options.shard);
+        }
+        let hash = xxh64(self.usual.to_toml().as_bytes(), 0) >> u32::BITS;
+        ResultFiles::beside(out.join(format!("hunt-{hash:08x}.json")))
+    }
+
     /// Whether the runs are in real time, and can go on at once without disturbing each other.
     /// Outside of namespaces, a user's servers may have fixed ports.
     pub(super) fn can_share_real_time(&self) -> bool {
@@ -193,9 +231,9 @@ impl<'a> HuntSetup<'a> {
 
     /// The draft of the plan for one seed.
     pub(crate) fn draft(&self, seed: u64) -> Result<Draft, PlanError> {
-        match self.options.method {
-            Method::Hunt => self.hunt.draft(seed),
-            _ => Ok(Draft {
+        match self.options.variety {
+            Variety::Drawn => self.hunt.draft(seed),
+            Variety::Seeds => Ok(Draft {
                 seed: Some(seed),
                 ..self.draft.clone()
             }),

@@ -38,7 +38,7 @@ const SAMPLES: u64 = 20;
 const EXPECTED_HITS: u64 = 2;
 
 pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
-    let allowance = Allowance::new(options, WITHIN);
+    let allowance = Allowance::new(options, &earlier.plan().map_err(Failure::usage)?, WITHIN);
     let judged = JudgedRun::of(earlier.clone(), &options.limits)?;
     let symptom = Symptom::of(&judged)?;
     let before = size_of(&judged);

@@ -54,7 +54,7 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
         symptom: Symptom::of(&judged)?,
         calls: 0,
         size: before.to_string(),
-        allowance: Allowance::new(options, WITHIN),
+        allowance: Allowance::new(options, plan, WITHIN),
         silence: Stopwatch::start(),
     };
     let end = trials.symptom.end_in(&judged).unwrap_or(plan.time);

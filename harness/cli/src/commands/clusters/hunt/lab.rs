@@ -8,11 +8,11 @@ use testimony_sim::Simulator;
 use testimony_systems::bundled::promises;
 use testimony_systems::{setting_choices, targets};
 
-use crate::campaign::subject::Method;
+use crate::campaign::subject::Variety;
 use crate::commands::args::HuntArguments;
 use crate::running::planning::targets::info;
 use crate::running::{scenario_file, virtual_lab};
-use crate::search::hunt::setup::{HuntOptions, HuntSetup};
+use crate::search::hunt::setup::{HuntOptions, HuntSetup, Shrinking};
 use crate::shell::failure::Failure;
 
 /// A hunt's scenario and command-line options, from which a lab is chosen if they name none.
@@ -42,14 +42,22 @@ impl<'a> LabChoice<'a> {
             draft.target = owner.map(|info| info.name);
         }
         let options = HuntOptions {
-            method: Method::Hunt,
+            variety: Variety::Drawn,
             duration: arguments.duration,
             runs: seeds.count,
+            runs_min: None,
             keep_going: arguments.keep_going,
+            shrinking: if arguments.no_shrink {
+                Shrinking::Never
+            } else {
+                Shrinking::InTimeLeft
+            },
             no_regressions: arguments.no_regressions,
             no_audit: arguments.no_audit,
             jobs: arguments.jobs,
             shard: arguments.shard,
+            earlier: &arguments.earlier,
+            shares_folder: false,
             overrides: &arguments.overrides,
             storage: &arguments.storage,
             limits: &arguments.limits,
