@@ -60,7 +60,7 @@ pub mod github {
 /// Verdicts as JSON.
 pub mod json {
     pub use crate::compat::json::{check, check_understood, run, with_levels, with_shrinking};
-    pub use crate::formats::json::shrinking;
+    pub use crate::formats::json::{RunObjection, of_history, shrinking};
 }
 
 /// Text for a terminal.

@@ -121,10 +121,15 @@ impl Shown {
     /// The call and its answer, as a label.
     pub(crate) fn label(&self, value_max: usize) -> String {
         let label = phrase::operation(&self.call, &self.outcome, value_max);
-        match (self.left_out, label.strip_suffix("[]")) {
-            (0, _) => label,
-            (others, Some(asked)) => format!("{asked}{}", phrase::counted(others as u64, "other")),
-            (others, None) => format!("{label} and {}", phrase::counted(others as u64, "other")),
+        if self.left_out == 0 {
+            return label;
+        }
+        let others = phrase::counted(self.left_out as u64, "other");
+        match &self.outcome {
+            Outcome::Completed(answer) if answer.value == Some(Value::list([])) => {
+                format!("{} → {others}", phrase::call(&self.call, value_max))
+            }
+            _ => format!("{label} and {others}"),
         }
     }
 

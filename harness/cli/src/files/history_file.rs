@@ -50,8 +50,7 @@ pub(crate) struct HistoryFile {
     pub(crate) model_program: Option<String>,
     /// What is known about the initial value.
     pub(crate) beginning: Beginning,
-    /// The user's other options for reading the file, as command-line arguments.
-    pub(crate) typed: Vec<String>,
+    pub(crate) typed: TypedOptions,
     /// Whether values are compared as text, so that 523 equals `"523"`.
     pub(crate) compares_text: bool,
     /// Whether the events are ordered by the timestamps of clocks that may disagree.
@@ -74,6 +73,23 @@ pub(crate) struct HistoryFile {
     is_by_lines: bool,
     source: Source,
     understood: ReadSettings,
+}
+
+/// The user's options for reading a file, other than the model and the initial value.
+#[derive(Clone, Default)]
+pub(crate) struct TypedOptions {
+    /// The options as command-line arguments.
+    pub(crate) words: Vec<String>,
+    pub(crate) has_promise: bool,
+}
+
+impl TypedOptions {
+    fn of(reading: &Reading) -> Self {
+        TypedOptions {
+            words: reading.as_typed(),
+            has_promise: matches!(reading.typed_promise(), Ok(Some(_))),
+        }
+    }
 }
 
 impl HistoryFile {
@@ -110,7 +126,7 @@ impl HistoryFile {
         drop(others);
         refuse_idle(&file.name, &idle)?;
         file.warn();
-        let typed = reading.as_typed();
+        let typed = TypedOptions::of(reading);
         Ok(HistoryFile { typed, ..file })
     }
 
@@ -147,7 +163,7 @@ impl HistoryFile {
             ..reading.clone()
         };
         let file = HistoryFile::of(name, source, &as_lines, &Stopwatch::start())?;
-        let typed = reading.as_typed();
+        let typed = TypedOptions::of(reading);
         Ok(HistoryFile { typed, ..file })
     }
 
@@ -189,7 +205,7 @@ impl HistoryFile {
             model_program: reading.model_program.clone(),
             initial: initial(&read.header, reading)?.filter(|value| !is_absent(value)),
             beginning: Beginning::of(reading, &read.header, intake.tells_initial),
-            typed: Vec::new(),
+            typed: TypedOptions::default(),
             compares_text: reading.as_text,
             is_by_clocks: intake.is_by_clocks,
             is_by_lines: intake.is_by_lines,
@@ -381,6 +397,7 @@ impl HistoryFile {
             .count() as u64;
         self.note_what_is_untested();
         self.typed
+            .words
             .push(format!("--key={}", testimony_engine::quoted(typed)));
         Ok(())
     }

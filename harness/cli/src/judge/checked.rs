@@ -93,7 +93,8 @@ impl Checked {
     /// does not apply if options change how the file is read.
     fn explain_as_quoted(&mut self) -> Result<(), Failure> {
         let Checked { file, judged, .. } = self;
-        let is_as_written = file.typed.is_empty() && file.key.is_none() && file.database.is_none();
+        let is_as_written =
+            file.typed.words.is_empty() && file.key.is_none() && file.database.is_none();
         if let Verdict::Illegal(found) = &mut judged.judgement.verdict
             && is_as_written
         {
@@ -268,14 +269,10 @@ fn command(file: &HistoryFile, limits: &[String]) -> String {
     }
     // Add the implied promise, or `--model` would have a broadcast history judged as a linearizable
     // set.
-    let is_typed = file
-        .typed
-        .iter()
-        .any(|option| option.starts_with("--promise"));
-    if file.promise() == Some(Promise::Eventual(None)) && !is_typed {
+    if file.promise() == Some(Promise::Eventual(None)) && !file.typed.has_promise {
         words.push("--promise eventual".to_owned());
     }
-    words.extend(file.typed.iter().chain(limits).cloned());
+    words.extend(file.typed.words.iter().chain(limits).cloned());
     if file.name == "-" {
         words.push("< HISTORY".to_owned());
     }

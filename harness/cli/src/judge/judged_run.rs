@@ -1,5 +1,6 @@
 //! Judges a run from its folder, and writes its evidence and its report there.
 
+pub(crate) mod check_answer;
 pub(crate) mod node_logs;
 pub(crate) mod proofs;
 mod restarts;
@@ -8,7 +9,6 @@ use std::fs;
 use std::path::Path;
 
 use serde::Serialize;
-use serde_json::json;
 use testimony_checker::Verdict;
 use testimony_engine::finding::own::Assertions;
 use testimony_engine::hunt::Served;
@@ -17,7 +17,6 @@ use testimony_engine::{
     CodeSample, DeclaredExit, LabKind, Moment, NodeSource, Plan, RunSpec, RunSummary, Stretch,
     story,
 };
-use testimony_report::junit::Case;
 use testimony_report::text::Layout;
 use testimony_report::{Decision, decide};
 use testimony_report::{Figures, LogFile, Report, RunOutcome, power, recap};
@@ -69,51 +68,16 @@ pub(crate) struct RunJson<'a> {
     path: String,
 }
 
-/// Why a run does not pass although its history does.
-pub(crate) struct Objection {
-    /// The JUnit case, with the run's whole report as its text.
-    pub(crate) case: Case,
-    /// The run's report for the terminal.
-    pub(crate) text: String,
-    /// The run's report as JSON.
-    pub(crate) json: String,
+/// What one pass over a run's history has gathered for its report.
+#[derive(Default)]
+struct Survey {
+    figures: Figures,
+    served: Served,
 }
 
-impl JudgedRun {
-    /// Reads the recording back from the disk and judges it: what counts is what was written down.
-    pub(crate) fn of(folder: RunFolder, limits: &Limits) -> Result<Self, Failure> {
-        let artifacts = folder.artifacts()?;
-        JudgedRun::of_artifacts(folder, artifacts, limits)
-    }
-
-    /// Judges a run whose files, except for the history, have been read already.
-    pub(crate) fn of_artifacts(
-        folder: RunFolder,
-        artifacts: RunArtifacts,
-        limits: &Limits,
-    ) -> Result<Self, Failure> {
-        let reading = Reading {
-            model_program: artifacts.plan.model_program().map(str::to_owned),
-            model_folder: model::folder(folder.path(), &artifacts.plan),
-            ..as_recorded(&artifacts.plan)
-        };
-        let file = HistoryFile::load(folder.path(), &reading)?;
-        let limits = if has_fixed_bytes(&artifacts.plan) {
-            &limits.for_fixed_bytes()
-        } else {
-            limits
-        };
-        let checked = Checked::of_run(file, limits)?;
-        let checked = checked.without_excused(&artifacts.plan, &artifacts.injections, limits)?;
-        JudgedRun::of_checked(folder, artifacts, checked)
-    }
-
-    /// Decides a run whose history has been judged already.
-    pub(crate) fn of_checked(
-        folder: RunFolder,
-        mut artifacts: RunArtifacts,
-        mut checked: Checked,
-    ) -> Result<Self, Failure> {
+impl Survey {
+    /// Reads the history once more. Afterwards `checked` has only the events that a report shows.
+    fn take(artifacts: &mut RunArtifacts, checked: &mut Checked) -> Result<Self, Failure> {
         let end = &mut artifacts.run_end;
         // A harness that was killed wrote no summary, so recount it from the history. Only
         // `interrupted` may have been set, by the virtual lab's supervisor.
@@ -128,17 +92,57 @@ impl JudgedRun {
             end.summary = RunSummary::recounted(&artifacts.plan, events, &artifacts.injections);
             end.summary.interrupted = interrupted;
         }
-        let plan = &artifacts.plan;
-        let faults = &artifacts.injections;
-        let coverage = OwnCoverage::of(plan, faults, json_in(&folder, Assertions::FILE));
-        let mut figures = Figures::default();
-        let mut served = Served::default();
+
+        let mut survey = Survey::default();
         let mut restarts = Restarts::among(&mut artifacts.injections);
         checked.abridge(&mut |event| {
-            figures.add(event);
-            served.add(event);
+            survey.figures.add(event);
+            survey.served.add(event);
             restarts.add(event);
         })?;
+        Ok(survey)
+    }
+}
+
+impl JudgedRun {
+    /// Reads the recording back from the disk and judges it: what counts is what was written down.
+    pub(crate) fn of(folder: RunFolder, limits: &Limits) -> Result<Self, Failure> {
+        let artifacts = folder.artifacts()?;
+        JudgedRun::of_artifacts(folder, artifacts, limits)
+    }
+
+    /// Judges a run whose files, except for the history, have been read already.
+    pub(crate) fn of_artifacts(
+        folder: RunFolder,
+        mut artifacts: RunArtifacts,
+        limits: &Limits,
+    ) -> Result<Self, Failure> {
+        let reading = Reading {
+            model_program: artifacts.plan.model_program().map(str::to_owned),
+            model_folder: model::folder(folder.path(), &artifacts.plan),
+            ..as_recorded(&artifacts.plan)
+        };
+        let file = HistoryFile::load(folder.path(), &reading)?;
+        let limits = if has_fixed_bytes(&artifacts.plan) {
+            &limits.for_fixed_bytes()
+        } else {
+            limits
+        };
+        let checked = Checked::of_run(file, limits)?;
+        let mut checked =
+            checked.without_excused(&artifacts.plan, &artifacts.injections, limits)?;
+        let survey = Survey::take(&mut artifacts, &mut checked)?;
+        Ok(JudgedRun::decide(folder, artifacts, checked, survey))
+    }
+
+    /// Decides a run whose history has been judged already.
+    fn decide(
+        folder: RunFolder,
+        artifacts: RunArtifacts,
+        mut checked: Checked,
+        survey: Survey,
+    ) -> Self {
+        let end = &artifacts.run_end;
         let Checked { file, judged, .. } = &mut checked;
         if let Some(stopped) = end.stopped_early.as_ref()
             && file.promise().is_none()
@@ -159,9 +163,13 @@ impl JudgedRun {
         let mut run = JudgedRun {
             #[cfg(feature = "cli")]
             traffic: json_in(&folder, testimony_lab::maelstrom::MessageCounts::FILE),
-            coverage,
-            served,
-            figures,
+            coverage: OwnCoverage::of(
+                &artifacts.plan,
+                &artifacts.injections,
+                json_in(&folder, Assertions::FILE),
+            ),
+            served: survey.served,
+            figures: survey.figures,
             decision,
             has_page: folder.file(PAGE).is_file(),
             recap: Vec::new(),
@@ -174,7 +182,7 @@ impl JudgedRun {
             artifacts,
         };
         run.tell_steps();
-        Ok(run)
+        run
     }
 
     /// Derives the few steps that led to the violation.
@@ -197,44 +205,6 @@ impl JudgedRun {
     /// What the run has learnt by single-stepping its nodes, if it did that.
     pub(crate) fn sample(&self) -> Option<CodeSample> {
         json_in(&self.folder, CodeSample::FILE)
-    }
-
-    /// Returns the result of the run at `path` if it is worse than that of its history. A history
-    /// may pass although its run tested nothing or had another finding.
-    pub(crate) fn objection(path: &Path, checked: Checked) -> Option<Objection> {
-        let of_history = checked.report().outcome();
-        let is_wrong = of_history == RunOutcome::Violation;
-        if is_wrong || checked.file.key.is_some() || !path.join("plan.toml").exists() {
-            return None;
-        }
-        let mut case = checked.report().to_junit();
-        let run = RunFolder::open(path).and_then(|folder| {
-            let artifacts = folder.artifacts()?;
-            JudgedRun::of_checked(folder, artifacts, checked)
-        });
-        let text;
-        let (why, json) = match run {
-            Ok(run) => {
-                case.outcome = run.outcome();
-                case.text = run.text_in(Layout::new(false));
-                text = run.text();
-                (run.report().in_a_sentence(), run.report().to_json())
-            }
-            Err(failure) => {
-                case.outcome = RunOutcome::Broken;
-                case.text = format!("BROKEN  {failure}\n");
-                text = case.text.clone();
-                let json =
-                    json!({ "outcome": case.outcome, "shortcomings": [failure.to_string()] });
-                (failure.to_string(), json.to_string())
-            }
-        };
-        let path = path.display();
-        case.message = match of_history {
-            RunOutcome::Pass => format!("{path}: its history passes, but the run does not: {why}"),
-            _ => format!("{path}: {why}"),
-        };
-        (case.outcome > of_history).then_some(Objection { case, text, json })
     }
 
     /// Loads every event of the history, and not only those that the report shows.

@@ -8,8 +8,7 @@ use anyhow::anyhow;
 use super::report::{Error, Report, passed};
 use crate::files::reading::options::Reading;
 use crate::judge::checked::Checked;
-use crate::judge::judged_run::JudgedRun;
-use crate::shell::console;
+use crate::judge::judged_run::check_answer::CheckAnswer;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
@@ -74,16 +73,10 @@ fn judge(path: &Path, options: &CheckOptions) -> Result<Report, Failure> {
         ..options.reading.clone()
     };
     let checked = Checked::load(path, &reading, None, &options.limits)?;
-    let report = checked.report();
-    let mut outcome = report.outcome();
-    let mut text = report.to_text(console::installed().layout());
-    if let Some(run) = JudgedRun::objection(path, checked) {
-        outcome = run.case.outcome;
-        text = run.case.text;
-    }
+    let answer = CheckAnswer::of_input(path, checked);
     Ok(Report {
-        outcome,
-        text,
+        outcome: answer.outcome(),
+        text: answer.whole_text(),
         folder: None,
     })
 }

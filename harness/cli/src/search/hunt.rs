@@ -121,7 +121,7 @@ impl Hunter {
         let subject = Subject::here(options.variety, &setup.usual, setup.scenario.as_deref());
         let mut sweep = Sweep::new(subject, seeds, jobs(setup)?, stop, files);
 
-        // This also writes the files, so that a killed hunt does not leave those of an earlier pass.
+        // This also writes the files, so that a killed hunt leaves none of an earlier pass.
         sweep.listen_for_interrupts();
         sweep.amend(|results| {
             results.own().hunt = Some(facts(setup));

@@ -10,6 +10,7 @@ use testimony_checker::{
     Counterexample, CycleEdge, Judgement, Kept, Note, PassLog, ShrinkLog, Standing, Verdict,
 };
 use testimony_core::{Event, Property, Recording};
+use testimony_engine::finding::Finding;
 
 use crate::blame::denied;
 use crate::decision::outcome::RunOutcome;
@@ -30,22 +31,45 @@ impl Report<'_> {
 /// The object of [`Report::to_json`]. A program adds fields of its own with `#[serde(flatten)]`.
 impl Serialize for Report<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Some(run) = &self.run else {
-            let file = File {
-                file: &self.name,
-                model: self.model.name(),
-                outcome: self.outcome(),
-                exit_code: self.outcome().exit_code(),
-                understood: self.tally.as_ref().map(|tally| Understood::of(self, tally)),
-                judged: self.judgement.map(|judgement| judged(self, judgement)),
-                warnings: warnings(self),
-                harm: Harm::of(self),
-                levels: self.detail.levels.as_ref().map(isolation::levels),
-            };
-            return file.serialize(serializer);
-        };
-        run::Run::of(self, run).serialize(serializer)
+        match &self.run {
+            Some(run) => run::Run::of(self, run).serialize(serializer),
+            None => File::of(self).serialize(serializer),
+        }
     }
+}
+
+/// Why a run's folder has a worse outcome than its history.
+#[doc(hidden)]
+pub enum RunObjection<'a> {
+    /// The report of the whole run.
+    Judged(Box<Report<'a>>),
+    /// Why the run's other files cannot be read.
+    Unreadable(String),
+}
+
+impl RunObjection<'_> {
+    /// The outcome of the run.
+    pub fn outcome(&self) -> RunOutcome {
+        match self {
+            RunObjection::Judged(run) => run.outcome(),
+            RunObjection::Unreadable(_) => RunOutcome::Broken,
+        }
+    }
+}
+
+/// The object of a checked history. If its run objects, it has the run's outcome and reasons.
+#[doc(hidden)]
+pub fn of_history<'a>(
+    history: &'a Report<'a>,
+    objection: Option<&'a RunObjection<'a>>,
+) -> impl Serialize + 'a {
+    let mut file = File::of(history);
+    if let Some(objection) = objection {
+        file.outcome = objection.outcome();
+        file.exit_code = file.outcome.exit_code();
+        file.run_reasons = Some(RunReasons::of(objection));
+    }
+    file
 }
 
 /// The JSON fields of a verdict, in the order in which they are written.
@@ -197,6 +221,58 @@ struct File<'a> {
     harm: Option<Harm>,
     #[serde(flatten)]
     levels: Option<isolation::Levels>,
+    #[serde(flatten)]
+    run_reasons: Option<RunReasons<'a>>,
+}
+
+/// The fields of a run's object that say why it does not pass.
+#[derive(Debug, Serialize)]
+struct RunReasons<'a> {
+    /// The kind of the run's violation.
+    finding: Option<&'static str>,
+    /// The run's findings about nodes.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    findings: &'a [Finding],
+    /// Why the run is broken.
+    shortcomings: Vec<String>,
+}
+
+impl<'a> File<'a> {
+    fn of(report: &'a Report<'_>) -> Self {
+        let outcome = report.outcome();
+        File {
+            file: &report.name,
+            model: report.model.name(),
+            outcome,
+            exit_code: outcome.exit_code(),
+            understood: report
+                .tally
+                .as_ref()
+                .map(|tally| Understood::of(report, tally)),
+            judged: report.judgement.map(|judgement| judged(report, judgement)),
+            warnings: warnings(report),
+            harm: Harm::of(report),
+            levels: report.detail.levels.as_ref().map(isolation::levels),
+            run_reasons: None,
+        }
+    }
+}
+
+impl<'a> RunReasons<'a> {
+    fn of(objection: &'a RunObjection<'_>) -> Self {
+        match objection {
+            RunObjection::Judged(report) => RunReasons {
+                finding: run::kind_of_violation(report),
+                findings: report.run.as_ref().map_or(&[], |run| &run.findings),
+                shortcomings: report.shortcomings(),
+            },
+            RunObjection::Unreadable(why) => RunReasons {
+                finding: None,
+                findings: &[],
+                shortcomings: vec![why.clone()],
+            },
+        }
+    }
 }
 
 fn warnings(report: &Report<'_>) -> Vec<String> {

@@ -5,11 +5,10 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::{Context, anyhow};
-use serde_json::{Map, Value as Json};
 use testimony_history::Place;
 use testimony_history::intake::read_account;
 use testimony_report::junit::Case;
-use testimony_report::{Report, RunOutcome, junit};
+use testimony_report::{Report, RunOutcome, json, junit};
 
 use crate::answer::{NextStep, WithNext};
 use crate::commands::args::CheckArguments;
@@ -24,7 +23,7 @@ use crate::files::reading::{ReadSettings, toml_file};
 use crate::files::source::Source;
 use crate::judge::ambiguity;
 use crate::judge::checked::Checked;
-use crate::judge::judged_run::{JudgedRun, Objection};
+use crate::judge::judged_run::check_answer::CheckAnswer;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
@@ -47,11 +46,7 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
                 if arguments.html.is_some() {
                     checked.recall_key_history();
                 }
-                if path.is_dir() {
-                    answers.take_folder(path, checked, arguments);
-                } else {
-                    answers.take(&checked, arguments);
-                }
+                answers.take(Some(path), checked, arguments);
             }
             Err(failure) if unread.is_none() => unread = Some(failure),
             Err(failure) => console::tell(&failure.to_string()),
@@ -141,62 +136,35 @@ pub(crate) struct Answers {
 }
 
 impl Answers {
-    /// Prints the result for a file, and writes its evidence.
-    pub(crate) fn take(&mut self, checked: &Checked, arguments: &CheckArguments) {
-        let report = checked.report();
-        let text = self.answer(&report, arguments);
-        self.say(report.to_junit(), &text, arguments);
-        leave_evidence(checked, &report, arguments);
-    }
-
-    /// Prints the result for a run's folder, and writes its evidence. A run may have failed
-    /// although its history passes.
-    fn take_folder(&mut self, path: &Path, checked: Checked, arguments: &CheckArguments) {
-        let report = checked.report();
-        let mut text = self.answer(&report, arguments);
-        let mut case = report.to_junit();
-        leave_evidence(&checked, &report, arguments);
-        if let Some(run) = JudgedRun::objection(path, checked) {
-            console::tell(&run.case.message);
-            if let Some(object) = self.objects.last_mut() {
-                *object = with_outcome_of(&run, object);
-            }
-            text = run.text;
-            case = run.case;
+    /// Writes the evidence of a history, and prints its answer or keeps that for the JSON. `input`
+    /// is the path that it was read from, if that may be the folder of a run.
+    pub(crate) fn take(
+        &mut self,
+        input: Option<&Path>,
+        checked: Checked,
+        arguments: &CheckArguments,
+    ) {
+        leave_evidence(&checked, arguments);
+        let answer = match input {
+            Some(path) => CheckAnswer::of_input(path, checked),
+            None => CheckAnswer::of_history(checked),
+        };
+        if let Some(objection) = answer.objection_in_words() {
+            console::tell(&objection);
         }
-        let can_replay = path.join("plan.toml").exists() && !arguments.reading.names_a_property();
-        if can_replay && case.outcome == RunOutcome::Violation {
-            let next = NextStep::on("replay", path);
-            text += &format!("{next}\n");
-            if let Some(object) = self.objects.last_mut() {
-                *object = with_next(&next, object);
-            }
-        }
-        self.say(case, &text, arguments);
-    }
 
-    /// Returns the report as text. With `--json` it stores the report's JSON for later instead, and
-    /// returns an empty string.
-    fn answer(&mut self, report: &Report<'_>, arguments: &CheckArguments) -> String {
-        match (arguments.json, arguments.reading.is_elle_cli) {
-            (true, true) => self.objects.push(elle::with_validity(report)),
-            (true, false) => self.objects.push(WithNext::new(report, None).to_json()),
-            (false, _) => return report.to_text(console::installed().layout()),
-        }
-        String::new()
-    }
-
-    fn say(&mut self, case: Case, text: &str, arguments: &CheckArguments) {
-        match (arguments.json, arguments.reading.is_elle_cli) {
-            (true, _) => {}
-            (false, true) => {
-                if case.outcome != RunOutcome::Pass {
-                    console::progress(&case.text);
-                }
-                let validity = elle::validity(case.outcome);
-                terminal::verdict(&format!("{}\t{validity}\n", case.name));
+        let next = input.and_then(|path| next_step(path, &answer, arguments));
+        let case = answer.to_case();
+        if arguments.json {
+            self.objects.push(to_json(&answer, next, arguments));
+        } else if arguments.reading.is_elle_cli {
+            if case.outcome != RunOutcome::Pass {
+                console::progress(&case.text);
             }
-            (false, false) => terminal::verdict(text),
+            let validity = elle::validity(case.outcome);
+            terminal::verdict(&format!("{}\t{validity}\n", case.name));
+        } else {
+            terminal::verdict(&(answer.text() + &NextStep::line_of(next.as_ref())));
         }
         self.add(case);
     }
@@ -223,36 +191,26 @@ impl Answers {
     }
 }
 
-/// The JSON of a history, with the outcome of its run and the reasons for that.
-fn with_outcome_of(run: &Objection, history: &str) -> String {
-    let mut object = parse(history);
-    let mut of_run = parse(&run.json);
-    for field in [
-        "outcome",
-        "exit_code",
-        "finding",
-        "findings",
-        "shortcomings",
-    ] {
-        object.extend(of_run.remove_entry(field));
+/// A run with a violation can be replayed, unless it was judged by another property than its own.
+fn next_step(path: &Path, answer: &CheckAnswer, arguments: &CheckArguments) -> Option<NextStep> {
+    let can_replay = path.join("plan.toml").exists() && !arguments.reading.names_a_property();
+    let is_due = can_replay && answer.outcome() == RunOutcome::Violation;
+    is_due.then(|| NextStep::on("replay", path))
+}
+
+fn to_json(answer: &CheckAnswer, next: Option<NextStep>, arguments: &CheckArguments) -> String {
+    let history = answer.history();
+    let objection = answer.objection();
+    let fields = json::of_history(&history, objection.as_ref());
+    if arguments.reading.is_elle_cli {
+        WithNext::new(elle::with_validity(answer.outcome(), fields), next).to_json()
+    } else {
+        WithNext::new(fields, next).to_json()
     }
-    if let Some(valid) = object.get_mut("valid?") {
-        *valid = elle::validity_in_json(run.case.outcome);
-    }
-    Json::Object(object).to_string()
 }
 
-fn with_next(next: &NextStep, history: &str) -> String {
-    let mut object = parse(history);
-    object.insert("next".to_owned(), next.for_programs().into());
-    Json::Object(object).to_string()
-}
-
-fn parse(object: &str) -> Map<String, Json> {
-    serde_json::from_str(object).unwrap_or_default()
-}
-
-fn leave_evidence(checked: &Checked, report: &Report<'_>, arguments: &CheckArguments) {
+fn leave_evidence(checked: &Checked, arguments: &CheckArguments) {
+    let report = &checked.report();
     let many = arguments.files.len() > 1;
     if let Some(folder) = &arguments.evidence {
         let folder = if many {

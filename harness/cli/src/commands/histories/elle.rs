@@ -3,9 +3,8 @@
 
 use serde::Serialize;
 use serde_json::Value as Json;
-use testimony_report::{Report, RunOutcome};
+use testimony_report::RunOutcome;
 
-use crate::answer::WithNext;
 use crate::commands::args::{CheckArguments, ElleOutput};
 use crate::shell::console;
 
@@ -44,20 +43,19 @@ pub(super) fn validity(outcome: RunOutcome) -> &'static str {
     }
 }
 
-/// The report as JSON, with Elle's field `valid?` in front.
-pub(super) fn with_validity(report: &Report<'_>) -> String {
+/// The fields of an answer, with Elle's field `valid?` in front.
+pub(super) fn with_validity(outcome: RunOutcome, fields: impl Serialize) -> impl Serialize {
     #[derive(Serialize)]
-    struct WithValidity<'a> {
+    struct WithValidity<T> {
         #[serde(rename = "valid?")]
         valid: Json,
         #[serde(flatten)]
-        report: &'a Report<'a>,
+        fields: T,
     }
-    let valid = validity_in_json(report.outcome());
-    WithNext::new(WithValidity { valid, report }, None).to_json()
-}
-
-pub(super) fn validity_in_json(outcome: RunOutcome) -> Json {
-    let word = validity(outcome);
-    word.parse().map_or(word.into(), Json::Bool)
+    let valid = match outcome {
+        RunOutcome::Pass => Json::Bool(true),
+        RunOutcome::Violation => Json::Bool(false),
+        RunOutcome::Undecided | RunOutcome::Broken => validity(outcome).into(),
+    };
+    WithValidity { valid, fields }
 }

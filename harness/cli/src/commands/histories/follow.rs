@@ -63,7 +63,11 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let needs_full_check = !is_decided || wants_files;
     if needs_full_check && let Some(source) = input.into_source() {
         let why = if is_decided { FOR_FILES } else { GAVE_UP };
-        answers.take(&followed.check_fully(source, why, arguments)?, arguments);
+        answers.take(
+            None,
+            followed.check_fully(source, why, arguments)?,
+            arguments,
+        );
     } else {
         if wants_files {
             console::tell("without a copy of standard input, no report or evidence is written");

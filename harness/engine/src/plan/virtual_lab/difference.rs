@@ -1,7 +1,7 @@
 //! The known ways in which the virtual lab behaves unlike Linux.
 
-/// A known way in which the virtual lab behaves unlike Linux. A run's result lists the differences that it
-/// has met.
+/// A known way in which the virtual lab behaves unlike Linux. A run's result lists the
+/// differences that it has met.
 #[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Difference {

@@ -87,22 +87,27 @@ pub(super) struct Run<'a> {
     levels: Option<isolation::Levels>,
 }
 
+/// The name of the property or of the finding that makes a run a violation.
+pub(super) fn kind_of_violation(report: &Report<'_>) -> Option<&'static str> {
+    if report.outcome() != RunOutcome::Violation {
+        return None;
+    }
+    if report.counterexample().is_some() {
+        return Some(property::name(report.property));
+    }
+    let kind = report.finding().map(|finding| finding.kind);
+    Some(kind.unwrap_or(FindingKind::Stall).word())
+}
+
 impl<'a> Run<'a> {
     pub(super) fn of(report: &'a Report<'_>, run: &'a RunFacts<'_>) -> Self {
         let outcome = report.outcome();
         let plan = &run.spec;
-        let finding = match report.counterexample() {
-            Some(_) => property::name(report.property),
-            None => report
-                .finding()
-                .map_or(FindingKind::Stall, |finding| finding.kind)
-                .word(),
-        };
         let program = plan.keys().server.ran.as_ref();
         Run {
             outcome,
             exit_code: outcome.exit_code(),
-            finding: (outcome == RunOutcome::Violation).then_some(finding),
+            finding: kind_of_violation(report),
             target: run.target(),
             bug: plan.bug.as_deref(),
             lab: &plan.lab,
