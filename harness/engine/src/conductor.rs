@@ -36,6 +36,7 @@ use crate::cluster::status::ClusterStatus;
 use crate::fault::FaultKind;
 use crate::fault::action::Action;
 use crate::finding::Monitor;
+use crate::plan::virtual_lab::Behaviours;
 use crate::plan::{CALL_GRACE, Plan, RunSpec, Tempo};
 use crate::recording::summary::RunSummary;
 use crate::trigger::StrikeLog;
@@ -59,6 +60,7 @@ const WAKE_MIN: Duration = Duration::from_millis(1);
 #[derive(Clone, Debug)]
 pub struct Conductor {
     plan: Plan,
+    behaviours: Behaviours,
     nodes: Vec<NodeName>,
     phase: Phase,
     /// The time of the latest signal.
@@ -121,6 +123,7 @@ impl Conductor {
         let keys = spec.keys();
         Conductor {
             plan: plan.clone(),
+            behaviours: spec.behaviours(),
             nodes: plan.node_names(),
             phase: Phase::Starting,
             now: Nanos::ZERO,

@@ -41,7 +41,8 @@ impl Conductor {
     pub fn awaited_nodes(&self) -> Vec<NodeName> {
         match self.phase {
             Phase::Healing if self.healed_at.is_some() => self.silent(),
-            Phase::FinalReads | Phase::Done => self.remaining(),
+            Phase::FinalReads if self.behaviours.awaits_final_reads => self.remaining(),
+            Phase::Done => self.remaining(),
             _ => self.monitor.majority(self.now),
         }
     }

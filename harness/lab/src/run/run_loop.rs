@@ -14,6 +14,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use testimony_engine::finding::printable;
 use testimony_engine::journal::Journal;
+use testimony_engine::plan::virtual_lab::Behaviours;
 use testimony_engine::proof::EndRecord;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
@@ -84,8 +85,7 @@ pub(super) struct RunLoop {
     death_notes: mpsc::UnboundedReceiver<Death>,
     fatal_errors: mpsc::UnboundedReceiver<LabError>,
     deaths: Vec<Death>,
-    /// Whether the run writes its [`EndRecord`]. Only an older plan of the virtual lab does not.
-    writes_ending: bool,
+    behaviours: Behaviours,
     hold_switch: HoldSwitch,
     tally: Tally,
     wake: Option<Nanos>,
@@ -189,7 +189,7 @@ impl RunLoop {
             death_notes,
             fatal_errors,
             deaths: Vec::new(),
-            writes_ending: plan.has_whole_ending(),
+            behaviours: plan.behaviours(),
             hold_switch: HoldSwitch::of(plan),
             tally: Tally::default(),
             wake: None,
@@ -252,12 +252,21 @@ impl RunLoop {
         let written = self.journal.finish().and_then(|out| out.sync_all());
         let written = written.map_err(LabError::write(&self.journal_path));
         let written = written.and(self.recording.finish()).and(watched);
-        let written = written.and(self.watch.close(ended_at, &mut self.conductor));
+        let watch = &mut self.watch;
+        let conductor = &mut self.conductor;
+        let written = if self.behaviours.closes_assertions_first {
+            let closed = watch.close(ended_at, conductor);
+            written.and(closed).and(record(&self.folder, conductor))
+        } else {
+            let recorded = record(&self.folder, conductor);
+            let closed = watch.close(ended_at, conductor);
+            watch.assertions.close_files();
+            written.and(recorded).and(closed)
+        };
         let mut ending = self.conductor.monitor().end_record(ended_at);
         ending.unstarted = self.shell.and_then(|shell| shell.take_unstarted());
-        let written = written.and(record(&self.folder, &self.conductor));
         let path = self.folder.file(EndRecord::FILE);
-        let written = written.and(if self.writes_ending {
+        let written = written.and(if self.behaviours.has_whole_ending {
             std::fs::write(&path, ending.to_json()).map_err(LabError::write(&path))
         } else {
             Ok(())

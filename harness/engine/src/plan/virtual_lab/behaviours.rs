@@ -71,6 +71,10 @@ pub struct Behaviours {
     /// The revision that gives the behaviours below.
     pub revision: Revision,
 
+    /// The lab reads the last assertions before it writes the conductor's files, and not after.
+    pub closes_assertions_first: bool,
+    /// The lab measures whether the machine lets the nodes run during the final reads.
+    pub awaits_final_reads: bool,
     /// Threads can be held at breakpoints.
     pub holds_threads: bool,
     /// The box finds the loops in which threads wait, and remembers where a process spins.
@@ -100,12 +104,16 @@ impl Behaviours {
     /// Reads the six switches of a plan in the virtual lab.
     pub(crate) fn of_virtual_lab(switches: &Virtual) -> Self {
         let revision = switches.revision.unwrap_or_default();
+        let of_box = Behaviours::of_box(revision, switches.lean.unwrap_or(false));
         Behaviours {
             reads_assertions: switches.assertions,
             records_exits: switches.exits,
             unbuffers: switches.unbuffered,
             has_whole_ending: switches.ending,
-            ..Behaviours::of_box(revision, switches.lean.unwrap_or(false))
+            // These came with the whole ending, which a scenario may ask for in any revision.
+            closes_assertions_first: of_box.closes_assertions_first || switches.ending,
+            awaits_final_reads: of_box.awaits_final_reads || switches.ending,
+            ..of_box
         }
     }
 
@@ -124,6 +132,8 @@ impl Behaviours {
             has_whole_ending: true,
             is_lean,
             revision,
+            closes_assertions_first: since_second,
+            awaits_final_reads: since_second,
             holds_threads: since_second,
             finds_loops: since_second,
             has_tcp_states: since_second,

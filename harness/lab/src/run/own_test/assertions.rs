@@ -129,6 +129,10 @@ impl AssertionWatch {
         let text = serde_json::to_vec_pretty(&self.seen).expect("assertions are words");
         fs::write(&self.summary, text).map_err(LabError::write(&self.summary))
     }
+
+    pub(in crate::run) fn close_files(&mut self) {
+        self.writers.clear();
+    }
 }
 
 impl AssertingProgram {
