@@ -1,6 +1,7 @@
 //! Chores of the repository: checking it, measuring the product, and running the tables of systems.
 //! `cargo xtask --help` lists them.
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Result;
@@ -10,7 +11,7 @@ use crate::measure::{
     bench_table, build_cost, campaigns, costs, hunts, json_reference, known_bugs, readme,
     shrinking, speed,
 };
-use crate::rules::{layers, public, tidy};
+use crate::rules::{layers, public, reexports, tidy};
 use crate::systems::claim::ClaimArgs;
 use crate::systems::matrix::Matrix;
 
@@ -46,6 +47,9 @@ enum Chore {
         #[arg(long)]
         accept: bool,
     },
+    /// For ci/api/check: copy into each crate's rustdoc JSON what it re-exports from the others.
+    #[command(hide = true)]
+    InlineReexports { folder: PathBuf },
     /// Run the random tests far longer than the default test run does.
     Soak {
         /// Random small histories that every checker algorithm is compared with brute force on.
@@ -146,6 +150,7 @@ fn run(chore: &Chore) -> Result<ExitCode> {
         Chore::Layers => layers::check(),
         Chore::Public { accept: true } => public::accept(),
         Chore::Public { .. } => public::check(),
+        Chore::InlineReexports { folder } => reexports::inline(folder),
         Chore::Tidy => tidy::check(),
         Chore::Soak {
             histories,

@@ -8,4 +8,5 @@ pub(crate) mod layers;
 mod modules;
 mod names;
 pub(crate) mod public;
+pub(crate) mod reexports;
 pub(crate) mod tidy;

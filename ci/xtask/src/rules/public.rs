@@ -23,8 +23,9 @@ pub(crate) fn check() -> Result<()> {
     let changes = changes(&listed, &present()?);
     ensure!(
         changes.is_empty(),
-        "the public items differ from {LIST}:\n{}\nMake a new item `pub(crate)`, or list it with \
-         `cargo xtask public --accept`.",
+        "the public items differ from {LIST}:\n{}\nMake a new item `pub(crate)`, or \
+         `#[doc(hidden)]` if only our own crates need it. Then list what is left with `cargo xtask \
+         public --accept`.",
         changes.join("\n")
     );
     Ok(())

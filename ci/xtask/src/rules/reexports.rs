@@ -1,0 +1,203 @@
+//! Lets `ci/api/check` see the items that one crate of ours re-exports from another.
+//!
+//! `cargo-semver-checks` reads one crate's rustdoc JSON, and takes an item from another crate for
+//! missing. So each crate gets a copy of the items of the others, and its re-exports point to those.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Map, Value as Json, json};
+
+/// The fields of rustdoc's JSON whose numbers are the ids of items.
+const ID_FIELDS: [&str; 7] = [
+    "fields",
+    "id",
+    "implementations",
+    "impls",
+    "items",
+    "tuple",
+    "variants",
+];
+
+/// The JSON of each crate, by the name that Rust code uses for it.
+type Documents = BTreeMap<String, Json>;
+
+/// Replaces each JSON file in the folder by one that also has the items of the others.
+pub(crate) fn inline(folder: &Path) -> Result<()> {
+    let mut documents = Documents::new();
+    for entry in fs::read_dir(folder).with_context(|| folder.display().to_string())? {
+        let path = entry?.path();
+        if let Some(name) = path.file_stem().and_then(|stem| stem.to_str())
+            && path.extension().is_some_and(|ending| ending == "json")
+        {
+            let document = serde_json::from_slice(&fs::read(&path)?);
+            let document = document.with_context(|| path.display().to_string())?;
+            documents.insert(name.to_owned(), document);
+        }
+    }
+    ensure!(!documents.is_empty(), "{} has no JSON", folder.display());
+
+    for name in documents.keys() {
+        let whole = with_others(name, &documents);
+        fs::write(folder.join(format!("{name}.json")), whole.to_string())?;
+    }
+    Ok(())
+}
+
+/// The JSON of one crate, in which the items of the crates that it re-exports from are its own.
+fn with_others(name: &str, documents: &Documents) -> Json {
+    let mut numbering = Numbering::default();
+    let mut crates = BTreeMap::new();
+    let mut index = Map::new();
+    let mut paths = Map::new();
+    let mut whole = documents[name].clone();
+
+    let parts = sources_of(name, documents);
+    for part in &parts {
+        let document = &documents[part];
+        let mut renumber = |id| numbering.id_of(part, document, id);
+        let mut crate_of = |number: &Json| match crate_name(document, number) {
+            Some(other) if !parts.iter().any(|part| part == other) => {
+                let next = crates.len() + 1;
+                *crates.entry(other.to_owned()).or_insert(next)
+            }
+            _ => 0,
+        };
+        for (table, merged) in [("index", &mut index), ("paths", &mut paths)] {
+            for (id, entry) in document[table].as_object().into_iter().flatten() {
+                let mut entry = entry.clone();
+                let is_own = entry["crate_id"] == 0;
+                entry["crate_id"] = crate_of(&entry["crate_id"]).into();
+                renumber_in(&mut entry, false, &mut renumber);
+
+                // A crate also describes some traits of others, but only their own crate in full.
+                let id = renumber(id.parse().unwrap_or_default()).to_string();
+                if is_own || !merged.contains_key(&id) {
+                    merged.insert(id, entry);
+                }
+            }
+        }
+        if part == name {
+            renumber_in(&mut whole["root"], true, &mut renumber);
+        }
+    }
+
+    let mut external = Map::new();
+    for (other, number) in crates {
+        let entry = json!({ "name": other, "html_root_url": null, "path": "" });
+        external.insert(number.to_string(), entry);
+    }
+    whole["external_crates"] = external.into();
+    whole["index"] = index.into();
+    whole["paths"] = paths.into();
+    whole
+}
+
+/// A crate, and those of ours from which it re-exports, directly or through another.
+fn sources_of(name: &str, documents: &Documents) -> Vec<String> {
+    let mut sources = vec![name.to_owned()];
+    let mut next = 0;
+    while let Some(source) = sources.get(next) {
+        let document = &documents[source];
+        for item in document["index"]
+            .as_object()
+            .into_iter()
+            .flat_map(Map::values)
+        {
+            let target = &document["paths"][item["inner"]["use"]["id"].to_string()];
+            if let Some(other) = crate_name(document, &target["crate_id"])
+                && documents.contains_key(other)
+                && !sources.iter().any(|known| known == other)
+            {
+                sources.push(other.to_owned());
+            }
+        }
+        next += 1;
+    }
+    sources
+}
+
+/// The name of another crate, which a document knows by this number.
+fn crate_name<'a>(document: &'a Json, number: &Json) -> Option<&'a str> {
+    document["external_crates"][number.to_string()]["name"].as_str()
+}
+
+/// Gives an item one id, whichever crate names it.
+#[derive(Default)]
+struct Numbering(BTreeMap<String, u64>);
+
+impl Numbering {
+    fn id_of(&mut self, name: &str, document: &Json, id: u64) -> u64 {
+        // An item without a path, such as a field, cannot be named from another crate.
+        let key = match document["paths"].get(id.to_string()) {
+            Some(summary) => format!("{} {}", summary["kind"], summary["path"]),
+            None => format!("{name} {id}"),
+        };
+        let next = self.0.len() as u64;
+        *self.0.entry(key).or_insert(next)
+    }
+}
+
+fn renumber_in(value: &mut Json, has_ids: bool, renumber: &mut dyn FnMut(u64) -> u64) {
+    match value {
+        Json::Number(id) if has_ids => *value = renumber(id.as_u64().unwrap_or_default()).into(),
+        Json::Array(items) => {
+            for item in items {
+                renumber_in(item, has_ids, renumber);
+            }
+        }
+        Json::Object(fields) => {
+            for (name, field) in fields {
+                // The names in `links` are those of the items that a comment links to.
+                if name == "links" {
+                    let ids = field.as_object_mut().into_iter().flat_map(Map::values_mut);
+                    ids.for_each(|id| renumber_in(id, true, renumber));
+                } else {
+                    renumber_in(field, ID_FIELDS.contains(&name.as_str()), renumber);
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reexport_leads_to_the_item_of_the_other_crate_with_its_fields() {
+        let facade = json!({
+            "root": 1,
+            "external_crates": { "7": { "name": "base" } },
+            "paths": {
+                "1": { "crate_id": 0, "kind": "module", "path": ["facade"] },
+                "2": { "crate_id": 7, "kind": "struct", "path": ["base", "Thing"] },
+            },
+            "index": {
+                "0": { "id": 0, "crate_id": 0, "inner": { "use": { "id": 2 } } },
+                "1": { "id": 1, "crate_id": 0, "inner": { "module": { "items": [0] } } },
+            },
+        });
+        let base = json!({
+            "root": 2,
+            "paths": { "0": { "crate_id": 0, "kind": "struct", "path": ["base", "Thing"] } },
+            "index": {
+                "0": { "id": 0, "crate_id": 0, "inner": { "struct": { "fields": [1] } } },
+                "1": { "id": 1, "crate_id": 0, "name": "size", "span": { "begin": [1, 0] } },
+            },
+        });
+        let documents = Documents::from([("facade".into(), facade), ("base".into(), base)]);
+
+        let whole = with_others("facade", &documents);
+        let item = |id: &Json| &whole["index"][id.to_string()];
+        let export = item(&item(&whole["root"])["inner"]["module"]["items"][0]);
+        let thing = item(&export["inner"]["use"]["id"]);
+        let field = item(&thing["inner"]["struct"]["fields"][0]);
+        assert_eq!(field["name"], "size");
+        assert_eq!(field["span"]["begin"], json!([1, 0]));
+        assert_eq!(whole["paths"][thing["id"].to_string()]["crate_id"], 0);
+    }
+}
