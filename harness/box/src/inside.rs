@@ -45,6 +45,7 @@ pub fn skew_clock(process: u32, jump_ms: i64, drift_ppm: i64) -> io::Result<usiz
 ///
 /// # Errors
 /// Outside the box.
+#[doc(hidden)]
 pub fn allow_holds(are_allowed: bool) -> io::Result<()> {
     ask(&Request::AllowHolds(are_allowed)).map(drop)
 }

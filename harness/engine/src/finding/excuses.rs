@@ -64,6 +64,7 @@ fn not_empty<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<
 
 impl Excusable {
     /// Whether the finding is a wrong answer in the history.
+    #[doc(hidden)]
     pub fn is_of_history(self) -> bool {
         matches!(self, Excusable::LostWrites | Excusable::StaleReads)
     }
@@ -72,6 +73,7 @@ impl Excusable {
 impl FaultExcuse {
     /// Whether a fault of this kind brings the excuse into force. Related kinds do too, since a
     /// hunt records its strikes under kinds that the user has not named.
+    #[doc(hidden)]
     pub fn applies_to(&self, kind: FaultKind) -> bool {
         let is_named = |kind: &FaultKind| self.faults.contains(kind);
         is_named(&kind) || kind.alike().iter().any(is_named)

@@ -33,6 +33,7 @@ const SIGKILL: i32 = 9;
 /// What the lab has measured of the machine when a node ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct Shortage {
     /// Whether the kernel has killed a process for lack of memory since the last measurement.
     pub has_oom_kill: bool,
@@ -53,6 +54,7 @@ pub struct Exit {
 
 impl Exit {
     /// Whether this is the exit code of a shell that could not start its program.
+    #[doc(hidden)]
     pub fn is_of_unstarted_program(self) -> bool {
         self.code.is_some_and(|code| NOT_EXECUTED.contains(&code))
     }

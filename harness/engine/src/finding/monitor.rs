@@ -171,6 +171,7 @@ impl Monitor {
     }
 
     /// Like [`exited`](Self::exited), with the lab's measurement of memory and disk space.
+    #[doc(hidden)]
     pub fn exited_with(
         &mut self,
         now: Nanos,
@@ -301,6 +302,7 @@ impl Monitor {
 
     /// Messages that are queued on a healed link arrive until `time`. The timer of
     /// `require_progress` begins no earlier, because they can disturb the nodes like the fault.
+    #[doc(hidden)]
     pub fn expect_messages_until(&mut self, time: Nanos) {
         self.faults.expect_messages_until(time);
     }
@@ -618,6 +620,7 @@ impl Monitor {
     }
 
     /// Whether the run cannot pass any more, so that no long wait is worth its time.
+    #[doc(hidden)]
     pub fn is_decided(&self) -> bool {
         let findings = self.findings();
         findings

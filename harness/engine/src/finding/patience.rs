@@ -8,6 +8,7 @@ use crate::units::nanos::Nanos;
 const MULTIPLE: u32 = 10;
 /// The least time that a real cluster gets to recover, unless the scenario sets another. A run may
 /// never have measured a restart, and servers wait for leases and back off for tens of seconds.
+#[doc(hidden)]
 pub const PATIENCE: Duration = Duration::from_secs(60);
 /// The cap on a measured heal or outage, from which the time limit for recovery is derived. The
 /// outage may be the very bug that the run looks for, and one of a minute must not make the run

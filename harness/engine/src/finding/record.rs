@@ -176,6 +176,7 @@ impl FindingKind {
     }
 
     /// The kind of the findings that have this [cause](Finding::cause), which begins with its name.
+    #[doc(hidden)]
     pub fn of_cause(cause: &str) -> Option<Self> {
         let name = cause.split(':').next()?;
         serde_json::from_value(name.into()).ok()
@@ -253,6 +254,7 @@ impl Finding {
 
     /// The same finding with a more exact symptom, which is its cause too.
     #[must_use]
+    #[doc(hidden)]
     pub fn showing(self, symptom: Symptom) -> Self {
         let mut finding = self.because(symptom.cause());
         finding.symptom = Some(symptom);
@@ -266,6 +268,7 @@ impl Finding {
 
     /// The same finding with the reason why it is no violation.
     #[must_use]
+    #[doc(hidden)]
     pub fn with_excuse(mut self, excuse: Excuse) -> Self {
         self.severity = match excuse.blame() {
             Blame::Declared => Severity::Warning,

@@ -35,6 +35,7 @@ impl Hunt {
 
     /// A brief run of the scenario as it was written, but without any fault or trigger. Listed
     /// calls keep the time that they were written for. Every hunt has such a run.
+    #[doc(hidden)]
     pub fn control_run(&self, seed: u64) -> Option<Draft> {
         let time = match self.scenario.draft.script {
             Some(_) => self.usual.time,

@@ -40,6 +40,7 @@ const SLOW_OPERATIONS: u32 = 100;
 ///
 /// That rate is three quarters of what the system has completed, so that it can work off a queue
 /// after a fault. It is rounded down to a power of two, so that most hunts make the same runs.
+#[doc(hidden)]
 pub fn pace_in(summary: &RunSummary) -> Option<u32> {
     let completed = summary.completed();
     let completed = completed.saturating_sub(summary.final_reads.completed);

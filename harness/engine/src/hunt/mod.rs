@@ -176,12 +176,14 @@ impl Hunt {
 
     /// The most operations in a second that a run asks of a slow system. `None` if the system is
     /// not known to be slow.
+    #[doc(hidden)]
     pub fn pace(&self) -> Option<u32> {
         self.load.pace
     }
 
     /// Sizes all later runs for a slow system, whose pace a [first run](pace_in) has shown. A
     /// scenario that sets its rate or makes its own calls keeps them.
+    #[doc(hidden)]
     pub fn set_pace(&mut self, pace: u32) {
         if self.load.is_drawn && self.scenario.draft.rate.is_none() {
             self.load.pace = Some(pace.max(1));
@@ -189,6 +191,7 @@ impl Hunt {
     }
 
     /// The findings that the scenario knows already, and asks to look past.
+    #[doc(hidden)]
     pub fn known_findings(&self) -> &[KnownFinding] {
         &self.keys.known
     }
@@ -199,6 +202,7 @@ impl Hunt {
     }
 
     /// The workloads that the hunt's runs may have. There are none if a program makes the calls.
+    #[doc(hidden)]
     pub fn workloads(&self) -> Vec<WorkloadKind> {
         if self.usual.workload_program().is_some() {
             return Vec::new();

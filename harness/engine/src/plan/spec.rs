@@ -83,6 +83,7 @@ impl RunSpec {
     /// Whether the run writes `ending.json`, lowers its load on an overloaded cluster, and repeats
     /// failed final reads at their node. Only a virtual plan from before 0.1.4 does not; see
     /// [`Virtual::ending`].
+    #[doc(hidden)]
     pub fn has_whole_ending(&self) -> bool {
         self.behaviours().has_whole_ending
     }

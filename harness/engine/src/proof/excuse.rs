@@ -124,6 +124,7 @@ impl Excuse {
     }
 
     /// Whether the excused symptom is a wait that timed out, which a starved machine can cause.
+    #[doc(hidden)]
     pub fn is_of_a_wait(self) -> bool {
         matches!(
             self,

@@ -74,6 +74,7 @@ impl EndRecord {
     pub const FILE: &'static str = "ending.json";
 
     /// The content of `ending.json`.
+    #[doc(hidden)]
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("a record is words") + "\n"
     }

@@ -29,6 +29,7 @@ impl DeclaredExit {
     pub const FILE: &'static str = "exits.jsonl";
 
     /// The exit and the restart in a run's story.
+    #[doc(hidden)]
     pub fn moments(&self) -> Vec<Moment> {
         let node = self.node.to_string();
         let ended = Happening::Crashed {

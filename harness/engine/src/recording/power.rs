@@ -77,6 +77,7 @@ impl RuleEffect {
 
 impl Outage {
     /// Says what the nodes of one power loss have forgotten.
+    #[doc(hidden)]
     pub fn in_words(outages: &[Outage]) -> String {
         let mut words = Vec::from_iter(outages.iter().map(Outage::to_string)).join(", ");
         let mut outside = outages.iter().flat_map(|outage| &outage.forgot.outside);

@@ -29,6 +29,7 @@ impl ThreadHold {
     pub const FILE: &str = "holds.jsonl";
 
     /// A hold without frames.
+    #[doc(hidden)]
     pub fn new(from: Nanos, until: Nanos, node: NodeName, at: CodeAddress) -> Self {
         ThreadHold {
             from,

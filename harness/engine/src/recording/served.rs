@@ -31,6 +31,7 @@ impl Served {
     }
 
     /// Takes the next event of a recorded run.
+    #[doc(hidden)]
     pub fn add(&mut self, event: &Event) {
         let (Process::Client(_), Some(now)) = (&event.process, event.time.map(Nanos)) else {
             return;

@@ -79,6 +79,7 @@ impl Description {
     }
 
     /// The workloads whose update has an HTTP request here. The first is the default.
+    #[doc(hidden)]
     pub fn workloads(&self) -> Vec<WorkloadKind> {
         let by_update = [
             ("watch", WorkloadKind::Watch),

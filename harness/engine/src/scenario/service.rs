@@ -9,6 +9,7 @@ use super::template::{Template, Vocabulary};
 
 /// The placeholders of the commands of a service.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum InService {}
 
 impl Vocabulary for InService {
@@ -40,6 +41,7 @@ pub struct ServiceDescription {
 /// A placeholder such as `{service.store.port}`, by which a node finds a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct ServiceWord<'a> {
     /// The name of the service.
     pub service: &'a str,

@@ -229,6 +229,7 @@ impl<'a> RunFacts<'a> {
 
     /// Attaches the run's decision, and replaces the findings by those of the decision.
     #[must_use]
+    #[doc(hidden)]
     pub fn decided(mut self, decision: &'a Decision) -> Self {
         self.findings.clone_from(&decision.findings);
         self.decision = Some(decision);

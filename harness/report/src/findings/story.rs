@@ -76,6 +76,7 @@ impl Report<'_> {
     }
 
     /// The [story](Self::story) in at most `room` sentences. A `room` below two counts as two.
+    #[doc(hidden)]
     pub fn story_within(&self, room: usize) -> Vec<String> {
         let moments = self.run.as_ref().map_or(&[][..], |run| run.story);
         let cast = Cast::of(self, moments);

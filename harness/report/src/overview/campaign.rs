@@ -137,6 +137,7 @@ pub struct ShardEntry {
 
 impl ShardEntry {
     /// The outcome that each element of [`outcomes`](Self::outcomes) counts.
+    #[doc(hidden)]
     pub const OUTCOMES: [RunOutcome; 4] = [
         RunOutcome::Pass,
         RunOutcome::Violation,
@@ -147,6 +148,7 @@ impl ShardEntry {
 
 impl PageTable {
     /// A table without rows.
+    #[doc(hidden)]
     pub fn new(title: &str, heads: &[&str]) -> Self {
         PageTable {
             title: title.to_owned(),

@@ -39,6 +39,7 @@ pub fn neighbours(
 }
 
 /// The operations in the page's drawing of the key's history: a few hundred at most.
+#[doc(hidden)]
 pub fn key_history(
     found: &Counterexample,
     history: &CompactHistory,

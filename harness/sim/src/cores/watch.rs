@@ -18,6 +18,7 @@ pub trait RunWatcher: fmt::Debug + RefUnwindSafe + Sync {
 
 /// Something that a node does.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct NodeActivity<'a> {
     /// The node that acts.
     pub node: NodeId,
@@ -32,6 +33,7 @@ pub struct NodeActivity<'a> {
 
 /// The kind of a [`NodeActivity`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Activity {
     /// A start, a message, a request or a save.
     Input,

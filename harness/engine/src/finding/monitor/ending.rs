@@ -21,17 +21,20 @@ const STARVED_PARTS: u32 = 4;
 impl Monitor {
     /// The nodes that the lab has to add to the members now, although they may be members. It
     /// reports each result to [`member_answered`](Self::member_answered).
+    #[doc(hidden)]
     pub fn take_member_requests(&mut self, now: Nanos) -> Vec<NodeName> {
         self.members.take_requests(now)
     }
 
     /// The cluster has confirmed that the node is a member, or has failed to.
+    #[doc(hidden)]
     pub fn member_answered(&mut self, now: Nanos, node: &NodeName, is_member: bool) {
         self.members.answered(now, node, is_member);
     }
 
     /// Returns whether every removed node is confirmed as a member again. If so, it records
     /// [`Proof::Members`].
+    #[doc(hidden)]
     pub fn has_all_members(&mut self) -> bool {
         let has_all = self.outsiders().is_empty();
         if has_all {
@@ -42,6 +45,7 @@ impl Monitor {
 
     /// Returns whether to stop waiting for removed nodes to be members again. If the time limit is
     /// the reason, it reports those nodes.
+    #[doc(hidden)]
     pub fn give_up_members(&mut self, now: Nanos) -> bool {
         if self.is_decided() || self.faults.has_unhealed() {
             return true;
@@ -119,6 +123,7 @@ impl Monitor {
 
     /// Reports that the workload program has completed no operation after the last heal.
     /// `was_awaited` says that the lab could follow its operations, and waited for the whole limit.
+    #[doc(hidden)]
     pub fn workload_stalled(&mut self, now: Nanos, was_awaited: bool) {
         if self.has_any_died() {
             return;
@@ -152,6 +157,7 @@ impl Monitor {
     }
 
     /// Records that a check which the run needs in order to pass has succeeded.
+    #[doc(hidden)]
     pub fn saw(&mut self, proof: Proof) {
         self.end.seen.insert(proof);
     }
@@ -163,6 +169,7 @@ impl Monitor {
 
     /// Whether the time limit for recovery is still running. It counts from the last heal, and
     /// leaves out the time in which the machine was starved.
+    #[doc(hidden)]
     pub fn is_patient_after_heal(&self, now: Nanos) -> bool {
         let wait = self.recovery.unwrap_or_default();
         let limit = self.limit_after_heal();
@@ -170,22 +177,26 @@ impl Monitor {
     }
 
     /// When the time of faults was over and all of them were healed, if that has happened.
+    #[doc(hidden)]
     pub fn healed_at(&self) -> Option<Nanos> {
         Some(self.recovery?.since)
     }
 
     /// When a fault last began or ended, if there was any.
+    #[doc(hidden)]
     pub fn last_fault_at(&self) -> Option<Nanos> {
         self.faults.last_change
     }
 
     /// Whether a fault has begun and is not known to be healed.
+    #[doc(hidden)]
     pub fn is_under_fault(&self) -> bool {
         self.faults.in_effect().next().is_some()
     }
 
     /// The final checks that have succeeded until `now`, and whether the machine was overloaded
     /// since the last heal.
+    #[doc(hidden)]
     pub fn end_record(&self, now: Nanos) -> EndRecord {
         let mut record = self.end.clone();
         if let Some(wait) = self.recovery {

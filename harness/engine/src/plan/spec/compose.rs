@@ -48,6 +48,7 @@ impl Compose {
     }
 
     /// The nodes and then the services: all whose links a run can disturb.
+    #[doc(hidden)]
     pub fn linked(&self) -> Vec<String> {
         [&self.nodes[..], &self.services].concat()
     }

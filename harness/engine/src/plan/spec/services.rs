@@ -23,6 +23,7 @@ impl ScenarioKeys {
 
 impl RunSpec {
     /// The names of the services. A link or a pause names a service as it does a node.
+    #[doc(hidden)]
     pub fn service_names(&self) -> Vec<NodeName> {
         self.keys.service_names(self.description())
     }

@@ -12,6 +12,7 @@ use crate::words::phrase;
 /// A wrong answer or a finding about nodes, as a list of many runs keeps it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct Violation {
     /// The name of a property or of a finding, such as `linearizability` or `crash`.
     pub kind: String,
@@ -45,6 +46,7 @@ impl Report<'_> {
 
     /// The violations that may each have a cause of their own: the run's [cause](Self::cause), and
     /// its first finding. Later findings mostly follow from the first.
+    #[doc(hidden)]
     pub fn separate_violations(&self) -> Vec<Violation> {
         let mut violations = Vec::new();
         if self.counterexample().is_some()
@@ -66,6 +68,7 @@ impl Report<'_> {
     }
 
     /// The signatures of all violations in the report, including those that follow from another.
+    #[doc(hidden)]
     pub fn signatures(&self) -> BTreeSet<String> {
         let findings = self.findings().filter(|finding| finding.is_violation());
         let mut signatures = BTreeSet::from_iter(findings.map(|finding| finding.cause.clone()));

@@ -25,11 +25,13 @@ impl Layout {
 
     /// Whether a violation is cut down to what fits into 35 lines.
     #[must_use]
+    #[doc(hidden)]
     pub fn brief(self, is_brief: bool) -> Self {
         Layout { is_brief, ..self }
     }
 
     /// The lines that a violation may take beside `other_lines`; `None` if there is no limit.
+    #[doc(hidden)]
     pub fn room_beside(self, other_lines: usize) -> Option<usize> {
         self.is_brief.then(|| LINES_MAX.saturating_sub(other_lines))
     }
