@@ -1,7 +1,7 @@
 //! Lets `ci/api/check` see the items that one crate of ours re-exports from another.
 //!
 //! `cargo-semver-checks` reads one crate's rustdoc JSON, and takes an item from another crate for
-//! missing. So each crate gets a copy of the items of the others, and its re-exports point to those.
+//! missing. So each crate gets a copy of the items of the others, and its re-exports point there.
 
 use std::collections::BTreeMap;
 use std::fs;
