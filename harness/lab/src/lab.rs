@@ -86,6 +86,11 @@ pub(crate) trait Lab: Send + Sync {
     /// Releases all system calls that are blocked for triggers, and blocks no further calls.
     fn stop_holding(&self) {}
 
+    /// The error with which a link of the lab's own has failed to carry a connection, if one has.
+    fn shortage(&self) -> Option<std::io::Error> {
+        None
+    }
+
     /// An observation that may explain why the cluster does not serve, or completes nothing.
     fn clue(&self) -> Option<&'static str> {
         None

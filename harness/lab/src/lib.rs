@@ -30,6 +30,8 @@ pub use labs::local::nodes::command_line;
 pub use labs::local::run;
 pub use link::Links;
 pub use os::process::{EXEC_SUBCOMMAND, Entrance, Exit, Launcher, sees_processes};
+#[doc(hidden)]
+pub use os::process::{ProcessorLoad, is_linux};
 pub use recording::secrets::{holds_secret, remove_secrets};
 pub use run::{Ended, LabOptions, Progress};
 pub use testimony_engine::quoted;

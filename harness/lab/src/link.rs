@@ -144,9 +144,15 @@ impl Links {
         self.proxy(link).map_err(io::Error::other)?.reset().await
     }
 
+    /// The error with which a link has failed to accept or to pass on a connection, if one has.
+    pub(crate) fn shortage(&self) -> Option<io::Error> {
+        self.proxies.values().find_map(|proxy| proxy.shortage())
+    }
+
     /// Opens a probe across a link; `None` if it is cut.
     pub(crate) async fn probe(&self, link: &Link) -> io::Result<Option<Probe>> {
-        Probe::open(Arc::clone(self.proxy(link).map_err(io::Error::other)?)).await
+        let proxy = self.proxy(link).map_err(io::Error::other)?;
+        Probe::open(Arc::clone(proxy)).await.inspect_err(|error| proxy.note(error))
     }
 
     fn proxy(&self, link: &Link) -> Result<&Arc<Proxy>, NoSuchLink> {

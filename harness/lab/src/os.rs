@@ -4,6 +4,7 @@
 pub(crate) mod clock;
 #[cfg(target_os = "linux")]
 pub(crate) mod kernel;
+pub(crate) mod open_files;
 pub(crate) mod process;
 #[cfg(target_os = "linux")]
 pub(crate) mod seccomp;

@@ -8,27 +8,22 @@ use super::stopwatch::Stopwatch;
 const WINDOW: f64 = 2.0;
 /// The share of CPU time that must be idle before another run starts. Servers that wait for a core
 /// miss their timeouts.
-const IDLE_PERCENT_MIN: u64 = 50;
+const IDLE_SHARE_MIN: f64 = 0.5;
 
 /// The processor's load since some moment.
 pub(crate) struct Processor {
     since: Stopwatch,
-    ticks: Option<Ticks>,
-}
-
-/// The idle and the total CPU time of all cores since boot, in clock ticks.
-#[derive(Clone, Copy, Debug, PartialEq)]
-struct Ticks {
-    idle: u64,
-    all: u64,
+    /// Without the command line there are no runs in real time.
+    #[cfg(feature = "cli")]
+    load: testimony_lab::ProcessorLoad,
 }
 
 impl Processor {
     pub(crate) fn watch() -> Self {
-        let stat = std::fs::read_to_string("/proc/stat");
         Processor {
             since: Stopwatch::start(),
-            ticks: stat.ok().and_then(|stat| Ticks::read(&stat)),
+            #[cfg(feature = "cli")]
+            load: testimony_lab::ProcessorLoad::watch(),
         }
     }
 
@@ -38,29 +33,13 @@ impl Processor {
         if self.since.seconds() < WINDOW {
             return false;
         }
-        let before = std::mem::replace(self, Processor::watch());
-        before
-            .ticks
-            .zip(self.ticks)
-            .is_some_and(|(before, now)| now.were_idle_since(before))
-    }
-}
+        #[cfg(feature = "cli")]
+        let idle_share = self.load.idle_share();
+        #[cfg(not(feature = "cli"))]
+        let idle_share = None::<f64>;
 
-impl Ticks {
-    /// Parses `/proc/stat`, whose first line has user, nice, system, idle, iowait, irq, softirq and
-    /// steal; see proc(5).
-    fn read(stat: &str) -> Option<Self> {
-        let words = stat.lines().next()?.split_whitespace().skip(1).take(8);
-        let ticks = Vec::from_iter(words.map_while(|word| word.parse::<u64>().ok()));
-        Some(Ticks {
-            idle: *ticks.get(3)?,
-            all: ticks.iter().sum(),
-        })
-    }
-
-    fn were_idle_since(self, before: Ticks) -> bool {
-        100 * self.idle.saturating_sub(before.idle)
-            > IDLE_PERCENT_MIN * self.all.saturating_sub(before.all)
+        *self = Processor::watch();
+        idle_share.is_some_and(|share| share > IDLE_SHARE_MIN)
     }
 }
 
@@ -74,18 +53,4 @@ pub(crate) fn seconds_of_children() -> Option<f64> {
     let user_and_system = fields.split(' ').skip(16 - 3).take(2);
     let ticks: Option<f64> = user_and_system.map(|field| field.parse::<f64>().ok()).sum();
     Some(ticks? / TICKS_PER_SECOND)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn there_is_room_only_while_most_of_the_processor_is_idle() {
-        let before = Ticks::read("cpu  10 0 10 900 0 0 0 0 0 0\ncpu0 1 2 3 4").unwrap();
-        let has_room = |stat| Ticks::read(stat).unwrap().were_idle_since(before);
-        assert!(has_room("cpu  30 0 20 970 0 0 0 0 0 0"));
-        assert!(!has_room("cpu  30 0 20 940 0 0 0 30 0 0"));
-        assert_eq!(Ticks::read("nonsense"), None);
-    }
 }

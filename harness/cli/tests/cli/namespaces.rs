@@ -26,7 +26,7 @@ fn network_of(process: i32) -> Option<String> {
 fn networks_in(folder: &Path) -> BTreeSet<String> {
     let mut networks = BTreeSet::new();
     wait_for("a namespace for each node, and one between", || {
-        let own = network_of(std::process::id().cast_signed());
+        let own = network_of(std::process::id());
         let processes = processes_in(folder);
         let all = processes.iter().map(|process| network_of(process.number));
         networks = all.filter(|network| *network != own).flatten().collect();

@@ -108,6 +108,14 @@ pub enum LabError {
     /// A service of `[system.services]` did not become ready, or ended by itself.
     #[error("{0}")]
     Service(String),
+    /// The lab itself ran out of descriptors, ports or memory. The nodes have then met faults that
+    /// are in no plan.
+    #[error(
+        "the lab could not open or accept a connection ({0}), which is no fault of the system \
+         under test. Raise the hard limit of open files (`ulimit -Hn`), or lower --nodes, \
+         --clients or --rate"
+    )]
+    Shortage(io::Error),
 }
 
 impl LabError {

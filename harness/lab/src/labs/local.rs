@@ -220,6 +220,10 @@ impl Lab for LocalLab {
         Box::pin(self.local.restart(node))
     }
 
+    fn shortage(&self) -> Option<std::io::Error> {
+        self.local.network.shortage()
+    }
+
     fn clue(&self) -> Option<&'static str> {
         let is_cluster = self.local.cluster.nodes.len() > 1 && self.local.services.is_none();
         (is_cluster && self.local.network.is_unused()).then_some(

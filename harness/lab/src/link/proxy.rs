@@ -11,7 +11,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -24,6 +24,7 @@ use tokio::time::timeout;
 
 use super::gate::{Counters, Direction, Gate};
 use super::pipe::{self, PipeEnd};
+use crate::os::open_files;
 
 /// How long a destination may take to accept; on loopback it answers at once or never.
 const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
@@ -48,6 +49,8 @@ pub(crate) struct Proxy {
     connections: AtomicU64,
     open: watch::Sender<BTreeSet<u64>>,
     resets: watch::Sender<()>,
+    /// The number of the first error that came from a lack of descriptors, ports or memory.
+    shortage: OnceLock<i32>,
 }
 
 impl Way {
@@ -68,6 +71,7 @@ impl Proxy {
             connections: AtomicU64::new(0),
             open: watch::Sender::new(BTreeSet::new()),
             resets: watch::Sender::new(()),
+            shortage: OnceLock::new(),
         })
     }
 
@@ -84,7 +88,7 @@ impl Proxy {
                     // The process is out of descriptors, or the peer has gone already. The next
                     // accept may succeed.
                     Err(error) => {
-                        tracing::warn!(%error, "a link could not accept a connection");
+                        self.note(&error);
                         tokio::time::sleep(ACCEPT_PAUSE).await;
                     }
                 },
@@ -93,9 +97,17 @@ impl Proxy {
         }
     }
 
-    /// Whether either direction is cut, so that a new connection may have to wait.
-    pub(crate) fn is_cut(&self) -> bool {
-        self.forward.gate.shape().cut || self.backward.gate.shape().cut
+    /// Remembers an error that is the lab's own, since the run must not pass with it.
+    pub(crate) fn note(&self, error: &io::Error) {
+        if open_files::is_shortage(error)
+            && let Some(number) = error.raw_os_error()
+        {
+            self.shortage.get_or_init(|| number);
+        }
+    }
+
+    pub(crate) fn shortage(&self) -> Option<io::Error> {
+        self.shortage.get().copied().map(io::Error::from_raw_os_error)
     }
 
     /// Drops every open connection of this link with a TCP reset. Returns how many there were.
@@ -133,38 +145,25 @@ impl Proxy {
             gate: &self.backward.gate,
             counters: &self.backward.counters,
         };
-        relay(inbound, destination, forward, backward, resets, rng).await;
+        relay(inbound, self.connect(destination), forward, backward, resets, rng).await;
     }
 
-    /// Carries a connection of the lab's own over this link; it is not counted as the nodes'
-    /// traffic.
-    pub(crate) async fn carry_probe(
-        self: Arc<Self>,
-        inbound: TcpStream,
-        destination: SocketAddr,
-        counters: Arc<Counters>,
-    ) {
-        let rng = ChaCha8Rng::seed_from_u64(self.seed);
-        // The probe gets its own reset channel, so that it is not reset with the nodes'
-        // connections.
-        let resets = watch::Sender::new(());
+    async fn connect(&self, destination: SocketAddr) -> Option<TcpStream> {
+        let connected = timeout(CONNECT_DEADLINE, TcpStream::connect(destination)).await.ok()?;
+        let stream = connected.inspect_err(|error| self.note(error)).ok()?;
+        let _ = stream.set_nodelay(true);
+        Some(stream)
+    }
+
+    /// Carries a probe's bytes over this link, and back into the probe's connection. They do not
+    /// count as the nodes' traffic.
+    pub(crate) async fn carry_probe(self: Arc<Self>, inbound: TcpStream) {
         let forward = Direction {
             gate: &self.forward.gate,
-            counters: &counters,
+            counters: &Counters::default(),
         };
-        let backward = Direction {
-            gate: &self.backward.gate,
-            counters: &counters,
-        };
-        relay(
-            inbound,
-            destination,
-            forward,
-            backward,
-            resets.subscribe(),
-            rng,
-        )
-        .await;
+        let rng = ChaCha8Rng::seed_from_u64(self.seed);
+        pipe::carry(&inbound, &inbound, forward, rng).await;
     }
 }
 
@@ -182,10 +181,10 @@ impl Drop for Registration<'_> {
     }
 }
 
-/// Connects to `destination`, and relays both directions until the connection ends or is reset.
+/// Connects to the destination, and relays both directions until the connection ends or is reset.
 async fn relay(
     inbound: TcpStream,
-    destination: SocketAddr,
+    connect: impl Future<Output = Option<TcpStream>>,
     forward: Direction<'_>,
     backward: Direction<'_>,
     mut resets: watch::Receiver<()>,
@@ -196,7 +195,7 @@ async fn relay(
             healed(forward.gate).await;
             return None;
         }
-        let outbound = connect(destination).await;
+        let outbound = connect.await;
         if outbound.is_none() {
             healed(backward.gate).await;
         }
@@ -246,15 +245,6 @@ async fn both_ways(
             },
         }
     }
-}
-
-async fn connect(destination: SocketAddr) -> Option<TcpStream> {
-    let stream = timeout(CONNECT_DEADLINE, TcpStream::connect(destination))
-        .await
-        .ok()?
-        .ok()?;
-    let _ = stream.set_nodelay(true);
-    Some(stream)
 }
 
 /// Waits until the gate is not cut.

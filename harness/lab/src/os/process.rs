@@ -9,25 +9,22 @@ mod output;
 mod port;
 mod spawner;
 pub(crate) mod starvation;
-#[cfg_attr(target_os = "linux", path = "process/linux.rs")]
-#[cfg_attr(not(target_os = "linux"), path = "process/unix.rs")]
 mod system;
 
 pub(crate) use child::Child;
 pub(crate) use child::orphans::Orphans;
-pub use exec::{EXEC_SUBCOMMAND, Entrance};
+pub use exec::EXEC_SUBCOMMAND;
 pub(crate) use exec::{has_become_its_program, path_of_host};
 pub(crate) use output::catch_up;
 pub(crate) use port::ReservedPort;
 pub use spawner::Launcher;
 pub(crate) use spawner::{Pipes, Spawner, Start, secrets_of};
-pub use system::sees_processes;
+pub use system::interface::Entrance;
 #[cfg(target_os = "linux")]
-pub(crate) use system::{bind_to_parent, enter_network, of_threads};
+pub(crate) use system::linux::{bind_to_parent, enter_network, of_threads};
 pub use testimony_engine::finding::Exit;
 
 /// The error for a feature that only Linux has.
-#[cfg(not(target_os = "linux"))]
 pub(crate) fn needs_linux() -> std::io::Error {
     let text = "the netns lab needs Linux; `--lab process` works here, with the systems for which \
                 `testimony targets` names that lab";

@@ -2,13 +2,13 @@
 
 mod machine;
 mod members;
+mod scheduling;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
-use testimony_engine::finding::{Convergence, Finding, FindingKind, Scheduling, Shortage};
+use testimony_engine::finding::{Convergence, Finding, FindingKind, Shortage};
 use testimony_engine::proof::Proof;
 use testimony_engine::{Conductor, Nanos, NodeName, NodeStatus, Phase, RunSpec};
 use tokio::task::JoinSet;
@@ -19,14 +19,10 @@ use super::replicas::{ReplicaReader, StatePart};
 use crate::lab::Lab;
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
-use crate::os::process::starvation::CpuTimes;
 use crate::recording::folder::Folder;
 use machine::MachineWatch;
 use members::MemberRequests;
-
-/// How often the lab checks whether the machine denies processor time to the nodes that the run
-/// waits for.
-const WINDOW: Duration = Duration::from_millis(500);
+use scheduling::SchedulingWatch;
 
 /// Watches the nodes' logs, status and processes for the monitor, and records its findings.
 pub(super) struct NodeWatch {
@@ -44,10 +40,7 @@ pub(super) struct NodeWatch {
     /// on the machine.
     machine: Option<MachineWatch>,
     members: MemberRequests,
-    /// When the lab last looked whether nodes are starved.
-    window_start: Nanos,
-    /// The processor times of the awaited nodes at `window_start`.
-    window_times: BTreeMap<NodeName, CpuTimes>,
+    scheduling: SchedulingWatch,
     /// The process of the workload program or the check, while the run waits for its end.
     pub(super) program: Option<u32>,
     /// The nodes whose replicas are compared, each with the convergence that it promises.
@@ -98,8 +91,7 @@ impl NodeWatch {
             machine: (!is_virtual).then(|| MachineWatch::new(folder.nodes())),
             members: MemberRequests::default(),
             sees_processes: nodes.iter().all(|node| lab.processes(node).is_some()),
-            window_start: Nanos::ZERO,
-            window_times: BTreeMap::new(),
+            scheduling: SchedulingWatch::default(),
             replicas: nodes.iter().filter_map(promise).collect(),
             program: None,
             reader: None,
@@ -276,13 +268,14 @@ impl NodeWatch {
     /// Tells the monitor, once in a [`WINDOW`], which of the nodes that the run waits for have no
     /// process, or get too little processor time.
     fn look_at_scheduling(&mut self, now: Nanos, conductor: &mut Conductor) {
-        let span = now.since(self.window_start);
-        if span < WINDOW || !self.sees_processes {
-            return;
+        if self.sees_processes && self.scheduling.is_due(now) {
+            let awaited = self.awaited_processes(conductor);
+            self.scheduling.end_window(now, awaited, self.is_virtual);
         }
-        let before = std::mem::take(&mut self.window_times);
-        let mut all = BTreeMap::new();
-        self.window_start = now;
+        self.scheduling.report(conductor);
+    }
+
+    fn awaited_processes(&self, conductor: &Conductor) -> BTreeMap<NodeName, Vec<u32>> {
         let mut awaited = BTreeMap::new();
         for node in conductor.awaited_nodes() {
             let processes = self.lab.processes(&node).unwrap_or_default();
@@ -294,20 +287,7 @@ impl NodeWatch {
             self.program
                 .map(|process| (NodeName::new("program"), vec![process])),
         );
-        for (node, processes) in awaited {
-            let mut how = Scheduling::Unhindered;
-            if processes.is_empty() {
-                how = Scheduling::Absent;
-            } else if !self.is_virtual {
-                let times = CpuTimes::of(&processes);
-                if times.show_starvation(before.get(&node), span) {
-                    how = Scheduling::Starved;
-                }
-                self.window_times.insert(node.clone(), times);
-            }
-            all.insert(node, how);
-        }
-        conductor.monitor().scheduled(span, &all);
+        awaited
     }
 
     /// Writes the findings whenever they change, so that they survive a kill of the harness. A run

@@ -12,6 +12,7 @@ use std::time::Duration;
 use crate::run::host::command::Shell;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use testimony_box::inside;
 use testimony_engine::finding::printable;
 use testimony_engine::journal::Journal;
 use testimony_engine::plan::virtual_lab::Behaviours;
@@ -42,6 +43,7 @@ use crate::lab::events::EventSink;
 use crate::lab::verification::Seen;
 use crate::lab::{Lab, RunChannels};
 use crate::os::clock::Clock;
+use crate::os::open_files;
 use crate::recording::folder::Folder;
 use crate::recording::history::Recording;
 use held_calls::HeldCalls;
@@ -125,6 +127,12 @@ impl RunLoop {
         build: BuildLab,
         mut options: LabOptions,
     ) -> Result<Self, LabError> {
+        // The box sets the limit itself, and a further system call would change its stored runs.
+        if !inside::is_inside() {
+            // If the limit stays too low, `check_resources` notices that.
+            let _ = open_files::raise_limit();
+        }
+
         let clock = Clock::start();
         let node_names = plan.node_names();
         let mut with_data = node_names.clone();
@@ -199,7 +207,7 @@ impl RunLoop {
 
     /// Carries out the whole run, then stops the lab and completes the run's files.
     pub(super) async fn perform(mut self) -> Result<Ended, LabError> {
-        let performed = self.run_phases().await;
+        let performed = self.run_phases().await.and_then(|()| self.check_resources());
         self.held_calls = None;
         while let Ok(death) = self.death_notes.try_recv() {
             self.died(death);
@@ -507,7 +515,19 @@ impl RunLoop {
         commands
     }
 
+    /// Breaks the run off as soon as the lab cannot make connections, before the nodes look stalled.
+    fn check_resources(&self) -> Result<(), LabError> {
+        if inside::is_inside() {
+            return Ok(());
+        }
+        match self.lab.shortage() {
+            Some(error) => Err(LabError::Shortage(error)),
+            None => open_files::check_room().map_err(LabError::Shortage),
+        }
+    }
+
     fn observe(&mut self, now: Nanos) -> Result<ClusterStatus, LabError> {
+        self.check_resources()?;
         let status = self.observer.sample(now)?;
         let answers = self.observer.new_answers();
         self.watch.program = self

@@ -98,9 +98,9 @@ pub(crate) fn run(
         console::warn_on_error(noted.map_err(Failure::from));
     }
     let (summary, untested_reasons) = match ended {
-        // A write error, such as a full disk, does not discard a violation that was already
+        // A full disk or a lack of descriptors does not discard a violation that was already
         // recorded.
-        Err(error @ LabError::Write { .. }) if stopped_early.is_some() => {
+        Err(error @ (LabError::Write { .. } | LabError::Shortage(_))) if stopped_early.is_some() => {
             (RunSummary::default(), vec![error.to_string()])
         }
         Err(error) => return Err(broke_off(error, folder)),

@@ -4,7 +4,7 @@ use std::future::poll_fn;
 use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::Poll;
-use std::{fs, io};
+use std::{io, mem, ptr};
 
 use tokio::runtime::Builder;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -67,11 +67,13 @@ fn start(count: &'static AtomicU32, exits: bool) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether this process was started by `nohup`, as far as Linux tells. A handler would undo that.
+/// Whether this process was started by `nohup`. A handler would undo that.
+#[expect(unsafe_code, reason = "sigaction has no safe wrapper")]
 fn ignores_hangups() -> bool {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    // SIGHUP is signal 1, and so the lowest bit.
-    mask.is_some_and(|mask| mask & 1 == 1)
+    // SAFETY: zeros are a valid `sigaction`. Without a new action, the call only fills it in.
+    unsafe {
+        let mut action: libc::sigaction = mem::zeroed();
+        libc::sigaction(libc::SIGHUP, ptr::null(), &raw mut action) == 0
+            && action.sa_sigaction == libc::SIG_IGN
+    }
 }

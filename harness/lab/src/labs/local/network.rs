@@ -56,6 +56,11 @@ pub(crate) trait Network: Any + Send + Sync {
         None
     }
 
+    /// The error with which a link has failed to carry a connection, if one has.
+    fn shortage(&self) -> Option<io::Error> {
+        None
+    }
+
     /// Whether the nodes can bypass this network, and none has used it so far.
     fn is_unused(&self) -> bool {
         false

@@ -5,18 +5,15 @@ use std::path::Path;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
-use rustix::process::{Resource, getrlimit, setrlimit};
 use testimony_engine::power::RuleEffect;
 use testimony_engine::{Chance, DiskRules, NodeName};
 use tokio::time::Instant;
 
 use super::notices;
+use crate::os::open_files;
 use crate::os::kernel::{Decision, StoppedCall};
 use crate::os::shadow::{Loss, Notice, Shadow};
 
-/// The limit of open files to ask for. The disk model keeps each data file open, and three
-/// PostgreSQL nodes have 3,000.
-const DESCRIPTORS: u64 = 65_536;
 
 /// A data folder, with a model of the part that would survive a power loss. A
 /// [`Supervisor`](super::Supervisor) reports the syncs.
@@ -42,12 +39,7 @@ impl VolatileDisk {
 
     /// Like [`Self::of`], with `rules` that are stricter than ext4's.
     pub(crate) fn with_rules(folder: &Path, rules: DiskRules) -> io::Result<Self> {
-        let mut limit = getrlimit(Resource::Nofile);
-        let wanted = limit
-            .maximum
-            .map_or(DESCRIPTORS, |most| most.min(DESCRIPTORS));
-        limit.current = limit.current.map(|current| current.max(wanted));
-        setrlimit(Resource::Nofile, limit)?;
+        open_files::raise_limit()?;
         let shadow = Ok(Shadow::of(folder, rules)?);
         Ok(VolatileDisk(Mutex::new(State {
             shadow,

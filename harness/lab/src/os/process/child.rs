@@ -3,29 +3,35 @@
 pub(super) mod orphans;
 
 use std::io;
+use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use rustix::process::Signal;
 use testimony_engine::finding::Exit;
-use tokio::time::timeout;
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+use tokio::time::{sleep, timeout};
 
 use super::family::{self, EFFECT_DEADLINE};
 use super::guard::Guard;
 use super::output::OutputCopy;
 use super::spawner::Started;
-use super::system::{ExitWatch, Handle};
+use super::system::interface::Handle;
+
+/// How often a process is asked for its exit, where no descriptor tells it.
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A child process. Dropping it kills and reaps it. When it has ended, by whatever cause, all that
 /// is left of its process group is killed.
 #[derive(Debug)]
 pub(crate) struct Child {
     pid: u32,
-    handle: Handle,
+    handle: Box<dyn Handle>,
     guard: Arc<Guard>,
     outputs: Vec<Arc<OutputCopy>>,
-    end: ExitWatch,
+    end: Option<AsyncFd<Arc<OwnedFd>>>,
     exit: Mutex<Option<Exit>>,
     expected_to_end: AtomicBool,
     /// Whether the process's children are to outlive it. The process is not reaped meanwhile, so
@@ -43,7 +49,14 @@ impl Child {
             outputs,
             ..
         } = started;
-        let end = ExitWatch::of(&handle)?;
+        #[expect(
+            deprecated,
+            reason = "the replacement is unsafe for the sake of other types: an OwnedFd never changes"
+        )]
+        let end = match handle.exit_descriptor() {
+            Some(descriptor) => Some(AsyncFd::with_interest(descriptor, Interest::READABLE)?),
+            None => None,
+        };
         let exit = Mutex::new(None);
         let expected_to_end = AtomicBool::new(false);
         Ok(Child {
@@ -93,7 +106,11 @@ impl Child {
             if let Some(exit) = self.exit(false)? {
                 return Ok(exit);
             }
-            self.end.await_possible_exit().await?;
+            match &self.end {
+                // The descriptor stays readable, so its readiness need not be cleared.
+                Some(end) => drop(end.readable().await?),
+                None => sleep(EXIT_POLL_INTERVAL).await,
+            }
         }
     }
 
@@ -103,7 +120,7 @@ impl Child {
         self.expected_to_end.store(true, Ordering::SeqCst);
         // A stopped process cannot start a child that the search would miss.
         let descendants = match self.pause().await {
-            Ok(()) => family::descendants(self.pid),
+            Ok(()) => family::find_descendants(self.pid).await?,
             Err(_) => Vec::new(),
         };
         self.kill_with(descendants).await
@@ -131,7 +148,7 @@ impl Child {
     /// Sends SIGTERM, and waits until the process is reaped. Fails after `patience`.
     pub(crate) async fn terminate(&self, patience: Duration) -> io::Result<Exit> {
         // The process may be waiting for a stopped child.
-        for member in family::descendants(self.pid) {
+        for member in family::find_descendants(self.pid).await? {
             family::signal(member, Signal::CONT)?;
         }
         self.end_by(Signal::TERM, patience).await
@@ -150,7 +167,7 @@ impl Child {
     /// Continues the process and all its descendants, and waits until the kernel shows none of
     /// their threads as stopped.
     pub(crate) async fn resume(&self) -> io::Result<()> {
-        let descendants = family::descendants(self.pid);
+        let descendants = family::find_descendants(self.pid).await?;
         self.handle.signal(Signal::CONT)?;
         for member in &descendants {
             family::signal(*member, Signal::CONT)?;
@@ -188,7 +205,7 @@ impl Child {
             return Ok(self.handle.has_ended(wait)?.then_some(killed));
         }
         if exit.is_none() {
-            *exit = self.guard.reap_group(self.pid, &self.handle, wait)?;
+            *exit = self.guard.reap_group(self.pid, &*self.handle, wait)?;
             // Callers read the output files as soon as they know of the exit, so complete them.
             if exit.is_some() {
                 for output in &self.outputs {

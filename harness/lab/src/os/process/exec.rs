@@ -13,28 +13,15 @@ use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::Command;
 
-use rustix::process::getppid;
 use testimony_box::inside::Host;
 
 use super::system;
+use super::system::interface::Entrance;
+use stand_in::StandIn;
 
 /// The hidden subcommand that the lab calls on its launcher, and that must call
 /// [`Entrance::become_node`].
 pub const EXEC_SUBCOMMAND: &str = "__exec";
-
-/// The settings that a new process applies to itself before it executes a node's program.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Entrance {
-    /// The process id of the harness; on Linux the node dies with the thread that started it.
-    pub parent: u32,
-    /// The network namespace that the node lives in, if not that of the harness.
-    pub net: Option<PathBuf>,
-    /// The node's data folder, if its program refuses to run as root. It then runs as another user,
-    /// which owns the folder.
-    pub unprivileged: Option<PathBuf>,
-    /// Whether standard input is a socket to the supervisor that intercepts the node's syncs.
-    pub announce_saves: bool,
-}
 
 impl Entrance {
     /// Becomes `program`. The process must have one thread. Returns only if that did not work:
@@ -42,7 +29,7 @@ impl Entrance {
     /// program cannot be executed.
     #[must_use]
     pub fn become_node(&self, program: &OsStr, args: &[OsString]) -> io::Error {
-        if let Err(error) = system::enter(self) {
+        if let Err(error) = system::current().enter(self) {
             return error;
         }
         #[expect(
@@ -61,16 +48,6 @@ impl Entrance {
 /// is expected.
 pub(crate) fn path_of_host(host: Host) -> PathBuf {
     host.0.to_string().into()
-}
-
-/// Fails unless `parent` is still this process's parent. If it died before the death signal was
-/// set, nothing would kill this process.
-pub(super) fn check_parent(parent: u32) -> io::Result<()> {
-    if getppid().map(|pid| pid.as_raw_pid()) != i32::try_from(parent).ok() {
-        let text = format!("the harness (process {parent}) that started this process is gone");
-        return Err(io::Error::other(text));
-    }
-    Ok(())
 }
 
 /// Whether the launcher has executed the node's program. Changes to its memory before that are

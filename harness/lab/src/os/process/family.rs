@@ -11,7 +11,7 @@ use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use tokio::time::{Instant, sleep};
 
-use super::system::{children, states};
+use super::system::{self, look};
 
 /// How long a signal may take to have its effect on a busy machine.
 pub(crate) const EFFECT_DEADLINE: Duration = Duration::from_secs(5);
@@ -20,16 +20,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Stops all descendants of a stopped process. Returns each with whether it was already stopped.
 pub(crate) async fn stop_descendants(process: u32) -> io::Result<BTreeMap<u32, bool>> {
     let mut stopped = BTreeMap::new();
-    let mut generation = children(process)?;
+    let mut generation = look(move || children(process)).await??;
     while !generation.is_empty() {
         let mut next = Vec::new();
-        for member in &generation {
-            stopped.insert(*member, is_stopped(*member));
-            signal(*member, Signal::STOP)?;
+        for &member in &generation {
+            stopped.insert(member, look(move || is_stopped(member)).await?);
+            signal(member, Signal::STOP)?;
         }
         for member in generation {
             if await_stopped(member).await? {
-                next.extend(children(member)?);
+                next.extend(look(move || children(member)).await??);
             } else {
                 stopped.remove(&member);
             }
@@ -64,8 +64,13 @@ pub(crate) fn descendants(process: u32) -> Vec<u32> {
     search(process, children)
 }
 
+/// Like [`descendants`], without holding up the runtime.
+pub(super) async fn find_descendants(process: u32) -> io::Result<Vec<u32>> {
+    look(move || descendants(process)).await
+}
+
 /// Lists the descendants of a process breadth first. `children` gives those of each.
-fn search(process: u32, mut children: impl FnMut(u32) -> io::Result<Vec<u32>>) -> Vec<u32> {
+pub(super) fn search(process: u32, mut children: impl FnMut(u32) -> io::Result<Vec<u32>>) -> Vec<u32> {
     let mut found = vec![process];
     let mut next = 0;
     while let Some(member) = found.get(next) {
@@ -98,8 +103,7 @@ pub(crate) fn is_gone(process: u32) -> bool {
 
 /// Sends a signal to a process. It is no error if the process has ended.
 pub(crate) fn signal(process: u32, signal: Signal) -> io::Result<()> {
-    let pid = i32::try_from(process).ok().and_then(Pid::from_raw);
-    match kill_process(pid.ok_or(Errno::SRCH)?, signal) {
+    match kill_process(pid(process)?, signal) {
         Err(Errno::SRCH) | Ok(()) => Ok(()),
         Err(error) => Err(error.into()),
     }
@@ -108,8 +112,7 @@ pub(crate) fn signal(process: u32, signal: Signal) -> io::Result<()> {
 /// SIGKILL to all that is left of a node's process group, which has its number. The process itself
 /// must not have been reaped, or its pid could belong to another.
 pub(super) fn kill_group(process: u32) {
-    let group = i32::try_from(process).ok().and_then(Pid::from_raw);
-    let _ = group.map(|group| kill_process_group(group, Signal::KILL));
+    let _ = pid(process).map(|group| kill_process_group(group, Signal::KILL));
 }
 
 /// Whether all threads of a process are stopped.
@@ -128,7 +131,7 @@ pub(crate) fn is_busy(process: u32) -> bool {
 async fn reaches(process: u32, what: &str, wanted: impl Fn(char) -> bool) -> io::Result<bool> {
     let deadline = Instant::now() + EFFECT_DEADLINE;
     loop {
-        let living = states(process)?;
+        let living = look(move || states(process)).await??;
         if living.is_empty() {
             return Ok(false);
         }
@@ -141,4 +144,17 @@ async fn reaches(process: u32, what: &str, wanted: impl Fn(char) -> bool) -> io:
         }
         sleep(POLL_INTERVAL).await;
     }
+}
+
+pub(crate) fn pid(process: u32) -> io::Result<Pid> {
+    let pid = i32::try_from(process).ok().and_then(Pid::from_raw);
+    Ok(pid.ok_or(Errno::SRCH)?)
+}
+
+fn states(process: u32) -> io::Result<Vec<char>> {
+    system::current().states(process)
+}
+
+fn children(process: u32) -> io::Result<Vec<u32>> {
+    system::current().children(process)
 }

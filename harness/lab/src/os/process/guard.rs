@@ -10,7 +10,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 
-use super::system::Handle;
+use super::system::interface::Handle;
 use super::{Exit, family};
 
 const SCRIPT: &str = r#"
@@ -71,7 +71,7 @@ impl Guard {
     pub(super) fn reap_group(
         &self,
         pid: u32,
-        node: &Handle,
+        node: &dyn Handle,
         wait: bool,
     ) -> io::Result<Option<Exit>> {
         if !node.has_ended(wait)? {

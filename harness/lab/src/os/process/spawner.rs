@@ -25,7 +25,8 @@ use super::exec::EXEC_SUBCOMMAND;
 use super::guard::Guard;
 use super::output::OutputCopy;
 use super::output::terminal::{self, Terminal};
-use super::system::Handle;
+use super::system;
+use super::system::interface::Handle;
 
 /// Environment variables that make Python and Perl flush each line even to a pipe. Perl has no
 /// variable for that, but runs the text of an option `-M` as the rest of a `use` statement.
@@ -67,7 +68,7 @@ pub(crate) struct Start {
 #[derive(Debug)]
 pub(crate) struct Started {
     pub(crate) pid: u32,
-    pub(super) handle: Handle,
+    pub(super) handle: Box<dyn Handle>,
     /// Kills what the node leaves behind, if the harness cannot.
     pub(super) guard: Arc<Guard>,
     /// The pipes and the terminal through which the process's output is copied to its log files.
@@ -195,7 +196,7 @@ pub(crate) fn secrets_of(plan: &RunSpec) -> io::Result<Secrets> {
 impl Started {
     fn discard(self) {
         let _ = self.handle.signal(Signal::KILL);
-        let _ = self.guard.reap_group(self.pid, &self.handle, true);
+        let _ = self.guard.reap_group(self.pid, &*self.handle, true);
     }
 }
 
@@ -318,7 +319,7 @@ impl Start {
             }),
             _ => None,
         };
-        match Handle::of(&child) {
+        match system::current().handle(child.id()) {
             Ok(handle) => Ok(Started {
                 pid: child.id(),
                 handle,

@@ -73,6 +73,10 @@ impl Network for Proxies {
         })
     }
 
+    fn shortage(&self) -> Option<std::io::Error> {
+        self.links.shortage()
+    }
+
     fn is_unused(&self) -> bool {
         !self.links.are_used()
     }

@@ -158,7 +158,10 @@ impl LocalNode {
         let children = self.living()?;
         let orphans = try_join_all(children.iter().cloned().map(Orphans::by_killing)).await?;
         self.forget(&children);
-        let count = orphans.iter().map(Orphans::count).sum();
+        let mut count = 0;
+        for of_program in &orphans {
+ count += of_program.count().await?;
+}
         self.orphans().extend(orphans);
         Ok(count)
     }

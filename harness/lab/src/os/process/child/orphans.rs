@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use std::{fs, io};
+use std::io;
 
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep};
 
 use super::Child;
 use crate::os::process::family::{self, EFFECT_DEADLINE};
-use crate::os::process::system::{Handle, children};
+use crate::os::process::system::interface::Handle;
+use crate::os::process::system::{self, look};
 
 /// The programs that start a server and wait for it.
 const WRAPPERS: [&str; 14] = [
@@ -23,7 +24,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 #[derive(Debug)]
 pub(crate) struct Orphans {
     leader: Arc<Child>,
-    members: Vec<(u32, Handle)>,
+    members: Vec<(u32, Box<dyn Handle>)>,
 }
 
 impl Orphans {
@@ -37,9 +38,10 @@ impl Orphans {
             members: Vec::new(),
         };
         let leader = &orphans.leader;
-        let victims = stop_down_to_server(leader.pid)?;
-        for member in family::descendants(leader.pid) {
-            if let Ok(handle) = Handle::of_process(member) {
+        let pid = leader.pid;
+        let victims = look(move || stop_down_to_server(pid)).await??;
+        for member in family::find_descendants(pid).await? {
+            if let Ok(handle) = system::current().handle(member) {
                 // A child may lead a group of its own, as the children of PostgreSQL do.
                 leader.guard.watch(member);
                 orphans.members.push((member, handle));
@@ -56,16 +58,19 @@ impl Orphans {
     }
 
     /// How many orphans still run.
-    pub(crate) fn count(&self) -> usize {
-        self.members
-            .iter()
-            .filter(|(pid, _)| !family::is_gone(*pid))
-            .count()
+    pub(crate) async fn count(&self) -> io::Result<usize> {
+        let mut count = 0;
+        for &(member, _) in &self.members {
+            if !look(move || family::is_gone(member)).await? {
+                count += 1;
+            }
+        }
+        Ok(count)
     }
 
     /// Lets the orphans run until the deadline, and kills the rest. Returns when they are gone.
     pub(crate) async fn end(mut self, deadline: Instant) -> io::Result<()> {
-        while self.count() > 0 && Instant::now() < deadline {
+        while self.count().await? > 0 && Instant::now() < deadline {
             sleep(POLL_INTERVAL).await;
         }
         for member in self.kill() {
@@ -103,9 +108,9 @@ impl Drop for Orphans {
 fn stop_down_to_server(process: u32) -> io::Result<Vec<u32>> {
     family::signal(process, Signal::STOP)?;
     let mut stopped = vec![process];
-    let program = fs::read_link(format!("/proc/{process}/exe")).unwrap_or_default();
+    let program = system::current().program(process).unwrap_or_default();
     if WRAPPERS.iter().any(|name| program.ends_with(name)) {
-        for child in children(process).unwrap_or_default() {
+        for child in system::current().children(process).unwrap_or_default() {
             stopped.extend(stop_down_to_server(child)?);
         }
     }

@@ -3,14 +3,15 @@
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
-use std::path::Path;
-use std::process::Child;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 use std::sync::Arc;
 
 use rustix::fs::{AtFlags, CWD, Gid, Uid, chownat};
 use rustix::io::Errno;
 use rustix::process::{
-    Pid, PidfdFlags, Signal, WaitId, WaitIdOptions, pidfd_open, pidfd_send_signal,
+    PidfdFlags, Signal, WaitId, WaitIdOptions, pidfd_open, pidfd_send_signal,
     set_parent_process_death_signal, waitid,
 };
 use rustix::thread::{
@@ -18,62 +19,129 @@ use rustix::thread::{
     set_thread_uid,
 };
 use testimony_box::inside::{self, Host};
-use tokio::io::Interest;
-use tokio::io::unix::AsyncFd;
+use testimony_engine::finding::Exit;
 
-use super::Exit;
-use super::exec::{Entrance, check_parent};
+use super::interface::{
+    CpuTimes, Entrance, Handle, LoadMeter, System, ThreadTimes, check_parent, has_ended,
+};
+use crate::os::process::family;
 use crate::os::seccomp::announce_saves;
 
 /// The id of the user `nobody`. Programs look up their own name, and this number has one
 /// everywhere.
 const NOBODY: u32 = 65_534;
 
+pub(super) struct Linux;
+
+impl System for Linux {
+    fn sees_processes(&self) -> Result<(), String> {
+        if Path::new("/proc/self/stat").exists() {
+            Ok(())
+        } else {
+            Err("the lab verifies pauses and kills in /proc; mount it".to_owned())
+        }
+    }
+
+    fn handle(&self, process: u32) -> io::Result<Box<dyn Handle>> {
+        let opened = pidfd_open(family::pid(process)?, PidfdFlags::empty())?;
+        Ok(Box::new(Pidfd(Arc::new(opened))))
+    }
+
+    fn states(&self, process: u32) -> io::Result<Vec<char>> {
+        let mut states = Vec::new();
+        for stat in of_threads(process, "stat").unwrap_or_default() {
+            // The command's name stands in parentheses and may itself contain anything.
+            if let Some((_, rest)) = stat.rsplit_once(") ")
+                && let Some(state) = rest.chars().next()
+                && !matches!(state, 'Z' | 'X')
+            {
+                states.push(state);
+            }
+        }
+        Ok(states)
+    }
+
+    fn children(&self, process: u32) -> io::Result<Vec<u32>> {
+        // Only kernels with CONFIG_PROC_CHILDREN have this file; see proc_tid_children(5). Without
+        // a fallback, a pause would miss a server that a script has started.
+        if Path::new("/proc/thread-self/children").exists() {
+            listed_children(process)
+        } else {
+            children_by_parent(process)
+        }
+    }
+
+    fn program(&self, process: u32) -> io::Result<PathBuf> {
+        fs::read_link(format!("/proc/{process}/exe"))
+    }
+
+    fn cpu_times(&self, processes: &[u32]) -> CpuTimes {
+        let mut members = processes.to_vec();
+        for process in processes {
+            members.extend(family::descendants(*process));
+        }
+
+        let mut times = CpuTimes::default();
+        for member in members {
+            times.states.extend(self.states(member).unwrap_or_default());
+            let Ok(threads) = fs::read_dir(format!("/proc/{member}/task")) else {
+                continue;
+            };
+            for thread in threads.flatten() {
+                if let Ok(number) = thread.file_name().to_string_lossy().parse()
+                    && let Some(of_thread) = thread_times(&thread.path())
+                {
+                    times.threads.insert(number, of_thread);
+                }
+            }
+        }
+        times
+    }
+
+    fn watch_load(&self) -> Box<dyn LoadMeter> {
+        Box::new(TicksSince(Ticks::read()))
+    }
+
+    fn ephemeral_ports(&self) -> RangeInclusive<u16> {
+        let text = fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
+        let ends: Vec<u16> = text.split_whitespace().flat_map(str::parse).collect();
+        match ends[..] {
+            [first, last] => first..=last,
+            _ => 0..=u16::MAX,
+        }
+    }
+
+    /// See `SO_REUSEADDR` in socket(7).
+    fn shares_held_ports(&self) -> bool {
+        true
+    }
+
+    fn enter(&self, entrance: &Entrance) -> io::Result<()> {
+        enter(entrance)
+    }
+}
+
 /// A pidfd, which keeps referring to its process even if the pid is reused.
 #[derive(Debug)]
-pub(super) struct Handle(Arc<OwnedFd>);
+struct Pidfd(Arc<OwnedFd>);
 
-impl Handle {
-    /// The child must not have been reaped, so that its pid is still its own.
-    pub(super) fn of(child: &Child) -> io::Result<Self> {
-        Handle::of_process(child.id())
-    }
-
-    /// Opens a handle for any process. Only a child can be waited for.
-    pub(super) fn of_process(process: u32) -> io::Result<Self> {
-        let pid = i32::try_from(process).ok().and_then(Pid::from_raw);
-        let impossible = || io::Error::other("the kernel returned an invalid process id");
-        let opened = pidfd_open(pid.ok_or_else(impossible)?, PidfdFlags::empty())?;
-        Ok(Handle(Arc::new(opened)))
-    }
-
-    /// Sends SIGSTOP. Returns whether the process still existed, so that its pid has not been
-    /// reused.
-    pub(super) fn stop(&self) -> bool {
+impl Handle for Pidfd {
+    fn stop(&self) -> bool {
         pidfd_send_signal(&self.0, Signal::STOP).is_ok()
     }
 
-    /// Sends a signal. It is no error if the process has ended.
-    pub(super) fn signal(&self, signal: Signal) -> io::Result<()> {
+    fn signal(&self, signal: Signal) -> io::Result<()> {
         match pidfd_send_signal(&self.0, signal) {
             Err(error) if error != Errno::SRCH => Err(error.into()),
             _ => Ok(()),
         }
     }
 
-    /// Whether the process has ended, without reaping it. With `wait`, blocks until it has.
-    pub(super) fn has_ended(&self, wait: bool) -> io::Result<bool> {
-        let patience = if wait {
-            WaitIdOptions::empty()
-        } else {
-            WaitIdOptions::NOHANG
-        };
-        let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT | patience;
-        Ok(waitid(WaitId::PidFd(self.0.as_fd()), options)?.is_some())
+    fn has_ended(&self, wait: bool) -> io::Result<bool> {
+        has_ended(&WaitId::PidFd(self.0.as_fd()), wait)
     }
 
-    /// Reaps the process if it has ended.
-    pub(super) fn reap(&self) -> io::Result<Option<Exit>> {
+    fn reap(&self) -> io::Result<Option<Exit>> {
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG;
         let status = waitid(WaitId::PidFd(self.0.as_fd()), options)?;
         Ok(status.map(|status| Exit {
@@ -81,37 +149,56 @@ impl Handle {
             signal: status.terminating_signal(),
         }))
     }
-}
 
-/// A pidfd that is registered with the async runtime, to await the process's exit.
-#[derive(Debug)]
-pub(super) struct ExitWatch(AsyncFd<Arc<OwnedFd>>);
-
-impl ExitWatch {
-    /// Must be called within a runtime.
-    pub(super) fn of(handle: &Handle) -> io::Result<Self> {
-        #[expect(
-            deprecated,
-            reason = "the replacement is unsafe for the sake of other types: an OwnedFd never changes"
-        )]
-        let end = AsyncFd::with_interest(Arc::clone(&handle.0), Interest::READABLE)?;
-        Ok(ExitWatch(end))
-    }
-
-    /// Returns when the process may have ended.
-    pub(super) async fn await_possible_exit(&self) -> io::Result<()> {
-        // A pidfd stays readable once its process has ended, so the readiness need not be cleared.
-        self.0.readable().await.map(drop)
+    fn exit_descriptor(&self) -> Option<Arc<OwnedFd>> {
+        Some(Arc::clone(&self.0))
     }
 }
 
-/// Whether the lab can see what becomes of processes; otherwise what to do about that.
-pub fn sees_processes() -> Result<(), String> {
-    if Path::new("/proc/self/stat").exists() {
-        Ok(())
-    } else {
-        Err("the lab verifies pauses and kills in /proc; mount it".to_owned())
+/// The idle and the total time of all cores since boot, in clock ticks.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Ticks {
+    idle: u64,
+    all: u64,
+}
+
+impl Ticks {
+    fn read() -> Option<Self> {
+        Ticks::parse(&fs::read_to_string("/proc/stat").ok()?)
     }
+
+    /// The first line has user, nice, system, idle, iowait, irq, softirq and steal; see proc(5).
+    fn parse(stat: &str) -> Option<Self> {
+        let words = stat.lines().next()?.split_whitespace().skip(1).take(8);
+        let ticks: Vec<u64> = words.map_while(|word| word.parse().ok()).collect();
+        Some(Ticks {
+            idle: *ticks.get(3)?,
+            all: ticks.iter().sum(),
+        })
+    }
+
+    fn idle_share_since(self, before: Ticks) -> f64 {
+        let all = self.all.saturating_sub(before.all).max(1);
+        self.idle.saturating_sub(before.idle) as f64 / all as f64
+    }
+}
+
+struct TicksSince(Option<Ticks>);
+
+impl LoadMeter for TicksSince {
+    fn idle_share(&self) -> Option<f64> {
+        Some(Ticks::read()?.idle_share_since(self.0?))
+    }
+}
+
+/// Reads a thread's `schedstat`; see Documentation/scheduler/sched-stats.rst.
+fn thread_times(folder: &Path) -> Option<ThreadTimes> {
+    let text = fs::read_to_string(folder.join("schedstat")).ok()?;
+    let mut numbers = text.split(' ');
+    Some(ThreadTimes {
+        ran: Duration::from_nanos(numbers.next()?.parse().ok()?),
+        waited: Duration::from_nanos(numbers.next()?.parse().ok()?),
+    })
 }
 
 /// Reads `/proc/PID/task/TID/file` for each thread of a process. Skips threads that have ended.
@@ -121,29 +208,6 @@ pub(crate) fn of_threads(process: u32, file: &str) -> io::Result<Vec<String>> {
         texts.extend(fs::read_to_string(thread?.path().join(file)));
     }
     Ok(texts)
-}
-
-/// The states of all threads that have not ended, as letters of proc(5).
-pub(super) fn states(process: u32) -> io::Result<Vec<char>> {
-    let stats = of_threads(process, "stat").unwrap_or_default();
-    // The command's name stands in parentheses and may itself contain anything.
-    let state = |stat: &String| {
-        let (_, rest) = stat.rsplit_once(") ")?;
-        rest.chars().next()
-    };
-    let states = stats.iter().filter_map(state);
-    Ok(states.filter(|state| !"ZX".contains(*state)).collect())
-}
-
-/// The direct children of a process.
-pub(super) fn children(process: u32) -> io::Result<Vec<u32>> {
-    // Only kernels with CONFIG_PROC_CHILDREN have this file; see proc_tid_children(5). Without a
-    // fallback, a pause would miss a server that a script has started.
-    if Path::new("/proc/thread-self/children").exists() {
-        listed_children(process)
-    } else {
-        children_by_parent(process)
-    }
 }
 
 /// The children of a process as the kernel lists them.
@@ -172,7 +236,7 @@ fn children_by_parent(process: u32) -> io::Result<Vec<u32>> {
 
 /// Enters the node's network, drops root and intercepts syncs, as far as `entrance` asks for that.
 /// Also makes this process die with the harness.
-pub(super) fn enter(entrance: &Entrance) -> io::Result<()> {
+fn enter(entrance: &Entrance) -> io::Result<()> {
     if let Some(path) = &entrance.net {
         enter_network(path)?;
     }
@@ -190,7 +254,7 @@ pub(super) fn enter(entrance: &Entrance) -> io::Result<()> {
     Ok(())
 }
 
-/// Moves this thread into a network namespace, or onto a [host](super::path_of_host) of the box.
+/// Moves this thread into a network namespace, or onto a host of the box.
 pub(crate) fn enter_network(path: &Path) -> io::Result<()> {
     if inside::is_inside() {
         let number = path.to_string_lossy().parse().map_err(io::Error::other)?;
@@ -255,6 +319,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn time_that_the_host_steals_is_not_idle() {
+        let before = Ticks::parse("cpu  10 0 10 900 0 0 0 0 0 0\ncpu0 1 2 3 4").unwrap();
+        let idle = |stat| Ticks::parse(stat).unwrap().idle_share_since(before);
+        assert_eq!(idle("cpu  30 0 20 970 0 0 0 0 0 0"), 0.7);
+        assert_eq!(idle("cpu  30 0 20 940 0 0 0 30 0 0"), 0.4);
+        assert_eq!(Ticks::parse("nonsense"), None);
+    }
+
+    #[test]
     fn a_child_is_found_with_and_without_a_list_of_children() {
         #[expect(
             clippy::disallowed_methods,
@@ -267,7 +340,7 @@ mod tests {
             .unwrap();
         let this = std::process::id();
         let found = children_by_parent(this).unwrap();
-        let listed = children(this).unwrap();
+        let listed = Linux.children(this).unwrap();
         let number = child.id();
         drop(child.stdin.take());
         child.wait().unwrap();
