@@ -5,11 +5,15 @@
 //! `TESTIMONY_MAY_SKIP` lists all that may be missing, and `TESTIMONY_MUST_HAVE` what may not.
 
 mod draws;
+mod port;
+mod processes;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
 pub use draws::{cases, cluster_seeds, histories, history_seeds, seeds};
+pub use port::FreePort;
+pub use processes::{Process, processes, state_of};
 
 const MAY_SKIP: &str = "TESTIMONY_MAY_SKIP";
 const MUST_HAVE: &str = "TESTIMONY_MUST_HAVE";
@@ -23,6 +27,7 @@ const KNOWN: &[&str] = &[
     "clocks",
     "containers",
     "curl",
+    "debug-registers",
     "etcd",
     "ext4",
     "gdb",
@@ -36,6 +41,7 @@ const KNOWN: &[&str] = &[
     "node",
     "packages",
     "postgres",
+    "ps",
     "python3",
     "redis",
     "rsync",
@@ -55,6 +61,28 @@ pub fn skip_without(what: &str, why: &str) {
     }
     // The test runner hides what a passing test prints with `eprintln!`.
     let _ = writeln!(std::io::stderr(), "skipped without {what}: {why}");
+}
+
+/// Whether the test runs on Linux, and has not chosen the side of macOS. If not, it says that it is
+/// skipped.
+#[track_caller]
+pub fn has_linux(why: &str) -> bool {
+    let is_linux = processes::is_linux();
+    if !is_linux {
+        skip_without("linux", why);
+    }
+    is_linux
+}
+
+/// Whether the program `ps` is installed, as the side of macOS needs. If not, the test says that it
+/// is skipped.
+#[track_caller]
+pub fn has_ps() -> bool {
+    let listed = processes::from_ps();
+    if let Err(error) = &listed {
+        skip_without("ps", &error.to_string());
+    }
+    listed.is_ok()
 }
 
 /// The folders of histories whose verdicts a `VERDICTS.tsv` lists.

@@ -4,6 +4,8 @@
 mod buffering;
 #[cfg(feature = "cli")]
 pub(crate) mod labs;
+#[cfg(feature = "cli")]
+pub(crate) mod machine;
 pub(crate) mod planning;
 pub(crate) mod rendered;
 pub(crate) mod runner;

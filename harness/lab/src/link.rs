@@ -152,7 +152,9 @@ impl Links {
     /// Opens a probe across a link; `None` if it is cut.
     pub(crate) async fn probe(&self, link: &Link) -> io::Result<Option<Probe>> {
         let proxy = self.proxy(link).map_err(io::Error::other)?;
-        Probe::open(Arc::clone(proxy)).await.inspect_err(|error| proxy.note(error))
+        Probe::open(Arc::clone(proxy))
+            .await
+            .inspect_err(|error| proxy.note(error))
     }
 
     fn proxy(&self, link: &Link) -> Result<&Arc<Proxy>, NoSuchLink> {

@@ -87,7 +87,7 @@ pub(crate) async fn play_role() {
     if let Some([folder]) = after(HARNESS) {
         crate::run::tests::be_harness(folder.as_ref()).await;
     }
-    if let Some(addresses) = after(NODE) {
+    if let Some([_data, addresses @ ..]) = after(NODE) {
         let addresses = addresses
             .iter()
             .map(|text| text.to_str().unwrap().parse().unwrap());
@@ -192,8 +192,14 @@ impl Target for Fake {
     }
 
     fn node(&self, cluster: &Cluster, node: &NodeName) -> NodeSpec {
+        // Tests find the nodes of their run by this folder in the command line.
+        let data = cluster.node(node).unwrap().data.to_str().unwrap();
         if let Some((program, args)) = self.program {
-            let args = args.iter().map(|arg| (*arg).to_owned()).collect();
+            let args = args
+                .iter()
+                .chain([&data])
+                .map(|arg| (*arg).to_owned())
+                .collect();
             let program = program.into();
             return NodeSpec::of(Program {
                 program,
@@ -210,7 +216,7 @@ impl Target for Fake {
         let addresses = [peer_listen, client_listen]
             .into_iter()
             .chain(routes.values());
-        let (program, mut args) = this_executable(&[NODE]);
+        let (program, mut args) = this_executable(&[NODE, data]);
         args.extend(addresses.map(ToString::to_string));
         NodeSpec::of(Program {
             program,
@@ -342,6 +348,9 @@ pub(crate) fn is_inside(test: &str) -> bool {
     if std::env::var_os(INSIDE).is_some() {
         return true;
     }
+    if !prerequisites::has_linux("only Linux has namespaces") {
+        return false;
+    }
     let own = [
         "--user",
         "--map-root-user",
@@ -392,5 +401,5 @@ pub(crate) async fn eventually(reached: impl Fn() -> bool) {
 
 /// Whether a process with this pid exists, even as a zombie.
 pub(crate) fn is_there(pid: u32) -> bool {
-    Path::new(&format!("/proc/{pid}")).exists()
+    prerequisites::state_of(pid).is_some()
 }

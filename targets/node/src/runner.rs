@@ -271,7 +271,7 @@ mod tests {
         let (mut runner, work, status) = single_node(&folder);
         elect(&mut runner);
         let before = status.borrow().view.commit;
-        runner.log.fill_disk();
+        runner.log.break_disk();
         let (sender, reply) = oneshot::channel();
         work.send(Work::Request(Request::OpenSession, sender))
             .unwrap();

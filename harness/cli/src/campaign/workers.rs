@@ -150,6 +150,9 @@ impl<'a> Workers<'a> {
         plan: RunSpec,
         stop_request: &dyn Fn() -> StopRequest,
     ) -> Result<RunResult, Failure> {
+        #[cfg(feature = "cli")]
+        crate::running::machine::check(&plan)?;
+
         let result = if self.are_apart {
             let idle = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
             let job = idle().pop().unwrap_or_default();
@@ -271,7 +274,9 @@ pub(crate) fn work(folder: &Path, inside: bool) -> Result<u8, Failure> {
     let order: WorkOrder = order.context(ORDER).map_err(Failure::Broken)?;
     let plan = RunSpec::try_from(Plan::from_toml(&order.plan)?)?;
     if plan.lab_kind().row().has_addresses && !inside {
-        let entered = testimony_lab::netns::enter(&program::words());
+        let mut folders = vec![order.runs.out().to_owned()];
+        folders.extend(order.earlier);
+        let entered = testimony_lab::netns::enter_with_folders(&program::words(), &folders);
         return entered.map_err(|error| Failure::without_namespaces(&error));
     }
     #[cfg(target_os = "linux")]

@@ -122,7 +122,7 @@ fn dispatch(arguments: &Arguments) -> Result<u8, Failure> {
         Command::Try if arguments.inside => doctor::try_out(),
         Command::Hunt(hunt) => hunt::run(hunt, arguments.inside),
         command if !arguments.inside && namespaces::needs_namespaces(command) => {
-            namespaces::enter()
+            namespaces::enter(&namespaces::folders_of(command))
         }
         command => carry_out(command).map(RunOutcome::exit_code),
     }

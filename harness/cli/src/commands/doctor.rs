@@ -7,14 +7,14 @@ use std::net::{Ipv4Addr, TcpListener};
 use anyhow::Context;
 use serde::Serialize;
 use testimony_engine::{FaultKind, LabKind, TargetInfo};
-use testimony_lab::netns::{self, Support};
+use testimony_lab::netns;
 use testimony_report::RunOutcome;
 use testimony_systems::{TargetOptions, scenario, target, targets};
 
 use crate::answer::Answer;
 use crate::commands::args::FormatArgs;
 use crate::commands::terminal;
-use crate::running::virtual_lab;
+use crate::running::machine::LabSupport;
 use crate::shell::failure::Failure;
 use crate::shell::program;
 
@@ -59,11 +59,14 @@ struct LabJson<'a> {
 /// not.
 pub(crate) fn run(format: FormatArgs) -> Result<RunOutcome, Failure> {
     let labs = [
-        process_lab(),
-        virtual_lab(),
-        netns_lab(),
-        compose_lab(),
-        simulated_lab(),
+        examine(
+            LabKind::Process,
+            vec![loopback(), processes(), own_program(), run_folder()],
+        ),
+        examine(LabKind::Virtual, Vec::new()),
+        examine(LabKind::Netns, Vec::new()),
+        examine(LabKind::Compose, Vec::new()),
+        examine(LabKind::Sim, Vec::new()),
     ];
     let mut text = String::new();
     for lab in &labs {
@@ -129,89 +132,28 @@ fn line(text: &mut String, line: &str) {
     let _ = writeln!(text, "{line}");
 }
 
-fn process_lab() -> Examined {
-    let needs = vec![loopback(), processes(), own_program(), run_folder()];
-    let works = needs.iter().all(|need| need.missing.is_none());
+/// Tries a lab. `needs` are what it needs of this program and of the working directory.
+fn examine(kind: LabKind, mut needs: Vec<Prerequisite>) -> Examined {
+    let support = LabSupport::find_out(kind);
+    let works = support.obstacle().is_none() && needs.iter().all(|need| need.missing.is_none());
+    for need in support.required.iter().chain(&support.optional) {
+        needs.push(Prerequisite {
+            what: need.what.clone(),
+            missing: need.missing.clone(),
+        });
+    }
+
+    let faults = if works {
+        support.faults()
+    } else {
+        BTreeSet::new()
+    };
     Examined {
-        kind: LabKind::Process,
-        faults: if works {
-            possible(LabKind::Process).collect()
-        } else {
-            BTreeSet::new()
-        },
+        kind,
         needs,
+        faults,
         works,
     }
-}
-
-fn virtual_lab() -> Examined {
-    let missing = virtual_lab::obstacle();
-    Examined {
-        kind: LabKind::Virtual,
-        works: missing.is_none(),
-        needs: vec![Prerequisite {
-            what: "virtual time".to_owned(),
-            missing,
-        }],
-        faults: possible(LabKind::Virtual).collect(),
-    }
-}
-
-/// Examines the netns lab. It works if a network can be made, and anything else that is missing
-/// only removes kinds of faults.
-fn netns_lab() -> Examined {
-    let tried = netns::try_from_outside();
-    let supports = tried.unwrap_or_else(|missing| {
-        vec![Support {
-            what: "namespaces".to_owned(),
-            faults: BTreeSet::new(),
-            missing: Some(missing),
-        }]
-    });
-    let works = supports
-        .first()
-        .is_some_and(|support| support.missing.is_none());
-    let lost: BTreeSet<FaultKind> = supports
-        .iter()
-        .filter(|support| support.missing.is_some())
-        .flat_map(|support| support.faults.iter().copied())
-        .collect();
-    let needs = supports.into_iter().map(|support| Prerequisite {
-        what: support.what,
-        missing: support.missing,
-    });
-    Examined {
-        kind: LabKind::Netns,
-        needs: needs.collect(),
-        faults: possible(LabKind::Netns)
-            .filter(|kind| works && !lost.contains(kind))
-            .collect(),
-        works,
-    }
-}
-
-fn compose_lab() -> Examined {
-    let needs = testimony_lab::compose::requirements().into_iter();
-    let needs = Vec::from_iter(needs.map(|(what, missing)| Prerequisite { what, missing }));
-    Examined {
-        kind: LabKind::Compose,
-        works: needs.iter().all(|need| need.missing.is_none()),
-        needs,
-        faults: possible(LabKind::Compose).collect(),
-    }
-}
-
-fn simulated_lab() -> Examined {
-    Examined {
-        kind: LabKind::Sim,
-        needs: Vec::new(),
-        faults: possible(LabKind::Sim).collect(),
-        works: true,
-    }
-}
-
-fn possible(lab: LabKind) -> impl Iterator<Item = FaultKind> {
-    FaultKind::known().filter(move |kind| kind.is_possible_in(lab.name()))
 }
 
 /// The third-party systems, and whether each is installed.
@@ -228,7 +170,7 @@ fn systems() -> Vec<Prerequisite> {
 
 fn system(name: String) -> Prerequisite {
     let options = TargetOptions {
-        program: "/proc/self/exe".into(),
+        program: program::path().unwrap_or_default(),
         mode: None,
         bug: None,
         settings: Default::default(),

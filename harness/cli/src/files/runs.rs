@@ -106,6 +106,11 @@ impl Runs {
         }
     }
 
+    /// The folder that holds the runs.
+    pub(crate) fn out(&self) -> &Path {
+        &self.out
+    }
+
     /// The folder of a new run.
     pub(crate) fn begin(&self, plan: &Plan) -> Result<(RunFolder, Hold), Failure> {
         let folder = RunFolder::make(&self.out, plan)?;

@@ -249,6 +249,7 @@ fn facts(setup: &HuntSetup<'_>) -> HuntFacts {
         started: Utc::now().to_rfc3339_opts(SecondsFormat::Micros, true),
         commits: checkout::commit().into_iter().collect(),
         scope: scope::of(setup),
+        left_out: hunt.left_out().iter().map(ToString::to_string).collect(),
         weaker_lab: setup.weaker_lab.clone(),
         known_entries: hunt
             .known_findings()

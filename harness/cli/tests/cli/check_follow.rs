@@ -138,6 +138,9 @@ fn writes_that_are_never_read_are_no_pass_whether_followed_or_not() {
 
 #[test]
 fn ctrl_c_ends_it_with_what_is_known() {
+    if !prerequisites::has_linux("the test watches the program in /proc") {
+        return;
+    }
     let folder = folder();
     // Only the last byte is missing to a violation, so it is not one yet.
     let text = history(50, true);
@@ -160,6 +163,9 @@ fn listens(pid: i32) -> bool {
 
 #[test]
 fn a_file_that_was_cut_or_replaced_is_refused() {
+    if !prerequisites::has_linux("the test watches the program in /proc") {
+        return;
+    }
     type Spoil = fn(&Path);
     let cases: [(&str, Spoil); 2] = [
         ("was cut", |path| {
@@ -261,6 +267,9 @@ fn what_comes_after_a_violation_takes_nothing_from_it() {
 
 #[test]
 fn standard_input_that_goes_quiet_or_is_interrupted_ends_with_what_is_known() {
+    if !prerequisites::has_linux("the test watches the program in /proc") {
+        return;
+    }
     let folder = folder();
     let child = follow(folder.path(), &["--until-quiet", "300ms", "-"]);
     let (child, _input) = fed(child, &history(50, false));

@@ -2,12 +2,11 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader};
-use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
+use prerequisites::{FreePort, state_of};
 use rustix::process::Signal;
-use tokio::net::TcpSocket;
 
 use crate::example::{change, example};
 use crate::harness::Harness;
@@ -18,8 +17,7 @@ const SCENARIO: &str = "external.toml";
 /// Three servers, which end when this is dropped.
 struct Cluster {
     python: Child,
-    /// Keeps the kernel from handing these ports out, while the servers may still bind them.
-    _holders: [TcpSocket; 6],
+    _claims: [FreePort; 6],
 }
 
 impl Cluster {
@@ -28,9 +26,8 @@ impl Cluster {
         reason = "the cluster is started by hand, as a person does"
     )]
     fn start(folder: &Path, options: &[&str]) -> Self {
-        let holders = [0; 6].map(|_| held_port());
-        let port = |holder: &TcpSocket| holder.local_addr().expect("it has an address").port();
-        let ports = holders.each_ref().map(port);
+        let claims = [0; 6].map(|_| FreePort::claim());
+        let ports = claims.each_ref().map(|claim| claim.address.port());
         for (place, port) in ports.iter().take(3).enumerate() {
             let usual = format!("127.0.0.1:{}", 8001 + place);
             change(folder, SCENARIO, &usual, &format!("127.0.0.1:{port}"));
@@ -49,7 +46,7 @@ impl Cluster {
         assert_eq!(addresses.flatten().count(), 3);
         Cluster {
             python,
-            _holders: holders,
+            _claims: claims,
         }
     }
 }
@@ -62,26 +59,18 @@ impl Drop for Cluster {
     }
 }
 
-/// A port that is bound and not listened on. A server that also sets `SO_REUSEADDR`, as these do,
-/// can listen there.
-fn held_port() -> TcpSocket {
-    let socket = TcpSocket::new_v4().expect("there are sockets");
-    socket.set_reuseaddr(true).expect("it can be shared");
-    socket
-        .bind((Ipv4Addr::LOCALHOST, 0).into())
-        .expect("there are free ports");
-    socket
-}
-
 fn is_running(folder: &Path, node: &str) -> bool {
     let pid = fs::read_to_string(folder.join(format!("cluster/{node}.pid"))).expect("its number");
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    status.contains("State:\tS") || status.contains("State:\tR")
+    let state = pid.trim().parse().ok().and_then(state_of);
+    state.is_some_and(|state| !matches!(state, 'T' | 'Z'))
 }
 
 /// `timeout` sends SIGTERM, and so does a CI system that cancels a job.
 #[test]
 fn a_terminated_run_heals_the_users_cluster_before_it_exits() {
+    if !prerequisites::has_ps() {
+        return;
+    }
     let Some(folder) = example("your-system") else {
         return;
     };

@@ -1,9 +1,9 @@
 //! A harness in the background, and the processes that it has started.
 
-use std::fs;
 use std::path::Path;
 use std::process::{Child, Stdio};
 
+use prerequisites::Process;
 use rustix::process::Signal;
 
 use crate::program::{Answer, command};
@@ -64,26 +64,11 @@ impl Drop for Harness {
     }
 }
 
-/// A running process, with its PID and its command line.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Process {
-    pub(crate) number: i32,
-    pub(crate) line: String,
-}
-
 /// Processes whose command line names the folder: the harness, which makes its runs in it, and the
 /// nodes, which keep their data in it.
 pub(crate) fn processes_in(folder: &Path) -> Vec<Process> {
     let name = folder.display().to_string();
-    let entries = fs::read_dir("/proc").expect("/proc is there");
-    let processes = entries.flatten().filter_map(|entry| {
-        let line = fs::read(entry.path().join("cmdline")).ok()?;
-        Some(Process {
-            number: entry.file_name().to_str()?.parse().ok()?,
-            line: String::from_utf8_lossy(&line).replace('\0', " "),
-        })
-    });
+    let mut processes = prerequisites::processes();
+    processes.retain(|process| process.line.contains(&name));
     processes
-        .filter(|process| process.line.contains(&name))
-        .collect()
 }

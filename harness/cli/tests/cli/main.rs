@@ -34,6 +34,7 @@ mod keys_and_options;
 mod laws;
 mod levels;
 mod library;
+mod machines;
 mod maelstrom;
 mod manual;
 mod model_program;

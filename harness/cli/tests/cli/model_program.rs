@@ -110,6 +110,9 @@ fn a_program_that_breaks_the_protocol_gives_no_verdict() {
 
 #[test]
 fn a_program_that_hangs_ends_with_the_checker() {
+    if !prerequisites::has_linux("only Linux has a death signal") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     file(folder, "right", history(0));

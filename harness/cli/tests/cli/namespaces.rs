@@ -17,7 +17,7 @@ fn folder() -> tempfile::TempDir {
 }
 
 /// The network namespace of a process, by its number.
-fn network_of(process: i32) -> Option<String> {
+fn network_of(process: u32) -> Option<String> {
     let link = fs::read_link(format!("/proc/{process}/ns/net")).ok()?;
     Some(link.to_string_lossy().into_owned())
 }
@@ -73,7 +73,7 @@ fn a_run_in_namespaces_that_is_killed_inside_leaves_nothing_and_says_so() {
     let inside = |line: &str| line.contains("--inside") && !line.contains("__");
     let processes = processes_in(folder.path());
     let inner = processes.iter().find(|process| inside(&process.line));
-    let inner = Pid::from_raw(inner.expect("the harness is there").number);
+    let inner = Pid::from_raw(inner.expect("the harness is there").number.cast_signed());
     kill_process(inner.expect("a process has a number"), Signal::KILL).unwrap();
     let answer = harness.answer();
     assert_eq!(answer.code, 128 + 9, "{}", answer.stderr);

@@ -2,19 +2,16 @@
 //! in are missing, the test is skipped.
 
 use std::fs;
-use std::path::Path;
-use std::process::Command;
 
 use prerequisites::skip_without;
 use serde_json::Value;
 
-use crate::program::typed;
+use crate::program::{has_lab, typed};
 
 /// Runs a target in a folder of its own, and returns the exit code and the verdict. `None` if this
 /// machine lacks the system or namespaces.
 fn run(target: &str, time: &str) -> Option<(i32, Value)> {
-    if let Err(reason) = namespaces() {
-        skip_without("namespaces", &reason);
+    if !has_lab("netns") {
         return None;
     }
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -29,26 +26,6 @@ fn run(target: &str, time: &str) -> Option<(i32, Value)> {
     let verdict = verdict.unwrap_or_else(|_| panic!("no verdict: {}", answer.stderr));
     let verdict = serde_json::from_slice(&verdict).expect("the verdict is JSON");
     Some((answer.code, verdict))
-}
-
-/// Whether the tests may make network namespaces, and have the tool that filters in them.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "the tests look at the machine as a person does"
-)]
-fn namespaces() -> Result<(), String> {
-    let mut unshare = Command::new("unshare");
-    unshare.args(["--user", "--map-root-user", "--net", "true"]);
-    match unshare.output() {
-        Ok(tried) if tried.status.success() => {}
-        Ok(tried) => return Err(String::from_utf8_lossy(&tried.stderr).into_owned()),
-        Err(error) => return Err(format!("unshare: {error}")),
-    }
-    let places = ["/usr/sbin/nft", "/sbin/nft", "/usr/bin/nft"];
-    let has_filter = places.iter().any(|place| Path::new(place).exists());
-    has_filter
-        .then_some(())
-        .ok_or_else(|| "there is no nft".to_owned())
 }
 
 #[test]

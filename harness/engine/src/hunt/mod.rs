@@ -221,6 +221,12 @@ impl Hunt {
         self.repertoire.kinds(self.largest_size())
     }
 
+    /// The kinds of faults that the hunt would also draw, if the machine could inject them.
+    #[doc(hidden)]
+    pub fn left_out(&self) -> &BTreeSet<FaultKind> {
+        &self.repertoire.left_out
+    }
+
     /// A rough classification of the run that the seed gives.
     pub fn style(&self, seed: u64) -> Style {
         Style::nearest(Run::new(self, seed).recipe)

@@ -4,8 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::fault::{Fault, FaultKind, Selector};
-use crate::labs::Capability;
-use crate::plan::{Plan, Scenario, TargetInfo};
+use crate::plan::{RunSpec, Scenario, TargetInfo};
 use crate::trigger::Strike;
 
 /// The kinds of faults of a hunt.
@@ -15,6 +14,8 @@ pub(super) struct Repertoire {
     chosen: BTreeSet<FaultKind>,
     /// The kinds to which the scenario gives the weight 0.
     excluded: BTreeSet<FaultKind>,
+    /// The kinds that would be chosen, if the machine could inject them.
+    pub(super) left_out: BTreeSet<FaultKind>,
     /// The kinds that a plan may have.
     supported: BTreeSet<FaultKind>,
     /// Whether a late message can arrive behind newer ones. On a TCP connection it cannot.
@@ -28,7 +29,7 @@ pub(super) struct Repertoire {
 }
 
 impl Repertoire {
-    pub(super) fn new(scenario: &Scenario, target: &TargetInfo, usual: &Plan) -> Self {
+    pub(super) fn new(scenario: &Scenario, target: &TargetInfo, usual: &RunSpec) -> Self {
         let profile = target.profile_of(usual.mode.as_deref()).nemesis;
         let named = scenario.draft.nemesis.clone().unwrap_or_default();
         let nemesis = profile.overlay(&named);
@@ -44,15 +45,19 @@ impl Repertoire {
         if scenario.draft.injections.is_some() {
             chosen.clear();
         }
+        let impossible = &scenario.keys.left_out;
+        let left_out = &chosen & impossible;
+        let chosen = &chosen - impossible;
         let weightless = named.weights.iter().filter(|(_, weight)| **weight == 0);
         Repertoire {
             excluded: weightless.map(|(kind, _)| *kind).collect(),
             declared: &declared.kinds() & &chosen,
             commands: scenario.chosen_faults.clone(),
             chosen,
-            supported,
+            left_out,
+            supported: &supported - impossible,
             reorders: usual.lab_kind().is_simulated(),
-            sees_syncs: usual.lab_kind().can(Capability::Disks),
+            sees_syncs: usual.sees_syncs(),
         }
     }
 

@@ -113,7 +113,11 @@ impl<'a> Run<'a> {
                     && !self.hunt.target.leaderless
                     && self.allows(Strike::Isolate)
             }
-            StrikeAt::DiskCall => self.hunt.usual.can_hold_calls() && self.allows(Strike::Kill),
+            StrikeAt::DiskCall => {
+                self.hunt.repertoire.sees_syncs
+                    && self.hunt.usual.can_hold_calls()
+                    && self.allows(Strike::Kill)
+            }
             StrikeAt::Rare | StrikeAt::Never => true,
         }
     }

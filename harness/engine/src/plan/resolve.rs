@@ -175,6 +175,7 @@ impl RunSpec {
         let possible = kinds
             .iter()
             .chain(added)
+            .filter(|kind| !self.keys.left_out.contains(kind))
             .filter(|kind| declared.can_inject(**kind, &self.lab));
         let mut params = NemesisParams::of(possible.copied());
         for (kind, weight) in &mut params.weights {

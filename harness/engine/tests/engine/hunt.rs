@@ -56,6 +56,34 @@ fn a_scenario_without_room_for_stages_has_other_runs_in_their_place() {
 }
 
 #[test]
+fn no_run_has_a_fault_or_an_event_that_the_machine_lacks() {
+    let mut target = target();
+    target.labs = vec!["netns".to_owned()];
+    let needs_syncs =
+        |trigger: &Trigger| matches!(trigger.on, EventPattern::Sync | EventPattern::Before(_));
+    for left_out in [
+        "'slow-disk', 'clock-skew'",
+        "'halves', 'isolate-leader', 'one-way'",
+    ] {
+        let draft = Draft::from_toml(&format!("left_out = [{left_out}]")).unwrap();
+        let hunt = Hunt::new(draft, target.clone(), Choices::new()).unwrap();
+        assert!(hunt.left_out().len() >= 2);
+
+        let mut waits_for_syncs = false;
+        for seed in 0..80 {
+            let plan = RunSpec::of(&Plan::resolve(hunt.draft(seed).unwrap(), &target).unwrap());
+            assert_eq!(
+                plan.fault_kinds()
+                    .find(|kind| hunt.left_out().contains(kind)),
+                None
+            );
+            waits_for_syncs |= plan.keys().triggers.iter().any(needs_syncs);
+        }
+        assert_eq!(waits_for_syncs, !left_out.contains("slow-disk"));
+    }
+}
+
+#[test]
 fn stages_use_only_the_faults_that_the_scenario_allows() {
     let plans = plans("nemesis = 'halves,pause-one'", Style::Staged, 80);
     let injections = plans.iter().flat_map(|plan| &plan.injections);

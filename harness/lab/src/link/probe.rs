@@ -39,7 +39,10 @@ impl Probe {
 
         let mut carrier = JoinSet::new();
         carrier.spawn(proxy.carry_probe(inbound));
-        Ok(Some(Probe { stream, _carrier: carrier }))
+        Ok(Some(Probe {
+            stream,
+            _carrier: carrier,
+        }))
     }
 
     /// Sends bytes; they wait in buffers if the link does not take them.

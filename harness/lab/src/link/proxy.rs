@@ -11,8 +11,8 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::{Arc, OnceLock};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use rand::SeedableRng;
@@ -107,7 +107,10 @@ impl Proxy {
     }
 
     pub(crate) fn shortage(&self) -> Option<io::Error> {
-        self.shortage.get().copied().map(io::Error::from_raw_os_error)
+        self.shortage
+            .get()
+            .copied()
+            .map(io::Error::from_raw_os_error)
     }
 
     /// Drops every open connection of this link with a TCP reset. Returns how many there were.
@@ -145,11 +148,21 @@ impl Proxy {
             gate: &self.backward.gate,
             counters: &self.backward.counters,
         };
-        relay(inbound, self.connect(destination), forward, backward, resets, rng).await;
+        relay(
+            inbound,
+            self.connect(destination),
+            forward,
+            backward,
+            resets,
+            rng,
+        )
+        .await;
     }
 
     async fn connect(&self, destination: SocketAddr) -> Option<TcpStream> {
-        let connected = timeout(CONNECT_DEADLINE, TcpStream::connect(destination)).await.ok()?;
+        let connected = timeout(CONNECT_DEADLINE, TcpStream::connect(destination))
+            .await
+            .ok()?;
         let stream = connected.inspect_err(|error| self.note(error)).ok()?;
         let _ = stream.set_nodelay(true);
         Some(stream)

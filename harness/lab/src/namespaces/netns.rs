@@ -15,7 +15,7 @@ mod trial;
 mod words;
 
 pub(crate) use counts::LinkCounts;
-pub use enter::{be_first, cross, enter};
+pub use enter::{be_first, cross, enter, enter_with_folders};
 pub(crate) use network::netlink::{Device, Netlink};
 pub(crate) use network::{BridgeNetwork, connections};
 pub use support::{Support, Support as Faculty};

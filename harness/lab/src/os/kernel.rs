@@ -1,11 +1,11 @@
-//! Calls to the kernel that no crate wraps safely: the only unsafe code of the lab.
+//! Calls to the kernel that no crate wraps safely.
 //!
 //! Every function hands the kernel pointers to values of its own stack frame, of exactly the size
 //! that it names, and looks at the result. No pointer outlives its call.
 
 #![expect(
     unsafe_code,
-    reason = "packet sockets, interface features and seccomp listeners have no safe wrapper"
+    reason = "packet sockets, interface features, seccomp and ptrace have no safe wrapper"
 )]
 
 use std::io;
@@ -226,6 +226,33 @@ pub(crate) fn decide(listener: impl AsFd, id: u64, decision: Decision) -> io::Re
     // to.
     let sent = unsafe { libc::ioctl(listener, NOTIFICATION_SEND, &raw mut answer) };
     is_still_pending(sent).map(|_| ())
+}
+
+/// A request of ptrace(2).
+#[derive(Clone, Copy)]
+pub(crate) enum Trace {
+    Seize,
+    /// Writes a word of the traced process, also where that process may only read.
+    Poke {
+        at: usize,
+        word: usize,
+    },
+    Detach,
+}
+
+/// Makes a request about a process. All that follow a seizure must come from the same thread.
+pub(crate) fn trace(process: u32, request: Trace) -> io::Result<()> {
+    let process = libc::pid_t::try_from(process).map_err(io::Error::other)?;
+    let (request, address, data) = match request {
+        Trace::Seize => (libc::PTRACE_SEIZE, 0, 0),
+        Trace::Poke { at, word } => (libc::PTRACE_POKEDATA, at, word),
+        Trace::Detach => (libc::PTRACE_DETACH, 0, 0),
+    };
+    // SAFETY: none of these requests takes a pointer into this process.
+    if unsafe { libc::ptrace(request, process, address, data) } < 0 {
+        return Err(io::Error::last_os_error());
+    }
+    Ok(())
 }
 
 /// The size of `T` as a socket call takes it.

@@ -34,5 +34,8 @@ pub(crate) fn check_room() -> io::Result<()> {
 /// Whether a call has failed for lack of descriptors, ports or memory, and not through its peer.
 pub(crate) fn is_shortage(error: &io::Error) -> bool {
     use libc::{EADDRNOTAVAIL, EMFILE, ENFILE, ENOBUFS, ENOMEM};
-    matches!(error.raw_os_error(), Some(EMFILE | ENFILE | ENOBUFS | ENOMEM | EADDRNOTAVAIL))
+    matches!(
+        error.raw_os_error(),
+        Some(EMFILE | ENFILE | ENOBUFS | ENOMEM | EADDRNOTAVAIL)
+    )
 }

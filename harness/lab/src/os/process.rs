@@ -2,7 +2,7 @@
 
 pub(crate) mod assertion_files;
 mod child;
-mod exec;
+pub(crate) mod exec;
 pub(crate) mod family;
 mod guard;
 mod output;
@@ -22,6 +22,7 @@ pub(crate) use spawner::{Pipes, Spawner, Start, secrets_of};
 pub use system::interface::Entrance;
 #[cfg(target_os = "linux")]
 pub(crate) use system::linux::{bind_to_parent, enter_network, of_threads};
+pub use system::{ProcessorLoad, is_linux, sees_processes};
 pub use testimony_engine::finding::Exit;
 
 /// The error for a feature that only Linux has.

@@ -207,7 +207,10 @@ impl RunLoop {
 
     /// Carries out the whole run, then stops the lab and completes the run's files.
     pub(super) async fn perform(mut self) -> Result<Ended, LabError> {
-        let performed = self.run_phases().await.and_then(|()| self.check_resources());
+        let performed = self
+            .run_phases()
+            .await
+            .and_then(|()| self.check_resources());
         self.held_calls = None;
         while let Ok(death) = self.death_notes.try_recv() {
             self.died(death);

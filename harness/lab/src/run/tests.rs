@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 use super::*;
 use crate::labs::local::run;
-use crate::testing::{DEADLINE, Fake, eventually, harness, is_there, launcher};
+use crate::testing::{DEADLINE, Fake, eventually, harness, launcher};
 
 /// Every fault that a lab can do, one after the other, in three seconds.
 const SCENARIO: &str = r#"
@@ -90,26 +90,15 @@ fn plan(text: &str) -> Plan {
     Plan::resolve(Draft::from_toml(text).unwrap(), &Fake::default().info()).unwrap()
 }
 
-/// The numbers of all processes that this process has started and not reaped.
-fn children() -> Vec<u32> {
-    let mut children = Vec::new();
-    for thread in fs::read_dir("/proc/self/task").unwrap() {
-        let path = thread.unwrap().path().join("children");
-        // A thread may end between the listing and the reading.
-        let text = fs::read_to_string(path).unwrap_or_default();
-        children.extend(
-            text.split_whitespace()
-                .map(|pid| pid.parse::<u32>().unwrap()),
-        );
-    }
-    children
-}
-
-/// The children of this process whose output goes into that folder.
+/// The processes whose command line names a node's folder in that run.
 fn nodes_of(folder: &Path) -> Vec<u32> {
-    let stdout = |pid: &u32| fs::read_link(format!("/proc/{pid}/fd/1"));
-    let own = |pid: &u32| stdout(pid).is_ok_and(|file| file.starts_with(folder));
-    children().into_iter().filter(own).collect()
+    // On macOS the beginning of a temporary folder's path has two spellings.
+    let nodes = format!("{}/nodes/", folder.file_name().unwrap().display());
+    prerequisites::processes()
+        .into_iter()
+        .filter(|process| process.line.contains(&nodes))
+        .map(|process| process.number)
+        .collect()
 }
 
 #[tokio::test]
@@ -241,18 +230,6 @@ pub(crate) async fn be_harness(folder: &Path) -> ! {
     panic!("ended: {ended:?}");
 }
 
-/// The numbers of all living processes whose output goes into that folder.
-fn processes_of(folder: &Path) -> Vec<u32> {
-    let numbers = fs::read_dir("/proc").unwrap().filter_map(|entry| {
-        let name = entry.ok()?.file_name();
-        name.to_str()?.parse().ok()
-    });
-    let stdout = |pid: &u32| fs::read_link(format!("/proc/{pid}/fd/1"));
-    numbers
-        .filter(|pid| stdout(pid).is_ok_and(|file| file.starts_with(folder)))
-        .collect()
-}
-
 #[tokio::test]
 async fn a_harness_that_is_killed_leaves_no_node_and_a_readable_history() {
     let scene = Scene::set();
@@ -267,7 +244,7 @@ async fn a_harness_that_is_killed_leaves_no_node_and_a_readable_history() {
         .unwrap();
     let events = || fs::read_to_string(folder.join("history.jsonl")).unwrap_or_default();
     eventually(|| events().lines().count() > 100).await;
-    assert_eq!(processes_of(folder).len(), 3);
+    assert_eq!(nodes_of(folder).len(), 3);
     harness.kill().unwrap();
     #[expect(
         clippy::disallowed_methods,
@@ -275,7 +252,7 @@ async fn a_harness_that_is_killed_leaves_no_node_and_a_readable_history() {
     )]
     let killed = chrono::Utc::now();
     harness.wait().unwrap();
-    eventually(|| processes_of(folder).is_empty()).await;
+    eventually(|| nodes_of(folder).is_empty()).await;
 
     let history = scene.history();
     assert!(history.history(testimony_history::Model::Register).is_ok());
@@ -316,7 +293,7 @@ async fn a_node_that_dies_at_the_start_ends_the_run_with_its_last_words() {
 async fn a_cluster_that_never_serves_is_an_error_that_says_where_to_look() {
     let mut scene = Scene::set();
     scene.options.as_mut().unwrap().start_deadline = std::time::Duration::from_millis(300);
-    let program = Some(("sleep", &["1000"][..]));
+    let program = Some(("sh", &["-c", "sleep 1000; exit"][..]));
     let error = scene
         .run(
             &plan(SCENARIO),
@@ -369,29 +346,6 @@ async fn a_folder_that_cannot_be_made_is_an_error_that_names_it() {
         .await
         .unwrap_err();
     assert!(error.to_string().contains("file/run"), "{error}");
-}
-
-#[tokio::test]
-async fn the_children_of_this_process_can_be_listed() {
-    // The other tests rely on this to see that no process is left.
-    let folder = tempfile::tempdir().unwrap();
-    let spawner = crate::os::process::Spawner::new(launcher()).unwrap();
-    let start = crate::os::process::Start {
-        program: "sleep".into(),
-        args: vec!["1000".into()],
-        env: Vec::new(),
-        net: None,
-        unprivileged: None,
-        saves: None,
-        unbuffered: false,
-        stdout: folder.path().join("stdout"),
-        stderr: folder.path().join("stderr"),
-        talks: false,
-    };
-    let child = crate::os::process::Child::new(spawner.start(start).await.unwrap()).unwrap();
-    eventually(|| nodes_of(folder.path()) == [child.pid()]).await;
-    child.kill().await.unwrap();
-    assert!(!is_there(child.pid()) && nodes_of(folder.path()).is_empty());
 }
 
 /// The faults of packets and processes, with each client beside a node.

@@ -17,6 +17,7 @@ use crate::overview::leaders::{
 };
 use crate::overview::outages::Outages;
 use crate::overview::proposals;
+use crate::words::advice;
 use crate::words::phrase::{self, count, counted};
 
 /// How much a run exercised: leader changes, restarts and outages. It is the JSON field `coverage`.
@@ -88,6 +89,10 @@ impl Coverage {
             .extend(assertions.map(|assertions| ("assertions", assertions.to_string())));
         let outage = coverage.longest_outage.map(Outage::in_words);
         coverage.lines.extend(outage.map(|words| ("outage", words)));
+        let left_out = advice::left_out(&run.spec.keys().left_out);
+        coverage
+            .lines
+            .extend(left_out.map(|words| ("left out", words)));
         if report.outcome() == RunOutcome::Pass {
             // Skip the row on missing updates if the promise's own counts already report them.
             if report.detail.undelivered.is_none()

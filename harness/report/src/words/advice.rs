@@ -11,6 +11,19 @@ pub(crate) const AFTER_BROKEN: &str = "Nothing can be concluded about the system
 pub(crate) const AFTER_INTERRUPTED: &str = "One order of the operations explains every answer until \
     then. The rest of the plan did not run, so this is not a pass.";
 
+/// Names the kinds of faults that a machine could not inject. `None` if there are none.
+#[doc(hidden)]
+pub fn left_out(kinds: impl IntoIterator<Item = impl ToString>) -> Option<String> {
+    let names: Vec<String> = kinds.into_iter().map(|kind| kind.to_string()).collect();
+    if names.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "{}, which the machine could not inject; see `testimony doctor`",
+        names.join(", ")
+    ))
+}
+
 /// Why the verdict is undecided, in sentences.
 pub(crate) fn why_undecided(exhausted: &Exhausted) -> String {
     let key = exhausted.key.as_ref();

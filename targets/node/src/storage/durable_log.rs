@@ -161,12 +161,9 @@ where
 
 #[cfg(test)]
 impl<D: Disk> DurableLog<D> {
-    /// Makes every later write fail as on a full disk.
-    pub(crate) fn fill_disk(&mut self) {
-        self.file = OpenOptions::new()
-            .write(true)
-            .open("/dev/full")
-            .expect("a device of the system");
+    /// Makes every later write fail, by a file that is open only for reading.
+    pub(crate) fn break_disk(&mut self) {
+        self.file = File::open("/dev/null").expect("a device of the system");
     }
 }
 

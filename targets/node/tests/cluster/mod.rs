@@ -1,48 +1,28 @@
 //! Reserved ports and a retrying client for the tests of whole clusters.
 
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use prerequisites::FreePort;
 use serde_json::{Value, json};
 use testimony_consensus::NodeId;
 use testimony_node::{NodeOptions, PeerAddress};
-use tokio::net::TcpSocket;
 use tokio::time::{Instant, sleep, timeout_at};
 
 /// The timeout for anything that a healthy cluster does, even on a busy machine.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// A port that no other program gets while this lives. The node listens on it beside us.
-#[derive(Debug)]
-pub(crate) struct Reservation {
-    _socket: TcpSocket,
-    pub(crate) address: SocketAddr,
-}
-
-impl Reservation {
-    pub(crate) fn new() -> Self {
-        let socket = TcpSocket::new_v4().unwrap();
-        socket.set_reuseport(true).unwrap();
-        socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
-        let address = socket.local_addr().unwrap();
-        Reservation {
-            _socket: socket,
-            address,
-        }
-    }
-}
-
 /// The addresses of a cluster.
 #[derive(Debug)]
-pub(crate) struct AddressBook(BTreeMap<NodeId, [Reservation; 2]>);
+pub(crate) struct AddressBook(BTreeMap<NodeId, [FreePort; 2]>);
 
 impl AddressBook {
     /// Addresses for the nodes n1 to n`nodes`.
     pub(crate) fn new(nodes: u64) -> Self {
-        let reserve = |id| (NodeId(id), [Reservation::new(), Reservation::new()]);
+        let reserve = |id| (NodeId(id), [FreePort::claim(), FreePort::claim()]);
         AddressBook((1..=nodes).map(reserve).collect())
     }
 

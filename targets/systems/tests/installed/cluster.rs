@@ -70,6 +70,9 @@ pub(crate) async fn running_with(
     mode: Option<&str>,
     settings: &[(&str, &str)],
 ) -> Option<Running> {
+    if !prerequisites::has_linux("each node needs a loopback address of its own") {
+        return None;
+    }
     let setting = |&(name, value): &(&str, &str)| (name.to_owned(), value.to_owned());
     let options = TargetOptions {
         program: "/nowhere/testimony".into(),

@@ -27,6 +27,9 @@ pub(crate) struct HuntFacts {
     pub(crate) workloads: Vec<String>,
     /// The kinds of faults that could not take effect.
     pub(crate) dropped: BTreeSet<String>,
+    /// The kinds of faults that a machine could not inject.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) left_out: BTreeSet<String>,
     /// A fingerprint of each scenario key and option that affects what the hunt tests.
     pub(crate) scope: BTreeMap<String, String>,
     /// The entries of `hunt.known`.
@@ -92,6 +95,7 @@ impl HuntFacts {
             self.races = other.races;
         }
         self.dropped.extend(other.dropped.iter().cloned());
+        self.left_out.extend(other.left_out.iter().cloned());
         self.is_out_of_time |= other.is_out_of_time;
     }
 

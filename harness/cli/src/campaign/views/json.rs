@@ -158,6 +158,9 @@ struct HuntJson<'a> {
     never_varied: BTreeMap<String, String>,
     /// How many runs of a hunt in the virtual lab were in real time.
     real_time_runs: u64,
+    /// The kinds of faults that the machine could not inject, if there are any.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    left_out: &'a BTreeSet<String>,
     /// What the hunt's labs cannot test.
     #[serde(skip_serializing_if = "Option::is_none")]
     unexplored: Option<&'static str>,
@@ -361,6 +364,7 @@ impl<'a> HuntJson<'a> {
             never_paired: reach.never_paired(),
             never_varied: reach.never_varied(),
             real_time_runs: activity.real_time_runs,
+            left_out: &facts.left_out,
             unexplored: reach.unexplored(),
             weaker_lab: &facts.weaker_lab,
         }

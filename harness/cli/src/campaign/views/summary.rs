@@ -300,6 +300,7 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
         ),
     };
     let mut rows = vec![row("faults", faults)];
+    rows.extend(testimony_report::left_out(&facts.left_out).map(|text| row("left out", text)));
     for kind in &facts.dropped {
         rows.push(row("dropped", format!("{kind}, which took no effect")));
     }

@@ -17,6 +17,7 @@ use testimony_report::{RunOutcome, counted};
 use crate::commands::args::RunArguments;
 use crate::commands::terminal;
 use crate::running::labs::{own_target, target_of};
+use crate::running::machine::{self, Draws};
 use crate::running::planning::targets::{find_server, info};
 use crate::running::planning::{overridden, resolved, warn_of_unused_keys};
 use crate::running::runner::{headline, inputs};
@@ -36,6 +37,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     }
     draft.seed.get_or_insert_with(chance::seed);
     let info = info(&draft)?;
+    machine::fit(&mut draft, &info, Draws::OfRun)?;
     let plan = resolved(draft.clone(), &info, path.as_deref())?;
     let plan = overridden(plan, &arguments.overrides)?;
     warn_of_unused_keys(&plan, &draft);

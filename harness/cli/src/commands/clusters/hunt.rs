@@ -45,7 +45,7 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
     }
     if setup.lab.row().has_addresses && !inside {
         return match arguments.lab {
-            Some(_) => namespaces::enter(),
+            Some(_) => namespaces::enter(&namespaces::folders_of_hunt(arguments)),
             None => start_again_in(&setup),
         };
     }
@@ -138,7 +138,9 @@ fn case(review: &Review<'_>, finding: Option<&Rendered>) -> Case {
 /// A plan of the hunt with its first seed, and the scenario. It serves to find mistakes before a
 /// campaign is submitted.
 pub(crate) fn sample(arguments: &HuntArguments) -> Result<(RunSpec, Option<PathBuf>), Failure> {
-    let setup = LabChoice::of(arguments, false)?.first()?;
+    let mut choice = LabChoice::of(arguments, false)?;
+    choice.runs_elsewhere = true;
+    let setup = choice.first()?;
     let mut plan = setup.usual.into_plan();
     plan.seed = setup.first_seed.unwrap_or_else(chance::seed);
     Ok((plan.try_into()?, setup.scenario))

@@ -4,13 +4,16 @@
 //! namespace.
 
 use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 
 use testimony_engine::{Draft, LabKind};
 use testimony_lab::netns;
 use testimony_report::RunOutcome;
 use testimony_systems::targets;
 
-use crate::commands::args::{Command, EnterArguments, FirstArguments, RunArguments};
+use crate::commands::args::{
+    Command, EnterArguments, FirstArguments, HuntArguments, RunArguments, SharedArguments,
+};
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::running::planning::targets::target_name;
@@ -40,10 +43,45 @@ pub(crate) fn needs_namespaces(command: &Command) -> bool {
     lab.is_some_and(|lab| LabKind::of(&lab).row().has_addresses)
 }
 
+/// The folders in which a command reads or writes, and which its namespaces must not hide.
+pub(crate) fn folders_of(command: &Command) -> Vec<PathBuf> {
+    match command {
+        Command::Run(arguments) => shared_folders(arguments),
+        Command::Replay(arguments) => vec![arguments.run.clone(), arguments.storage.out.clone()],
+        Command::Client(arguments) => arguments
+            .scenario
+            .iter()
+            .map(|file| folder_at(file))
+            .collect(),
+        _ => Vec::new(),
+    }
+}
+
+pub(super) fn folders_of_hunt(arguments: &HuntArguments) -> Vec<PathBuf> {
+    let mut folders = shared_folders(arguments);
+    folders.extend(arguments.earlier.iter().map(|path| folder_at(path)));
+    folders
+}
+
+fn shared_folders(arguments: &SharedArguments) -> Vec<PathBuf> {
+    let mut folders = vec![arguments.storage.out.clone()];
+    folders.extend(arguments.junit.as_deref().map(folder_at));
+    folders.extend(arguments.choice().scenario().as_deref().map(folder_at));
+    folders
+}
+
+/// The path if it is a folder, and otherwise the folder of that file.
+fn folder_at(path: &Path) -> PathBuf {
+    match path.parent() {
+        Some(parent) if !path.is_dir() => parent.to_owned(),
+        _ => path.to_owned(),
+    }
+}
+
 /// Calls this program again, with the same words, in namespaces of its own. Returns its exit code.
-pub(crate) fn enter() -> Result<u8, Failure> {
+pub(crate) fn enter(folders: &[PathBuf]) -> Result<u8, Failure> {
     let words = program::words();
-    netns::enter(&words).or_else(|error| refused(&error, &words))
+    netns::enter_with_folders(&words, folders).or_else(|error| refused(&error, &words))
 }
 
 /// `__enter`: enters the new namespaces.

@@ -25,6 +25,7 @@ use crate::commands::clusters::output::Output;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
+use crate::running::machine::{self, Draws};
 use crate::running::planning::targets::info;
 use crate::running::planning::{overridden, resolved, warn_of_unused_keys};
 use crate::running::runner::Runner;
@@ -81,6 +82,10 @@ pub(crate) fn sweep(
     scenario: Option<&Path>,
     output: &mut Output,
 ) -> Result<RunOutcome, Failure> {
+    let mut fitted = draft.clone();
+    machine::fit(&mut fitted, &info(draft)?, Draws::OfRun)?;
+    let draft = &fitted;
+
     let seeds = seeds(arguments, draft);
     let out = &arguments.storage.out;
     let first = RunId {

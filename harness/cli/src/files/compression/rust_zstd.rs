@@ -39,7 +39,7 @@ impl<R: Read> RustDecoder<R> {
                 ..
             })) => {
                 let mut skipped = self.source.by_ref().take(length.into());
-                if io::copy(&mut skipped, &mut io::sink())? < length.into() {
+                if io::copy(&mut skipped, &mut io::sink())? < u64::from(length) {
                     return Err(ErrorKind::UnexpectedEof.into());
                 }
             }

@@ -100,7 +100,9 @@ pub(crate) fn run(
     let (summary, untested_reasons) = match ended {
         // A full disk or a lack of descriptors does not discard a violation that was already
         // recorded.
-        Err(error @ (LabError::Write { .. } | LabError::Shortage(_))) if stopped_early.is_some() => {
+        Err(error @ (LabError::Write { .. } | LabError::Shortage(_)))
+            if stopped_early.is_some() =>
+        {
             (RunSummary::default(), vec![error.to_string()])
         }
         Err(error) => return Err(broke_off(error, folder)),

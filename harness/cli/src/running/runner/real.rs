@@ -8,7 +8,7 @@ use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
 use crate::running::labs::{self, Launch};
 use crate::running::virtual_lab::VirtualRun;
-use crate::running::{buffering, planning, secrets};
+use crate::running::{buffering, machine, planning, secrets};
 use crate::shell::failure::Failure;
 
 /// Runs the plan in its lab, and judges it. A plan that cannot be started is refused before it gets
@@ -19,6 +19,7 @@ pub(super) fn perform(
     secrets: &Secrets,
     earlier: Option<&RunFolder>,
 ) -> Result<JudgedRun, Failure> {
+    machine::check(&spec)?;
     planning::targets::find_server(&mut spec)?;
     let launch = labs::launch(&spec, labs::target_of)?;
     if let Launch::InBox(_) = launch {

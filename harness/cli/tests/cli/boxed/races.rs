@@ -25,7 +25,7 @@ fn an_unlocked_addition_is_found_named_replayed_and_searched_for_after_a_rebuild
     let hunt = "hunt count.toml --lab virtual --set MISTAKE=1 --seeds 0..20";
     let hunted = typed(here, hunt);
     if hunted.stdout.contains("no debug registers") {
-        return skip_without("debug registers", "no thread can be held");
+        return skip_without("debug-registers", "no thread can be held");
     }
     hunted
         .exits_with(1)

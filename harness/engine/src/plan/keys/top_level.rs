@@ -122,6 +122,10 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     "shrunk" = "true", default "false" {
         overlay: replace!(shrunk),
     }
+    /// written by `run` and `hunt`: the faults that the machine could not inject
+    "left_out" = r#"["clock-skew"]"#, default "none" {
+        overlay: replace!(left_out),
+    }
     /// the bytes, 32 to 60000, to which `write` and `cas` pad a value of a map or register on real
     /// servers. The history keeps the number. A run is broken if your server does not store such a
     /// text

@@ -3,6 +3,7 @@
 use testimony_core::Model;
 
 use super::RunSpec;
+use crate::fault::FaultKind;
 use crate::labs::{Capability, NodeSource};
 
 impl RunSpec {
@@ -21,6 +22,11 @@ impl RunSpec {
     /// `fail-call` need.
     pub fn can_hold_calls(&self) -> bool {
         self.lab_kind().can(Capability::Disks) && !self.lab_kind().is_simulated()
+    }
+
+    /// Whether a trigger can wait for a sync. The lab sees syncs in the same way as it slows them.
+    pub(crate) fn sees_syncs(&self) -> bool {
+        self.lab_kind().can(Capability::Disks) && !self.keys.left_out.contains(&FaultKind::SlowDisk)
     }
 
     /// Whether the lab starts the nodes as programs, and so sees their output and their exits.

@@ -4,7 +4,7 @@
 //! [`ScenarioKeys`] and a row in `plan/keys`; files then read and write it as ordinary TOML. Skip
 //! its default when it is written, so that the plans that do not use it keep their bytes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::de::Error;
@@ -14,6 +14,7 @@ use super::compose::Compose;
 use super::hunt_keys::{HuntKeys, SimKeys};
 use super::tempo::Tempo;
 use crate::cluster::disk::DiskRules;
+use crate::fault::FaultKind;
 use crate::finding::FindingRules;
 use crate::scenario::own_test::OwnTest;
 use crate::trigger::Trigger;
@@ -62,6 +63,10 @@ pub struct ScenarioKeys {
     /// nodes if it lists its calls and none of those shows that the cluster serves.
     #[serde(skip_serializing_if = "is_default")]
     pub shrunk: bool,
+    /// The kinds of faults that no draw may choose, because the machine cannot inject them.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub left_out: BTreeSet<FaultKind>,
     /// The rules that define a finding.
     #[serde(skip_serializing_if = "is_default")]
     pub findings: FindingRules,

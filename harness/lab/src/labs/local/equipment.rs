@@ -45,8 +45,10 @@ pub(crate) fn switch_seed(plan: &RunSpec) -> Option<u64> {
                 | FaultKind::CorruptLinks
         )
     };
-    // Only the switch sees what nodes send.
-    (has_fault(plan, treats) || !plan.keys().triggers.is_empty()).then_some(plan.seed)
+    // Only the switch sees what nodes send. Without it, triggers still have the other events.
+    let machine_has_switch = !plan.keys().left_out.iter().copied().any(treats);
+    let awaits_sends = machine_has_switch && !plan.keys().triggers.is_empty();
+    (has_fault(plan, treats) || awaits_sends).then_some(plan.seed)
 }
 
 fn has_fault(plan: &RunSpec, which: impl Fn(FaultKind) -> bool) -> bool {

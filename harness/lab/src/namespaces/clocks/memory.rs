@@ -3,11 +3,17 @@
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
+use std::time::Duration;
+
+use crate::os::kernel::{self, Trace};
+use crate::os::process::family;
 
 /// The most that is searched of a mapping. Function addresses lie among a program's variables, not
 /// in its large heap.
 const SEARCHED_BYTES_MAX: u64 = 64 << 20;
 const PIECE_BYTES: u64 = 1 << 20;
+const WORD_BYTES: usize = size_of::<usize>();
+const POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// The memory of a process. The open file keeps referring to it even if its pid is reused.
 #[derive(Debug)]
@@ -51,11 +57,48 @@ impl Memory {
         Ok(bytes)
     }
 
-    /// Writes, also where the process itself may only read, and reads back what was written.
+    /// Writes to a stopped process, also where it may only read, and reads back what was written.
     pub(super) fn write(&self, at: u64, bytes: &[u8]) -> io::Result<()> {
-        self.file.write_all_at(bytes, at)?;
+        // A kernel with CONFIG_PROC_MEM_FORCE_PTRACE or CONFIG_PROC_MEM_NO_FORCE refuses the first
+        // way. The second fails if a debugger traces the process already.
+        if self.file.write_all_at(bytes, at).is_err() {
+            self.write_as_tracer(at, bytes)?;
+        }
         if self.read(at, bytes.len() as u64)? != bytes {
             return Err(io::Error::other("a write to its memory had no effect"));
+        }
+        Ok(())
+    }
+
+    fn write_as_tracer(&self, at: u64, bytes: &[u8]) -> io::Result<()> {
+        // A tracer writes whole words, so complete the first and the last.
+        let at = usize::try_from(at).map_err(io::Error::other)?;
+        let offset = at % WORD_BYTES;
+        let start = at - offset;
+        let length = (offset + bytes.len()).next_multiple_of(WORD_BYTES);
+        let mut image = self.read(start as u64, length as u64)?;
+        image[offset..offset + bytes.len()].copy_from_slice(bytes);
+
+        kernel::trace(self.process, Trace::Seize)?;
+        let written = self.poke(start, &image);
+        kernel::trace(self.process, Trace::Detach)?;
+
+        // A detached process needs the processor once to stop again. Until then it could not be
+        // written to, and a paused node would look like one that has to be continued.
+        let mut patience = family::EFFECT_DEADLINE;
+        while !family::is_stopped(self.process) && !patience.is_zero() {
+            std::thread::sleep(POLL_INTERVAL);
+            patience = patience.saturating_sub(POLL_INTERVAL);
+        }
+        written
+    }
+
+    fn poke(&self, start: usize, image: &[u8]) -> io::Result<()> {
+        let (words, _) = image.as_chunks::<WORD_BYTES>();
+        for (index, word) in words.iter().enumerate() {
+            let at = start + index * WORD_BYTES;
+            let word = usize::from_ne_bytes(*word);
+            kernel::trace(self.process, Trace::Poke { at, word })?;
         }
         Ok(())
     }
@@ -119,6 +162,8 @@ impl Mapping {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::os::process::{Child, Spawner, Start, has_become_its_program};
+    use crate::testing::{eventually, launcher};
 
     #[test]
     fn a_line_of_the_map_is_read() {
@@ -132,6 +177,37 @@ mod tests {
         for line in ["", "5000 rw-p", "6000-5000 rw-p 0 0 0", "x-y r--p 0 0 0"] {
             assert_eq!(Mapping::parse(line), None, "{line}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_tracer_writes_where_the_file_may_not_and_leaves_the_process_paused() {
+        let folder = tempfile::tempdir().unwrap();
+        let spawner = Spawner::new(launcher()).unwrap();
+        let start = Start::plain("sleep", &["1000".to_owned()], folder.path().join("output"));
+        let child = Child::new(spawner.start(start).await.unwrap()).unwrap();
+        eventually(|| has_become_its_program(child.pid()).unwrap()).await;
+        child.pause().await.unwrap();
+
+        let process = child.pid();
+        if let Err(error) = kernel::trace(process, Trace::Seize) {
+            return prerequisites::skip_without("clocks", &format!("ptrace fails: {error}"));
+        }
+        assert!(!child.has_ended(), "a stop was taken for an exit");
+        kernel::trace(process, Trace::Detach).unwrap();
+        family::await_stopped(process).await.unwrap();
+
+        let file = File::open(format!("/proc/{process}/mem")).unwrap();
+        let read_only = Memory { process, file };
+        let vdso = read_only.vdso().unwrap().unwrap();
+        let at = vdso.start + vdso.length - 24;
+        let mut expected = read_only.read(at, 24).unwrap();
+        for (offset, bytes) in [(5, &b"across words"[..]), (21, b"end")] {
+            read_only.write(at + offset as u64, bytes).unwrap();
+            expected[offset..offset + bytes.len()].copy_from_slice(bytes);
+            assert_eq!(read_only.read(at, 24).unwrap(), expected);
+            assert!(family::is_stopped(process));
+        }
+        child.resume().await.unwrap();
     }
 
     #[test]

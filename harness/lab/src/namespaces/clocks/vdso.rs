@@ -107,6 +107,9 @@ mod tests {
 
     #[test]
     fn what_is_no_vdso_is_refused_whatever_it_is() {
+        if !cfg!(target_arch = "x86_64") {
+            return prerequisites::skip_without("clocks", "clock faults need x86-64");
+        }
         let image = Vdso::pristine().unwrap().image;
         assert!(Vdso::parse(Vec::new()).is_err());
         for length in 0..image.len().min(2_048) {
@@ -121,6 +124,9 @@ mod tests {
 
     #[test]
     fn this_machine_tells_the_time_and_has_room() {
+        if !cfg!(target_arch = "x86_64") {
+            return prerequisites::skip_without("clocks", "clock faults need x86-64");
+        }
         let vdso = Vdso::pristine().unwrap();
         let names: Vec<_> = vdso
             .functions()

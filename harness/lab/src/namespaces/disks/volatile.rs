@@ -10,10 +10,9 @@ use testimony_engine::{Chance, DiskRules, NodeName};
 use tokio::time::Instant;
 
 use super::notices;
-use crate::os::open_files;
 use crate::os::kernel::{Decision, StoppedCall};
+use crate::os::open_files;
 use crate::os::shadow::{Loss, Notice, Shadow};
-
 
 /// A data folder, with a model of the part that would survive a power loss. A
 /// [`Supervisor`](super::Supervisor) reports the syncs.

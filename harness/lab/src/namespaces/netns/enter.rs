@@ -7,6 +7,8 @@
 //! forwards signals to the next and returns the exit code to the one before, and dies when that one
 //! dies.
 
+pub(super) mod shared_memory;
+
 use std::ffi::{CStr, OsString};
 use std::fs;
 use std::io;
@@ -25,6 +27,7 @@ use rustix::thread::UnshareFlags;
 
 use super::{ENTER_SUBCOMMAND, FIRST_SUBCOMMAND, INSIDE_FLAG, forwarder};
 use crate::os::process::bind_to_parent;
+use shared_memory::KeptFolder;
 
 /// The namespaces that a run unshares in addition to the user namespace.
 const OWN: UnshareFlags = UnshareFlags::NEWNET
@@ -40,7 +43,17 @@ const OWN: UnshareFlags = UnshareFlags::NEWNET
 /// If this program cannot be started again. Why it could not enter is told by the process that
 /// tried, which then ends with an exit code of its own.
 pub fn enter(words: &[OsString]) -> io::Result<u8> {
+    enter_with_folders(words, &[])
+}
+
+/// Like [`enter`], for a command that reads or writes in these folders.
+///
+/// # Errors
+/// As for [`enter`].
+#[doc(hidden)]
+pub fn enter_with_folders(words: &[OsString], folders: &[PathBuf]) -> io::Result<u8> {
     let mut command = call(ENTER_SUBCOMMAND)?;
+    shared_memory::announce(folders, &mut command)?;
     command
         .arg(std::process::id().to_string())
         .arg("--")
@@ -107,8 +120,20 @@ pub fn be_first(words: &[OsString]) -> io::Result<u8> {
         }
     };
     own("proc", "/proc")?;
+
     // A killed PostgreSQL leaves its shared memory behind in `/dev/shm`.
-    own("tmpfs", "/dev/shm")?;
+    let kept = KeptFolder::open_announced()?;
+    if !kept.iter().any(KeptFolder::is_all) {
+        own("tmpfs", shared_memory::PATH)?;
+        for folder in &kept {
+            folder.show_again()?;
+        }
+    }
+    // The working directory may be a hidden folder, in which the disks' mounts would not appear.
+    if !kept.is_empty() {
+        std::env::set_current_dir(std::env::current_dir()?)?;
+    }
+
     let mut command = call(INSIDE_FLAG)?;
     command.args(words).stdin(Stdio::null());
     forwarder::run_as_init(command, parent_pipe)

@@ -64,7 +64,9 @@ pub async fn try_out() -> Vec<Support> {
 }
 
 async fn cuts(network: &BridgeNetwork, there: &Link) -> Support {
-    use FaultKind::{Bridge, CutSite, Flapping, Halves, IsolateLeader, MajoritiesRing, OneWay};
+    use FaultKind::{
+        Bridge, CutService, CutSite, Flapping, Halves, IsolateLeader, MajoritiesRing, OneWay,
+    };
     let links: BTreeSet<Link> = [there.clone()].into();
     let tried = async {
         network.cut(&links).await?;
@@ -81,6 +83,7 @@ async fn cuts(network: &BridgeNetwork, there: &Link) -> Support {
         what: "packets dropped and counted in the bridge".to_owned(),
         faults: [
             Bridge,
+            CutService,
             CutSite,
             Flapping,
             Halves,

@@ -30,6 +30,12 @@ pub fn enter(_: &[OsString]) -> io::Result<u8> {
 }
 
 /// Always fails: this needs Linux.
+#[doc(hidden)]
+pub fn enter_with_folders(_: &[OsString], _: &[PathBuf]) -> io::Result<u8> {
+    Err(needs_linux())
+}
+
+/// Always fails: this needs Linux.
 pub fn cross(_: u32, _: &[OsString]) -> io::Result<u8> {
     Err(needs_linux())
 }

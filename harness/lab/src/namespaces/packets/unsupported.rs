@@ -1,9 +1,6 @@
 //! Packet faults need Linux; this keeps only their types.
 
-#[cfg_attr(
-    not(test),
-    expect(dead_code, reason = "only the switch has lines, and it needs Linux")
-)]
+#[expect(dead_code, reason = "only the switch has lines, and it needs Linux")]
 mod line;
 mod treatment;
 

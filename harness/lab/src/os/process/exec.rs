@@ -6,6 +6,8 @@
 //! harness leaves no node behind. Only Linux is asked for that. What a node has started, and
 //! elsewhere the nodes too, are killed by a [guard](super::guard) then.
 
+pub(crate) mod stand_in;
+
 use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io;
@@ -32,6 +34,14 @@ impl Entrance {
         if let Err(error) = system::current().enter(self) {
             return error;
         }
+
+        if let Some(stand_in) = StandIn::from_name(program) {
+            match stand_in.run() {
+                Ok(()) => std::process::exit(0),
+                Err(error) => return error,
+            }
+        }
+
         #[expect(
             clippy::disallowed_methods,
             reason = "this is the lab starting a process"

@@ -70,7 +70,10 @@ pub(super) async fn find_descendants(process: u32) -> io::Result<Vec<u32>> {
 }
 
 /// Lists the descendants of a process breadth first. `children` gives those of each.
-pub(super) fn search(process: u32, mut children: impl FnMut(u32) -> io::Result<Vec<u32>>) -> Vec<u32> {
+pub(super) fn search(
+    process: u32,
+    mut children: impl FnMut(u32) -> io::Result<Vec<u32>>,
+) -> Vec<u32> {
     let mut found = vec![process];
     let mut next = 0;
     while let Some(member) = found.get(next) {

@@ -85,7 +85,10 @@ impl ReservedPort {
         trial.bind(address)?;
         // A child that another thread starts just now keeps this socket until its `exec`.
         trial.set_reuseaddr(true)?;
-        Ok(ReservedPort { address, _claim: twin })
+        Ok(ReservedPort {
+            address,
+            _claim: twin,
+        })
     }
 
     /// Holds a port of the kernel's choice with a socket that never listens.
@@ -94,7 +97,10 @@ impl ReservedPort {
         holder.set_reuseport(true)?;
         holder.set_reuseaddr(reuses_address)?;
         holder.bind((Ipv4Addr::LOCALHOST, 0).into())?;
-        Ok(ReservedPort { address: holder.local_addr()?, _claim: holder })
+        Ok(ReservedPort {
+            address: holder.local_addr()?,
+            _claim: holder,
+        })
     }
 
     pub(crate) fn address(&self) -> SocketAddr {

@@ -41,7 +41,11 @@ impl CpuTimes {
     pub(crate) fn show_starvation(&self, before: Option<&CpuTimes>, span: Duration) -> bool {
         // The node is starved if a thread waits for a disk, or something other than the lab has
         // stopped it.
-        if self.states.iter().any(|state| matches!(state, 'D' | 'U' | 'T')) {
+        if self
+            .states
+            .iter()
+            .any(|state| matches!(state, 'D' | 'U' | 'T'))
+        {
             return true;
         }
         let Some(before) = before else {
@@ -79,7 +83,11 @@ mod tests {
             ran: Duration::from_millis(ran),
             waited: Duration::from_millis(waited),
         };
-        let now = CpuTimes { threads: [(7, times)].into(), states: vec![state], load_per_core };
+        let now = CpuTimes {
+            threads: [(7, times)].into(),
+            states: vec![state],
+            load_per_core,
+        };
         now.show_starvation(Some(&CpuTimes::default()), Duration::from_secs(1))
     }
 

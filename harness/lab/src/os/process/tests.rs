@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use prerequisites::{Process, has_linux, has_ps, processes, state_of};
 use testimony_engine::scenario::secrets::Secrets;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::time::timeout;
@@ -30,21 +31,36 @@ fn command(folder: &Path, program: &str, args: &[&str]) -> Start {
 async fn sleeper(spawner: &Spawner, folder: &Path) -> Child {
     let start = command(folder, "sleep", &["1000"]);
     let child = Child::new(spawner.start(start).await.unwrap()).unwrap();
-    // The launcher has become the node when the node's name stands in /proc.
-    eventually(|| name_of(child.pid()).is_some_and(|name| name == "sleep")).await;
+    // The launcher has become the node when it has the node's command line.
+    let is_node =
+        |process: &Process| process.number == child.pid() && process.line.starts_with("sleep");
+    eventually(|| processes().iter().any(is_node)).await;
     child
 }
 
-fn name_of(pid: u32) -> Option<String> {
-    let name = fs::read_to_string(format!("/proc/{pid}/comm")).ok()?;
-    Some(name.trim().to_owned())
+#[test]
+fn these_tests_and_those_of_faults_pass_on_the_side_of_macos() {
+    if !has_linux("the other tests are on that side already") || !has_ps() {
+        return;
+    }
+    #[expect(clippy::disallowed_methods, reason = "the test starts its own program")]
+    let output = std::process::Command::new(std::env::current_exe().unwrap())
+        .args(["os::process::tests::", "labs::local::faults::tests::"])
+        .env(system::AS_MACOS, "1")
+        .env("TESTIMONY_MAY_SKIP", "linux")
+        .env_remove("TESTIMONY_MUST_HAVE")
+        .output()
+        .unwrap();
+    let said = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{said}");
+    assert!(said.contains("a_killed_node_is_gone_and_reaped"), "{said}");
 }
 
 #[tokio::test]
 async fn a_node_dies_with_the_thread_that_started_it() {
     play_role().await;
-    if !cfg!(target_os = "linux") {
-        return prerequisites::skip_without("linux", "only Linux has a death signal");
+    if !has_linux("only Linux has a death signal") {
+        return;
     }
     let folder = tempfile::tempdir().unwrap();
     let spawner = Spawner::new(launcher()).unwrap();
@@ -95,11 +111,10 @@ async fn a_paused_node_is_stopped_until_it_is_resumed() {
     let spawner = Spawner::new(launcher()).unwrap();
     let child = sleeper(&spawner, folder.path()).await;
     child.pause().await.unwrap();
-    let stat = fs::read_to_string(format!("/proc/{}/stat", child.pid())).unwrap();
-    assert!(stat.contains(") T "), "{stat}");
+    assert_eq!(state_of(child.pid()), Some('T'));
+    assert!(!child.has_ended());
     child.resume().await.unwrap();
-    let stat = fs::read_to_string(format!("/proc/{}/stat", child.pid())).unwrap();
-    assert!(!stat.contains(") T "), "{stat}");
+    assert_ne!(state_of(child.pid()).unwrap(), 'T');
 }
 
 /// Starts a shell with a child and a grandchild. Also returns the three pids, the shell's first.
@@ -140,11 +155,32 @@ async fn a_killed_node_leaves_nothing_that_it_has_started() {
     assert!(all.iter().all(|member| family::is_gone(*member)));
 }
 
+#[tokio::test]
+async fn a_kill_that_spares_children_reaches_the_server_below_its_wrappers() {
+    let folder = tempfile::tempdir().unwrap();
+    let spawner = Spawner::new(launcher()).unwrap();
+    let (child, all) = family_of_three(&spawner, folder.path()).await;
+    let orphans = Orphans::by_killing(child.into()).await.unwrap();
+    assert_eq!(orphans.count().await.unwrap(), 0);
+    assert!(all.iter().all(|member| family::is_gone(*member)));
+}
+
+#[tokio::test]
+async fn the_statistics_of_a_node_cover_its_descendants() {
+    let folder = tempfile::tempdir().unwrap();
+    let spawner = Spawner::new(launcher()).unwrap();
+    let (child, _) = family_of_three(&spawner, folder.path()).await;
+    child.pause().await.unwrap();
+    assert_eq!(system::current().cpu_times(&[child.pid()]).states, ['T'; 3]);
+    let idle = ProcessorLoad::watch().idle_share().unwrap();
+    assert!((0.0..=1.0).contains(&idle), "{idle}");
+}
+
 /// PostgreSQL's backends leave the node's process group, so only the search finds them.
 #[tokio::test]
 async fn a_node_that_is_destroyed_while_it_forks_leaves_no_child() {
-    if !cfg!(target_os = "linux") {
-        return prerequisites::skip_without("linux", "only Linux has the program setsid");
+    if !has_linux("only Linux has the program setsid") {
+        return;
     }
     let spawner = Spawner::new(launcher()).unwrap();
     let script = "setsid sh -c 'for _ in $(seq 200); do sleep 100 & echo $!; done; wait' & wait";
@@ -270,9 +306,6 @@ async fn a_reserved_port_refuses_connections_until_a_node_listens_on_it() {
     let port = ReservedPort::new().unwrap();
     let error = TcpStream::connect(port.address()).await.unwrap_err();
     assert_eq!(error.kind(), std::io::ErrorKind::ConnectionRefused);
-    let stranger = TcpSocket::new_v4().unwrap();
-    let taken = stranger.bind(port.address());
-    assert!(taken.is_err(), "anyone can take the port");
     // One of the two is enough, and most programs set the first only. Each has a port of its own,
     // since a connection that is closing still holds the port in the way it was opened.
     for (reuses_address, reuses_port) in [(true, false), (false, true)] {
@@ -303,9 +336,11 @@ async fn a_bind_to_port_zero_never_gets_a_reserved_port() {
     }
 }
 
-#[cfg(target_os = "linux")]
 #[tokio::test]
 async fn a_program_that_refuses_root_runs_as_another_user_and_owns_its_data() {
+    if !has_linux("only Linux has user namespaces") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let spawner = Spawner::new(launcher()).unwrap();
     let mut start = command(

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use serde_json::{Value as Json, json};
-use testimony_engine::RunSummary;
 use testimony_engine::finding::{Finding, FindingKind};
+use testimony_engine::{FaultKind, RunSummary};
 
 use super::{Judged, isolation, judged, warnings};
 use crate::decision::outcome::RunOutcome;
@@ -81,6 +81,9 @@ pub(super) struct Run<'a> {
     logs: &'a [LogFile],
     /// What was tested. Its `warnings` say why a pass is weak.
     coverage: Coverage,
+    /// The kinds of faults that the machine could not inject, if there are any.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    left_out: &'a BTreeSet<FaultKind>,
     /// How much longer the faults took than planned.
     stretched_by_seconds: Option<f64>,
     #[serde(flatten)]
@@ -137,6 +140,7 @@ impl<'a> Run<'a> {
             story: run.recap,
             logs: run.logs,
             coverage: Coverage::of(report, run),
+            left_out: &plan.keys().left_out,
             stretched_by_seconds: run
                 .stretch
                 .map(|stretch| stretch.stretched_by.as_secs_f64()),

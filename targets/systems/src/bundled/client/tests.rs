@@ -6,11 +6,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use prerequisites::FreePort;
 use serde_json::Value as Json;
 use testimony_core::{Answer, Call, Ending, Function, Model, Reach, Reply, Value};
 use testimony_engine::{ClientOptions, ProcessId};
 use tokio::io::BufStream;
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Instant;
 
 use super::*;
@@ -46,7 +47,7 @@ struct Scene {
     client: MapClient,
     asked: Asked,
     /// The ports that refuse connections.
-    _refusing: Vec<TcpSocket>,
+    _refusing: Vec<FreePort>,
 }
 
 impl Scene {
@@ -61,15 +62,16 @@ impl Scene {
         let mut refusing = Vec::new();
         let mut addresses = Vec::new();
         for script in scripts {
-            let socket = TcpSocket::new_v4().unwrap();
-            socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
-            addresses.push(socket.local_addr().unwrap());
             if script.is_empty() {
-                refusing.push(socket);
+                let port = FreePort::claim();
+                addresses.push(port.address);
+                refusing.push(port);
             } else {
+                let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+                addresses.push(listener.local_addr().unwrap());
                 let number = addresses.len() - 1;
                 let script = Mutex::new(script.iter().cloned().collect());
-                listeners.push((number, socket.listen(64).unwrap(), script));
+                listeners.push((number, listener, script));
             }
         }
         for (number, listener, script) in listeners {

@@ -3,15 +3,15 @@
 use std::path::PathBuf;
 
 use testimony_engine::{Draft, LabKind, NodeSource, RunSpec, TargetInfo};
-use testimony_lab::netns;
 use testimony_sim::Simulator;
 use testimony_systems::bundled::promises;
 use testimony_systems::{setting_choices, targets};
 
 use crate::campaign::subject::Variety;
 use crate::commands::args::HuntArguments;
+use crate::running::machine::{self, Draws, LabSupport};
 use crate::running::planning::targets::info;
-use crate::running::{scenario_file, virtual_lab};
+use crate::running::scenario_file;
 use crate::search::hunt::setup::{HuntOptions, HuntSetup, Shrinking};
 use crate::shell::failure::Failure;
 
@@ -21,6 +21,8 @@ pub(super) struct LabChoice<'a> {
     scenario: Option<PathBuf>,
     draft: Draft,
     is_open: bool,
+    /// Whether other machines make the runs, and so decide which faults they can inject.
+    pub(super) runs_elsewhere: bool,
     /// Why stronger labs were skipped, as passed on by this command when it restarted itself in a
     /// weaker lab.
     weaker_lab: &'a [String],
@@ -67,6 +69,7 @@ impl<'a> LabChoice<'a> {
             options,
             scenario,
             is_open: draft.lab.is_none() && !inside,
+            runs_elsewhere: false,
             draft,
             weaker_lab: &arguments.weaker_lab,
         })
@@ -103,7 +106,7 @@ impl<'a> LabChoice<'a> {
     /// without addresses comes first.
     pub(super) fn in_real_time(&self, usual: &RunSpec) -> Vec<HuntSetup<'a>> {
         let mut labs = strongest_first();
-        labs.retain(|lab| !lab.row().repeatable && machine_obstacle(*lab).is_none());
+        labs.retain(|lab| !lab.row().repeatable && LabSupport::find_out(*lab).obstacle().is_none());
         labs.sort_by_key(|lab| lab.row().has_addresses != usual.has_addresses());
         labs.into_iter()
             .filter_map(|lab| self.setup_in(lab).ok())
@@ -126,8 +129,8 @@ impl<'a> LabChoice<'a> {
                     continue;
                 }
             };
-            if let Some(why) = machine_obstacle(lab) {
-                passed_over.push(loss(lab, &Obstacle::Machine(&why)));
+            if let Some(why) = LabSupport::find_out(lab).obstacle() {
+                passed_over.push(loss(lab, &Obstacle::Machine(why)));
                 continue;
             }
             setup.covers_real_time = lab.row().has_interleavings;
@@ -149,8 +152,12 @@ impl<'a> LabChoice<'a> {
         self.setup(draft)
     }
 
-    fn setup(&self, draft: Draft) -> Result<HuntSetup<'a>, Failure> {
+    fn setup(&self, mut draft: Draft) -> Result<HuntSetup<'a>, Failure> {
         let info = info(&draft)?;
+        if !self.runs_elsewhere {
+            machine::fit(&mut draft, &info, Draws::OfHunt)?;
+        }
+
         let choices = setting_choices(&info);
         let promises = promises(&info);
         let mut setup = HuntSetup::new(self.options, self.scenario.clone(), draft, info, choices)?;
@@ -175,20 +182,6 @@ fn strongest_first() -> Vec<LabKind> {
     labs
 }
 
-/// Why the lab does not work on this machine. `None` if it works.
-fn machine_obstacle(lab: LabKind) -> Option<String> {
-    if lab.row().has_interleavings {
-        return virtual_lab::obstacle();
-    }
-    if !lab.row().has_addresses {
-        return None;
-    }
-    match netns::try_from_outside() {
-        Ok(supports) => supports.into_iter().next()?.missing,
-        Err(missing) => Some(missing),
-    }
-}
-
 /// Why a hunt cannot use a lab, with the error's message.
 enum Obstacle<'a> {
     Scenario(&'a str),
@@ -206,10 +199,6 @@ fn loss(lab: LabKind, obstacle: &Obstacle<'_>) -> String {
             why,
             format!("find the cause with `testimony run --lab {lab}`"),
         ),
-        Obstacle::Machine(why) if row.has_interleavings => {
-            let cure = "use Linux on x86-64, and in a container `docker run --privileged`";
-            (why, format!("{cure}; `testimony doctor` checks that"))
-        }
         Obstacle::Machine(why) => (why, "do what `testimony doctor` says".to_owned()),
     };
     let lost = if row.repeatable {

@@ -160,8 +160,8 @@ impl LocalNode {
         self.forget(&children);
         let mut count = 0;
         for of_program in &orphans {
- count += of_program.count().await?;
-}
+            count += of_program.count().await?;
+        }
         self.orphans().extend(orphans);
         Ok(count)
     }

@@ -4,20 +4,23 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use testimony_engine::{Chance, FaultKind, Link, NodeName};
 
+use super::super::enter::shared_memory;
 use super::super::{BridgeNetwork, enter};
 use super::Support;
 use crate::namespaces::clocks::{self, Skew};
 use crate::namespaces::disks::{SmallDisk, Supervisor, VolatileDisk};
 use crate::namespaces::packets::Treatment;
 use crate::os::process::EXEC_SUBCOMMAND;
+use crate::os::process::exec::stand_in::{self, StandIn};
 
-/// The timeout of each wait while checking that a feature works.
-const TIMEOUT: Duration = Duration::from_secs(2);
+/// The timeout of each wait while checking that a feature works. A busy machine must not look
+/// like one that lacks the feature.
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(super) async fn treated_packets(names: &[NodeName; 2]) -> Support {
     let tried = async {
@@ -38,10 +41,10 @@ pub(super) async fn treated_packets(names: &[NodeName; 2]) -> Support {
             Err(io::Error::other("no packet passes the switch"))
         }
     };
-    use FaultKind::{CorruptLinks, LossyLinks, SlowLinks, Throttle};
+    use FaultKind::{CorruptLinks, LossyLinks, SlowLinks, SlowService, Throttle};
     support(
         "single packets delayed, lost, duplicated, corrupted",
-        [CorruptLinks, LossyLinks, SlowLinks, Throttle].into(),
+        [CorruptLinks, LossyLinks, SlowLinks, SlowService, Throttle].into(),
         tried.await,
         "the lab needs raw sockets (CONFIG_PACKET), which some containers forbid",
     )
@@ -57,25 +60,26 @@ pub(super) async fn clocks() -> Support {
         skewed.map(drop).map_err(io::Error::other)
     };
     let faults = [FaultKind::ClockSkew].into();
+    let needs = if cfg!(target_arch = "x86_64") {
+        "the lab needs permission to trace its own processes: kernel.yama.ptrace_scope below 3, \
+         and a container that allows ptrace"
+    } else {
+        "only the simulator has clock faults on this processor"
+    };
     support(
         "clock faults for single processes",
         faults,
         tried.await,
-        "the lab needs permission to trace its own processes: kernel.yama.ptrace_scope below 3, \
-         and a container that allows ptrace",
+        needs,
     )
 }
 
 /// Starts an idle process that has finished loading, and so has looked up the vDSO's clocks.
 fn sleeper() -> io::Result<Child> {
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "the lab starts what it tries things on"
-    )]
-    let mut command = std::process::Command::new("cat");
+    let mut command = start(StandIn::Echo, &[])?;
     command.stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut child = command.spawn()?;
-    // Once `cat` echoes a byte, it has finished loading.
+    // Once the process echoes a byte, it has finished loading.
     let mut answer = [0];
     if let (Some(stdin), Some(stdout)) = (&mut child.stdin, &mut child.stdout) {
         io::Write::write_all(stdin, b"?")?;
@@ -87,7 +91,9 @@ fn sleeper() -> io::Result<Child> {
 pub(super) fn saves() -> Support {
     let tried = || -> io::Result<()> {
         let supervisor = Supervisor::start()?;
-        supervise(&supervisor, &["sync", "/proc/self"], Path::new("/"))
+        let folder = scratch()?;
+        let seen = supervise(&supervisor, &folder);
+        std::fs::remove_dir_all(&folder).and(seen)
     };
     let faults = [FaultKind::SlowDisk, FaultKind::DiskFailure].into();
     support(
@@ -99,14 +105,10 @@ pub(super) fn saves() -> Support {
 }
 
 /// Runs a program that syncs, and verifies that the supervisor intercepts the sync.
-fn supervise(supervisor: &Supervisor, program: &[&str], folder: &Path) -> io::Result<()> {
+fn supervise(supervisor: &Supervisor, folder: &Path) -> io::Result<()> {
     let node = NodeName::numbered(1);
-    let mut command = enter::call(EXEC_SUBCOMMAND)?;
-    command.arg("--parent").arg(std::process::id().to_string());
-    command
-        .args(["--announce-saves", "--"])
-        .args(program)
-        .current_dir(folder);
+    let mut command = start(StandIn::Sync, &["--announce-saves"])?;
+    command.current_dir(folder);
     command.stdin(supervisor.expect(&node)?);
     command.stdout(Stdio::null()).stderr(Stdio::piped());
     let output = command.output()?;
@@ -138,8 +140,7 @@ pub(super) async fn power() -> Support {
 
 async fn lose_power(folder: &Path) -> io::Result<()> {
     let supervisor = Supervisor::of_disk(VolatileDisk::of(folder)?)?;
-    let script = "echo kept > file && sync file && echo lost >> file";
-    supervise(&supervisor, &["sh", "-c", script], folder)?;
+    supervise(&supervisor, folder)?;
     let gone = async {
         while supervisor.has_processes() {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -150,8 +151,8 @@ async fn lose_power(folder: &Path) -> io::Result<()> {
     if let Some(disk) = supervisor.disk() {
         disk.put_back(&disk.lose(0, &mut Chance::new(0, "trial"))?)?;
     }
-    match std::fs::read_to_string(folder.join("file"))?.as_str() {
-        "kept\n" => Ok(()),
+    match std::fs::read_to_string(folder.join(stand_in::FILE))?.as_str() {
+        stand_in::SYNCED => Ok(()),
         left => Err(io::Error::other(format!(
             "a trial left {left:?} in its file"
         ))),
@@ -177,10 +178,29 @@ pub(super) fn disks() -> Support {
     )
 }
 
+/// The command that starts a stand-in as a node is started.
+fn start(stand_in: StandIn, options: &[&str]) -> io::Result<Command> {
+    let mut command = enter::call(EXEC_SUBCOMMAND)?;
+    command.arg("--parent").arg(std::process::id().to_string());
+    command.args(options).args(["--", stand_in.name()]);
+    Ok(command)
+}
+
+/// Makes an empty folder, if possible in the shared memory that ends with the namespaces.
 fn scratch() -> io::Result<PathBuf> {
-    let folder = std::env::temp_dir().join(format!("testimony-{}", std::process::id()));
-    std::fs::create_dir(&folder)?;
-    Ok(folder)
+    new_folder_in(Path::new(shared_memory::PATH)).or_else(|_| new_folder_in(&std::env::temp_dir()))
+}
+
+/// The pid is no use as a name, since trials in different namespaces all have the same.
+fn new_folder_in(parent: &Path) -> io::Result<PathBuf> {
+    let mut number = 0_u64;
+    loop {
+        let folder = parent.join(format!("testimony-trial-{number}"));
+        match std::fs::create_dir(&folder) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
+            made => return made.map(|()| folder),
+        }
+    }
 }
 
 /// The result of a trial. A failure also names the requirement, since system errors seldom do.

@@ -1,9 +1,9 @@
 //! Kills only the main process of a server, and keeps track of the children that it leaves.
 
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use std::io;
 
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep};

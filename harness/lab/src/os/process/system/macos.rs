@@ -29,11 +29,16 @@ impl System for MacOs {
             Ok(_) => return Ok(()),
             Err(error) => format!("does not work ({error})"),
         };
-        Err(format!("the lab verifies pauses and kills with `ps`, which {why}; install it"))
+        Err(format!(
+            "the lab verifies pauses and kills with `ps`, which {why}; install it"
+        ))
     }
 
     fn handle(&self, process: u32) -> io::Result<Box<dyn Handle>> {
-        Ok(Box::new(ByPid { number: process, is_reaped: Mutex::new(false) }))
+        Ok(Box::new(ByPid {
+            number: process,
+            is_reaped: Mutex::new(false),
+        }))
     }
 
     fn states(&self, process: u32) -> io::Result<Vec<char>> {
@@ -57,7 +62,9 @@ impl System for MacOs {
         let rows = all_processes().unwrap_or_default();
         let mut members = processes.to_vec();
         for process in processes {
-            members.extend(family::search(*process, |parent| Ok(children_in(&rows, parent))));
+            members.extend(family::search(*process, |parent| {
+                Ok(children_in(&rows, parent))
+            }));
         }
 
         let mut times = CpuTimes {
@@ -65,7 +72,10 @@ impl System for MacOs {
             ..CpuTimes::default()
         };
         for row in rows.iter().filter(|row| members.contains(&row.number)) {
-            let of_process = ThreadTimes { ran: row.ran, waited: Duration::ZERO };
+            let of_process = ThreadTimes {
+                ran: row.ran,
+                waited: Duration::ZERO,
+            };
             times.threads.insert(row.number, of_process);
             times.states.push(row.state);
         }
@@ -120,7 +130,9 @@ struct ByPid {
 
 impl ByPid {
     fn is_reaped(&self) -> MutexGuard<'_, bool> {
-        self.is_reaped.lock().unwrap_or_else(PoisonError::into_inner)
+        self.is_reaped
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -194,12 +206,18 @@ fn all_processes() -> io::Result<Vec<ProcessRow>> {
 }
 
 fn children_in(rows: &[ProcessRow], parent: u32) -> Vec<u32> {
-    rows.iter().filter(|row| row.parent == parent).map(|row| row.number).collect()
+    rows.iter()
+        .filter(|row| row.parent == parent)
+        .map(|row| row.number)
+        .collect()
 }
 
 /// These columns of the selected processes, without a heading.
 fn ps(selection: &[&str], columns: &[&str]) -> io::Result<String> {
-    #[expect(clippy::disallowed_methods, reason = "this is the lab looking at processes")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "this is the lab looking at processes"
+    )]
     let mut command = Command::new("ps");
     // Other locales write a decimal comma.
     command.env("LC_ALL", "C").args(selection);
