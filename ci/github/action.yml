@@ -40,6 +40,7 @@ outputs:
   runs:
     description: The folder that holds the run folders
     value: ${{ steps.prepare.outputs.runs }}
+# Every `uses` names a commit. A repository that requires pinned actions checks nested ones too.
 runs:
   using: composite
   steps:
@@ -160,7 +161,7 @@ runs:
     - name: Restore the build
       id: cache
       if: steps.release.outputs.found != 'true'
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ steps.prepare.outputs.program }}
         key: ${{ steps.prepare.outputs.key }}
@@ -176,14 +177,14 @@ runs:
     # Before the run, so that a red one does not lose it.
     - name: Save the build
       if: steps.release.outputs.found != 'true' && steps.cache.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ steps.prepare.outputs.program }}
         key: ${{ steps.prepare.outputs.key }}
     # A cache cannot be changed, so each build saves a new one and restores the latest.
     - name: Restore the earlier hunts
       if: steps.prepare.outputs.memory != ''
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ steps.prepare.outputs.runs }}.earlier
         key: ${{ steps.prepare.outputs.memory }}${{ steps.prepare.outputs.build }}
@@ -233,7 +234,7 @@ runs:
         echo results=true >>"$GITHUB_OUTPUT"
     - name: Save the hunts
       if: always() && steps.remember.outputs.results != ''
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ steps.prepare.outputs.runs }}.earlier
         key: ${{ steps.prepare.outputs.memory }}${{ steps.prepare.outputs.build }}
@@ -273,7 +274,7 @@ runs:
       if: >-
         (failure() || cancelled() || steps.prepare.outputs.campaign != '')
         && steps.prepare.outputs.runs != ''
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
       with:
         name: ${{ steps.prepare.outputs.evidence }}
         path: ${{ steps.prepare.outputs.runs }}.packed

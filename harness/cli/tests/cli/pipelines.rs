@@ -7,7 +7,7 @@ mod workplace;
 
 use github::Github;
 use gitlab::Gitlab;
-use workplace::Ended;
+use workplace::{Ended, yaml};
 
 use crate::program::text_of;
 
@@ -331,6 +331,19 @@ fn a_download_that_does_not_match_its_checksum_is_not_run() {
         .says("checksum");
     gitlab.job(SCENARIO, 0).exits_with(4).says("checksum");
     assert!(github.place.calls().is_empty() && gitlab.place.calls().is_empty());
+}
+
+#[test]
+fn the_action_pins_every_other_action_to_a_commit() {
+    let action = yaml("github/action.yml");
+    for step in action["runs"]["steps"].as_array().unwrap() {
+        let Some(other) = step["uses"].as_str() else {
+            continue;
+        };
+        let (_, version) = other.split_once('@').unwrap();
+        let is_hex = version.bytes().all(|digit| digit.is_ascii_hexdigit());
+        assert!(is_hex && version.len() == 40, "{other}");
+    }
 }
 
 impl Ended {
