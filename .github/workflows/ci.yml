@@ -6,7 +6,7 @@ on:
 jobs:
   verify:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v6
         with:
@@ -24,8 +24,23 @@ jobs:
       - uses: taiki-e/install-action@v2
         with:
           tool: cargo-semver-checks@0.51.0
+      - run: rustup target add aarch64-apple-darwin aarch64-unknown-linux-gnu
       - run: .ci/run
+      - run: ci/platforms/check
       - run: ci/release/try git
+  # The README's two commands, on machines that are set up no further than a reader's.
+  readme:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [macos-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+      - run: cargo run --release -- run
+      - run: cargo test --workspace
+        if: ${{ !cancelled() }}
   # The build of a release takes a quarter of an hour, for which .ci/run has no room.
   archive-and-wheel:
     runs-on: ubuntu-latest
