@@ -120,14 +120,33 @@ runs:
         mkdir -p "$runs"
         ((use == 1)) || evidence+=-use-$use
 
+        # All calls of a reusable workflow have the same GITHUB_JOB, so only what they test tells
+        # them apart. The values of --set may be secrets, which a checksum would help to guess.
+        tested="$RUNNER_OS $RUNNER_ARCH $MERGE"
+        previous=
+        set -f
+        for word in $ARGUMENTS; do
+          if [[ $previous == --set || $word == --set=* ]]; then
+            word=${word#--set=}
+            word=${word%%=*}
+          fi
+          tested+=" $word"
+          previous=$word
+        done
+        set +f
+
         # Each job remembers its own earlier hunts. The job that merges shards does so for them.
+        job_memory=
         memory=
         if [[ -n $MERGE || (-n $HUNT && -z $SHARDS) ]]; then
           job=$(cksum <<<"${GITHUB_WORKFLOW:-} $GITHUB_JOB ${LEG:-0} $use $SCENARIO")
-          memory=testimony-hunts-${job%% *}-
+          call=$(cksum <<<"$tested")
+          job_memory=testimony-hunts-${job%% *}-
+          memory=$job_memory${call%% *}-
         fi
         {
           echo "memory=$memory"
+          echo "job-memory=$job_memory"
           echo "build=$GITHUB_RUN_NUMBER-$GITHUB_RUN_ATTEMPT"
           echo "key=testimony-$RUNNER_OS-$RUNNER_ARCH-$libc-$sum"
           echo "sources=$sum"
@@ -137,6 +156,7 @@ runs:
           echo "campaign=${SHARDS:+shard}${MERGE:+merge}${HUNT:+hunt}"
           echo "runs=$runs"
           echo "evidence=$evidence"
+          echo "suffix=$(od -An -N4 -tx4 /dev/urandom | tr -d ' \n')"
         } >>"$GITHUB_OUTPUT"
     # A branch has the version of the last release long after it has moved on, so the sources have
     # to be the same, too.
@@ -181,14 +201,17 @@ runs:
       with:
         path: ${{ steps.prepare.outputs.program }}
         key: ${{ steps.prepare.outputs.key }}
-    # A cache cannot be changed, so each build saves a new one and restores the latest.
+    # A cache cannot be changed, so each build saves a new one and restores the latest. The second
+    # prefix keeps a job's hunts when its arguments change.
     - name: Restore the earlier hunts
       if: steps.prepare.outputs.memory != ''
       uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ steps.prepare.outputs.runs }}.earlier
         key: ${{ steps.prepare.outputs.memory }}${{ steps.prepare.outputs.build }}
-        restore-keys: ${{ steps.prepare.outputs.memory }}
+        restore-keys: |
+          ${{ steps.prepare.outputs.memory }}
+          ${{ steps.prepare.outputs.job-memory }}
     - name: Run
       shell: bash
       env:
@@ -271,10 +294,20 @@ runs:
           "$PROGRAM/bin/testimony" pack "$run" --output "$RUNS.packed/$run.tar.gz"
         done || true
     - name: Keep the evidence
+      id: upload
+      continue-on-error: true
       if: >-
         (failure() || cancelled() || steps.prepare.outputs.campaign != '')
         && steps.prepare.outputs.runs != ''
       uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
       with:
         name: ${{ steps.prepare.outputs.evidence }}
+        path: ${{ steps.prepare.outputs.runs }}.packed
+    # Workflows download the artifact by the name above, but another call of the same reusable
+    # workflow may have taken it. The suffix is random, since two calls may have equal inputs.
+    - name: Keep the evidence under another name
+      if: always() && steps.upload.outcome == 'failure'
+      uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+      with:
+        name: ${{ steps.prepare.outputs.evidence }}-${{ steps.prepare.outputs.suffix }}
         path: ${{ steps.prepare.outputs.runs }}.packed

@@ -346,6 +346,51 @@ fn the_action_pins_every_other_action_to_a_commit() {
     }
 }
 
+/// Makes a passing hunt whose results are its arguments, and returns the results that it was given
+/// as the earlier ones.
+fn remembered_by(github: &mut Github, arguments: &'static str) -> String {
+    let leaves =
+        format!("cat ../*.earlier/results.json >remembered; printf %s '{arguments}' >results.json");
+    github.place.write("leaves", &leaves);
+    github.more = vec![("inputs.hunt", "5m")];
+    github.job(0, 0).uses(["", arguments, "3"]).exits_with(0);
+    text_of(&github.place.path("temp/testimony-runs"), "remembered")
+}
+
+#[test]
+fn each_call_of_a_reusable_workflow_has_its_own_artifact_and_memory() {
+    let mut github = Github::new();
+    let calls = ["--target etcd", "--target redis", "--target redis"];
+    for arguments in calls {
+        remembered_by(&mut github, arguments);
+    }
+    assert_eq!(github.artifacts.len(), 3);
+
+    github.build += 1;
+    for arguments in calls {
+        assert_eq!(remembered_by(&mut github, arguments), arguments);
+    }
+}
+
+#[test]
+fn a_job_keeps_its_memory_when_its_arguments_change() {
+    let mut github = Github::new();
+    remembered_by(&mut github, "--target etcd");
+    github.build += 1;
+    let earlier = remembered_by(&mut github, "--target etcd --jobs 2");
+    assert_eq!(earlier, "--target etcd");
+}
+
+#[test]
+fn no_name_depends_on_a_value_that_may_be_secret() {
+    let mut one = Github::new();
+    let mut other = Github::new();
+    remembered_by(&mut one, "--target etcd --set A=hush=1 --set=B=hush");
+    remembered_by(&mut other, "--target etcd --set A=quiet=2 --set=B=quiet");
+    assert_eq!(one.caches, other.caches);
+    assert_eq!(one.artifacts, other.artifacts);
+}
+
 impl Ended {
     #[track_caller]
     fn exits_with(self, code: i32) -> Self {

@@ -20,7 +20,7 @@ pub(crate) struct Github {
     pub(crate) build: u64,
     pub(crate) event: &'static str,
     /// The keys of the caches, the oldest first.
-    caches: Vec<String>,
+    pub(crate) caches: Vec<String>,
     action: Value,
 }
 
@@ -43,6 +43,10 @@ impl Github {
             caches: Vec::new(),
             action: yaml("github/action.yml"),
         }
+    }
+
+    fn latest_cache(&self, prefix: &str) -> Option<&String> {
+        self.caches.iter().rfind(|key| key.starts_with(prefix))
     }
 
     /// A leg of a matrix, in which `testimony` ends with this verdict.
@@ -146,12 +150,10 @@ impl Job<'_> {
         match name {
             "actions/cache/restore" => {
                 let has_prefix = step["with"]["restore-keys"].is_string();
-                let prefix = with(if has_prefix { "restore-keys" } else { "key" });
-                let kept = self
-                    .github
-                    .caches
-                    .iter()
-                    .rfind(|key| key.starts_with(&prefix));
+                let prefixes = with(if has_prefix { "restore-keys" } else { "key" });
+                let kept = prefixes
+                    .lines()
+                    .find_map(|prefix| self.github.latest_cache(prefix));
                 if let Some(key) = kept {
                     copy(&format!("../caches/{key}"), &with("path"));
                 }
@@ -170,8 +172,12 @@ impl Job<'_> {
             "actions/upload-artifact" => {
                 let name = with("name");
                 assert!(place.path(&with("path")).is_dir(), "there is no evidence");
-                let is_new = self.github.artifacts.insert(name.clone());
-                assert!(is_new, "409 Conflict: there is an artifact {name}");
+                if self.github.artifacts.insert(name.clone()) {
+                    return;
+                }
+                assert_eq!(step["continue-on-error"], true, "409 Conflict: {name}");
+                let id = step["id"].as_str().expect("a step that may fail has an id");
+                known.insert(format!("steps.{id}.outcome"), "failure".to_owned());
             }
             _ => panic!("this test does not know {name}"),
         }
@@ -193,6 +199,9 @@ fn is_due(condition: Option<&str>, has_failed: bool, known: &BTreeMap<String, St
         Some(all) => {
             let in_any_case = all.strip_prefix("always() && ");
             let holds = |comparison: &str| {
+                if let Some((name, value)) = comparison.split_once(" == ") {
+                    return is(name, value.trim_matches('\''));
+                }
                 let (name, value) = comparison
                     .split_once(" != ")
                     .expect("this test knows the condition");
