@@ -78,9 +78,16 @@
         if ! download; then
           git clone "$source" .testimony-source
           git -C .testimony-source checkout "$TESTIMONY_VERSION"
-          # With all features, like a release.
-          (cd .testimony-source &&
-            cargo install --locked --all-features --root ../.testimony-bin --path harness/cli)
+          (
+            cd .testimony-source || exit
+            # rust-toolchain.toml would make rustup fetch the newest compiler. That is right only
+            # for another image than ours, whose compiler may be too old.
+            case ${RUST_VERSION:-} in
+              1.95.*) export RUSTUP_TOOLCHAIN="${RUSTUP_TOOLCHAIN:-$RUST_VERSION}" ;;
+            esac
+            # With all features, like a release.
+            cargo install --locked --all-features --root ../.testimony-bin --path harness/cli
+          )
         fi
         echo "$tip" >.testimony-bin/built-from
       fi

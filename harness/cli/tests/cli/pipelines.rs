@@ -391,6 +391,19 @@ fn no_name_depends_on_a_value_that_may_be_secret() {
     assert_eq!(one.artifacts, other.artifacts);
 }
 
+#[test]
+fn gitlab_builds_with_the_compiler_of_the_templates_image() {
+    let template = yaml("gitlab/testimony.yml");
+    let image = template[".testimony"]["image"].as_str().unwrap();
+    let ours = format!("{}.1", image.trim_start_matches("rust:"));
+    for (installed, chosen) in [(ours.as_str(), ours.as_str()), ("1.70.0", "")] {
+        let mut gitlab = Gitlab::new();
+        gitlab.set("RUST_VERSION", installed);
+        gitlab.job(SCENARIO, 0).exits_with(0);
+        assert_eq!(text_of(&gitlab.place.path(""), "toolchain"), chosen);
+    }
+}
+
 impl Ended {
     #[track_caller]
     fn exits_with(self, code: i32) -> Self {

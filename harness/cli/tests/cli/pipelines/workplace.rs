@@ -13,6 +13,7 @@ case "$*" in *--all-features*) ;; *) exit 9 ;; esac
 while [ "$1" != --root ]; do shift; done
 mkdir -p "$2/bin"
 cp "$PLACE/programs/testimony" "$2/bin/"
+printf %s "$RUSTUP_TOOLCHAIN" >"$PLACE/toolchain"
 echo built >>"$PLACE/calls"
 "#;
 
@@ -157,6 +158,7 @@ impl Workplace {
             .env("PLACE", self.folder.path())
             .env("GITHUB_SERVER_URL", self.server())
             .env("GITHUB_REPOSITORY", "user/project")
+            .env_remove("RUSTUP_TOOLCHAIN")
             .env_remove("TESTIMONY_RELEASES")
             .env_remove("TESTIMONY_REPOSITORY")
             .envs(env.iter().map(|(name, value)| (name, value)))
