@@ -10,7 +10,7 @@
 #
 # Extend .testimony-hunt instead to hunt, and to mark each finding as new, ongoing or gone.
 #
-# The job fails with Testimony's own exit code: 1 violation, 2 nothing says what to test,
+# The job fails with Testimony's own exit code: 1 violation, 2 a variable is missing or wrong,
 # 3 undecided, 4 nothing was tested.
 .testimony:
   image: rust:1.95
@@ -59,6 +59,36 @@
       [ -n "$TESTIMONY_REPOSITORY${TESTIMONY_RELEASES:-}" ] ||
         fail "nothing says where Testimony comes from: set TESTIMONY_REPOSITORY to the address" \
           "of the repository that holds it"
+    # A job that times out uploads nothing, even with `when: always`.
+    - |
+      # Ignores what it cannot read, which Testimony then refuses in its own words.
+      hunt_seconds() {
+        printf '%s\n' "$TESTIMONY_HUNT" | tr -d ' ' | awk '{
+          while (match($0, /[0-9.]+[a-zA-Z]+/)) {
+            span = substr($0, RSTART, RLENGTH)
+            $0 = substr($0, RSTART + RLENGTH)
+            if (span ~ /[0-9]s/) seconds += span
+            if (span ~ /[0-9](m$|min)/) seconds += span * 60
+            if (span ~ /[0-9]h/) seconds += span * 3600
+            if (span ~ /[0-9]d/) seconds += span * 86400
+            if (span ~ /[0-9]w/) seconds += span * 604800
+            if (span ~ /[0-9](M|month)/) seconds += span * 2630016
+            if (span ~ /[0-9]y/) seconds += span * 31557600
+          }
+        } END { printf "%.0f", seconds }'
+      }
+      # BusyBox and macOS cannot read this date, so they do not count a `before_script`.
+      begun=$(date -d "${CI_JOB_STARTED_AT:-now}" +%s 2>/dev/null) || begun=$(date +%s)
+      require_time() {
+        if [ -z "${TESTIMONY_HUNT:-}" ] || [ -z "${CI_JOB_TIMEOUT:-}" ]; then return 0; fi
+        left=$((begun + CI_JOB_TIMEOUT - $(date +%s)))
+        # The last runs get 90 s to end, and the packs and the upload get as much.
+        needed=$(($(hunt_seconds) + 180))
+        [ "$needed" -le "$left" ] || fail "a hunt of $TESTIMONY_HUNT needs $needed s with its" \
+          "upload, but this job times out in $left s: shorten TESTIMONY_HUNT, or raise the job's" \
+          "\`timeout\` and the runner's maximum"
+      }
+      require_time
     # A branch that has moved is built again. If the repository does not answer, the last build
     # is used.
     - |
@@ -90,6 +120,8 @@
           )
         fi
         echo "$tip" >.testimony-bin/built-from
+        # The build may have taken the time that the hunt needs.
+        require_time
       fi
     # The arguments are split into words on purpose, and come last: what stands behind `--` is your
     # program.
@@ -123,6 +155,9 @@
 
 .testimony-hunt:
   extends: .testimony
+  # A hunt ends by itself. This replaces the project's timeout, which is an hour by default, so it
+  # has room for any nightly hunt. A runner's maximum still applies.
+  timeout: 24h
   variables:
     # How long to hunt.
     TESTIMONY_HUNT: 10m

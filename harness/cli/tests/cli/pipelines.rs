@@ -404,6 +404,55 @@ fn gitlab_builds_with_the_compiler_of_the_templates_image() {
     }
 }
 
+#[test]
+fn gitlab_has_time_for_a_hunt_of_a_whole_night() {
+    let mut gitlab = Gitlab::hunting();
+    gitlab.set("TESTIMONY_HUNT", "12h");
+    gitlab.job(SCENARIO, 0).exits_with(0);
+}
+
+#[test]
+fn gitlab_refuses_a_hunt_that_would_outlast_its_job() {
+    let mut gitlab = Gitlab::hunting();
+    gitlab.set("CI_JOB_TIMEOUT", "3600");
+    for long in [
+        "1h",
+        "58m",
+        "1.5 hours",
+        "50min 500s",
+        "1d2h",
+        "1w",
+        "1M",
+        "1y",
+    ] {
+        let needed = humantime::parse_duration(long).unwrap().as_secs() + 180;
+        gitlab.set("TESTIMONY_HUNT", long);
+        let ended = gitlab.job(SCENARIO, 0);
+        ended.exits_with(2).says(&format!("needs {needed} s"));
+    }
+    assert_eq!(gitlab.place.builds(), 0);
+
+    for short in ["55m", "0.5h", "09m", "90000ms"] {
+        gitlab.set("TESTIMONY_HUNT", short);
+        gitlab.job(SCENARIO, 0).exits_with(0);
+    }
+}
+
+#[test]
+fn gitlab_counts_the_build_against_the_time_of_the_job() {
+    let mut gitlab = Gitlab::hunting();
+    let clock = r#"if grep -q built "$PLACE/calls"; then echo 900; else echo 0; fi"#;
+    gitlab.place.install("date", &format!("#!/bin/sh\n{clock}"));
+    gitlab.set("CI_JOB_TIMEOUT", "3600");
+    gitlab.set("TESTIMONY_HUNT", "50m");
+    gitlab
+        .job(SCENARIO, 0)
+        .exits_with(2)
+        .says("times out in 2700 s");
+    // The next job has the build in its cache.
+    gitlab.job(SCENARIO, 0).exits_with(0);
+}
+
 impl Ended {
     #[track_caller]
     fn exits_with(self, code: i32) -> Self {

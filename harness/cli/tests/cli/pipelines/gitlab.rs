@@ -31,6 +31,9 @@ impl Gitlab {
         assert_eq!(hunt["cache"][1]["when"], "always");
         assert_eq!(hunt["cache"][1]["paths"][0], ".testimony-hunts");
         gitlab.job["variables"]["TESTIMONY_HUNT"] = hunt["variables"]["TESTIMONY_HUNT"].clone();
+        let timeout = hunt["timeout"].as_str().unwrap_or("1h");
+        let timeout = humantime::parse_duration(timeout).expect("it is a duration");
+        gitlab.set("CI_JOB_TIMEOUT", &timeout.as_secs().to_string());
         gitlab.job["after_script"] = hunt["after_script"].clone();
         gitlab
     }

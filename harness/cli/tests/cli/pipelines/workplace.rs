@@ -65,14 +65,19 @@ impl Workplace {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let place = Workplace { folder };
         for (name, text) in [("cargo", CARGO), ("git", GIT), ("testimony", TESTIMONY)] {
-            let path = place.write(&format!("programs/{name}"), text);
-            fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("it is ours");
+            place.install(name, text);
         }
         place.write("repository/ci/scenario.toml", "nodes = 3\n");
         place.write("repository/node.py", "");
         place.write("calls", "");
         place.lay_sources();
         place
+    }
+
+    /// Puts a script in the place of a program.
+    pub(crate) fn install(&self, name: &str, text: &str) {
+        let path = self.write(&format!("programs/{name}"), text);
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("it is ours");
     }
 
     /// Sources of Testimony 1.2.3, of which only the scripts are the real ones.
@@ -158,6 +163,7 @@ impl Workplace {
             .env("PLACE", self.folder.path())
             .env("GITHUB_SERVER_URL", self.server())
             .env("GITHUB_REPOSITORY", "user/project")
+            .env_remove("CI_JOB_STARTED_AT")
             .env_remove("RUSTUP_TOOLCHAIN")
             .env_remove("TESTIMONY_RELEASES")
             .env_remove("TESTIMONY_REPOSITORY")
