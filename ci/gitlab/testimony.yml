@@ -123,6 +123,66 @@
         # The build may have taken the time that the hunt needs.
         require_time
       fi
+    # GitLab refuses the whole artifact if it has more than 100 MB, unless its administrator allows
+    # more. This is no `after_script`, because a job's own would replace it.
+    - |
+      # Lists the runs in $aside that did not pass, the violations first. Shrunk runs and those that
+      # the JUnit file names lead, so that a frequent finding does not crowd out a rare one.
+      failed_runs() (
+        cd "$aside" || exit
+        ls >.names
+        {
+          for mark in */.shrunk; do dirname "$mark"; done
+          grep -soFf .names ../testimony-runs/junit.xml
+          cat .names
+        } | awk '!seen[$0]++' >.ranked
+        while read -r run; do
+          if grep -sqx violation "$run/.removable"; then echo "$run"; fi
+        done <.ranked
+        while read -r run; do
+          if [ -d "$run" ] && ! grep -sqxE 'violation|pass' "$run/.removable"; then echo "$run"; fi
+        done <.ranked
+      )
+      # Moves a file or a folder from $aside into the artifact, if there is room for it.
+      take() {
+        [ -e "$aside/$1" ] || return 1
+        size=$(du -sk "$aside/$1" | cut -f 1)
+        [ "$size" -le "$room" ] || return 1
+        room=$((room - size))
+        mkdir -p "$(dirname "testimony-runs/$1")"
+        mv "$aside/$1" "testimony-runs/$1"
+      }
+      fill_artifact() (
+        aside=.testimony-left-out
+        rm -rf "$aside"
+        mkdir "$aside" || exit
+        for folder in testimony-runs/*/; do
+          if [ -d "$folder" ] && [ ! -L "${folder%/}" ]; then mv "${folder%/}" "$aside"; fi
+        done
+        room=$((90000 - $(du -sk testimony-runs | cut -f 1)))
+        failed_runs >"$aside/.failed"
+
+        packs=0
+        while [ "$packs" -lt 10 ] && read -r run; do
+          packs=$((packs + 1))
+          .testimony-bin/bin/testimony pack "$aside/$run" --output "$aside/$run.tar.gz" \
+            >/dev/null && take "$run.tar.gz"
+        done <"$aside/.failed"
+
+        while read -r run; do
+          take "$run" && continue
+          echo "$run" >>testimony-runs/left-out.txt
+          # The hunt's page links to the report.
+          take "$run/report.html"
+        done <"$aside/.failed"
+
+        # The passing runs of a hunt may take gigabytes, and its page links to none of them.
+        [ -z "${TESTIMONY_HUNT:-}" ] || exit 0
+        while read -r run; do
+          grep -sqx pass "$aside/$run/.removable" || continue
+          take "$run" || echo "$run" >>testimony-runs/left-out.txt
+        done <"$aside/.names"
+      )
     # The arguments are split into words on purpose, and come last: what stands behind `--` is your
     # program.
     - |
@@ -139,9 +199,14 @@
           schedule*) set -- "$@" --keep-going ;;
         esac
       fi
+      code=0
       set -f
       .testimony-bin/bin/testimony "$@" --out testimony-runs --junit testimony-runs/junit.xml \
-        ${TESTIMONY_SCENARIO:+"$TESTIMONY_SCENARIO"} $TESTIMONY_ARGUMENTS
+        ${TESTIMONY_SCENARIO:+"$TESTIMONY_SCENARIO"} $TESTIMONY_ARGUMENTS || code=$?
+      set +f
+      # A pack that cannot be made changes neither the verdict nor the rest of the artifact.
+      if [ "$code" != 0 ] || [ -n "${TESTIMONY_HUNT:-}" ]; then fill_artifact || true; fi
+      [ "$code" = 0 ] || exit "$code"
   artifacts:
     when: on_failure
     paths:
@@ -174,10 +239,6 @@
       mkdir -p .testimony-hunts
       for file in testimony-runs/results.json testimony-runs/shard-*.json; do
         [ ! -f "$file" ] || cp "$file" .testimony-hunts/results.json
-      done
-      # The passing runs may take gigabytes, and the hunt's page links to none of them.
-      for mark in testimony-runs/2*/.removable; do
-        if grep -sqx pass "$mark"; then rm -rf "${mark%/*}"; fi
       done
   artifacts:
     when: always

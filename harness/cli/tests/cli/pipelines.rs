@@ -103,7 +103,7 @@ fn a_passing_hunt_uploads_its_page_and_no_passing_run() {
     gitlab.job(SCENARIO, 0).exits_with(0);
     assert_eq!(
         gitlab.place.shell(&["sh"], "ls testimony-runs", &[]).said,
-        "2-known\nindex.html\n"
+        "2-known\n2-known.tar.gz\nindex.html\n"
     );
 }
 
@@ -451,6 +451,39 @@ fn gitlab_counts_the_build_against_the_time_of_the_job() {
         .says("times out in 2700 s");
     // The next job has the build in its cache.
     gitlab.job(SCENARIO, 0).exits_with(0);
+}
+
+#[test]
+fn gitlab_packs_ten_runs_and_prefers_the_examples_of_the_findings() {
+    let leaves = "for run in 20 21 22 23 24 25 26 27 28 29 2rare 2small; do
+            mkdir $run && printf violation >$run/.removable
+        done
+        mkdir 1broken && touch 2small/.shrunk && echo testimony-runs/2rare >junit.xml";
+    let mut gitlab = Gitlab::hunting();
+    gitlab.place.write("leaves", leaves);
+    gitlab.job(SCENARIO, 1).exits_with(1);
+    let list = "cd testimony-runs && echo *.tar.gz";
+    let packs = gitlab.place.shell(&["sh"], list, &[]).said;
+    assert_eq!(
+        packs.replace(".tar.gz", ""),
+        "20 21 22 23 24 25 26 27 2rare 2small\n"
+    );
+}
+
+#[test]
+fn gitlab_gets_only_the_pack_and_the_report_of_a_run_that_does_not_fit() {
+    let leaves = "mkdir 21 22 23 && touch 21/data 22/data 22/report.html 23/plan.toml
+        printf pass >23/.removable";
+    let sizes = r#"if [ -f "$2/data" ]; then echo 60000; else echo 4; fi"#;
+    let mut gitlab = Gitlab::new();
+    gitlab.place.write("leaves", leaves);
+    gitlab.place.install("du", &format!("#!/bin/sh\n{sizes}"));
+    gitlab.job(SCENARIO, 4).exits_with(4);
+    let list = "cd testimony-runs && echo */* *.tar.gz && cat left-out.txt";
+    assert_eq!(
+        gitlab.place.shell(&["sh"], list, &[]).said,
+        "21/data 22/report.html 23/plan.toml 21.tar.gz 22.tar.gz\n22\n"
+    );
 }
 
 impl Ended {
