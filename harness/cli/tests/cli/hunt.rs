@@ -55,8 +55,10 @@ fn run_and_hunt_take_the_same_options() {
             let load = load.replace("raft", target);
             typed(at, &format!("{command} {load} --seeds 3..4 --junit j.xml")).exits_with(code);
             let junit = std::fs::read_to_string(at.join("j.xml")).unwrap();
+            // A hunt has a case of its own beside that of its finding.
+            let failures = if command == "hunt" { 2 * code } else { code };
             assert!(
-                junit.contains(&format!(r#"failures="{code}" errors="0""#)),
+                junit.contains(&format!(r#"failures="{failures}" errors="0""#)),
                 "{junit}"
             );
         }

@@ -110,7 +110,7 @@ fn a_pasted_entry_covers_its_runs_and_one_that_lacks_its_evidence_covers_none() 
         file(at, "scenario.toml", format!("{CRASHING}{known}"));
         typed(
             at,
-            "hunt --seeds 12 --keep-going --no-shrink --earlier runs",
+            "hunt --seeds 12 --keep-going --no-shrink --earlier runs --junit junit.xml",
         )
     };
     hunt("").exits_with(1).says(&["marks 1 new,"]);
@@ -120,6 +120,10 @@ fn a_pasted_entry_covers_its_runs_and_one_that_lacks_its_evidence_covers_none() 
     hunt(&linked)
         .exits_with(0)
         .says(&["marks 0 new, 1 ongoing,"]);
+    let junit = text_of(at, "junit.xml");
+    for part in [r#"failures="0" errors="0" skipped="1""#, ">ongoing: "] {
+        assert!(junit.contains(part), "{junit}");
+    }
     assert_eq!(
         results(at, "runs")["known_causes"][0]["count"],
         suggestion["covers"]

@@ -80,6 +80,9 @@ fn a_nightly_hunt_goes_on_after_a_finding_and_marks_it_by_the_night_before() {
         let runs = gitlab.place.path("repository/testimony-runs");
         let junit = text_of(&runs, "junit.xml");
         assert!(junit.contains(&format!("1 {mark}, compared")), "{junit}");
+        let name = r#"name="hunt of broadcast: linearizability""#;
+        let (_, case) = junit.split_once(name).expect(&junit);
+        assert!(case.contains(&format!(">{mark}: ")), "{junit}");
         assert!(!junit.contains("--keep-going"), "{junit}");
         std::fs::remove_dir_all(runs).unwrap();
     }

@@ -24,6 +24,16 @@ pub struct Case {
     pub properties: Vec<(String, String)>,
 }
 
+/// A test case that neither passes nor fails.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct SkippedCase {
+    /// The name of the test case.
+    pub name: String,
+    /// What there is to say about it. The first line is also the message.
+    pub text: String,
+}
+
 impl Report<'_> {
     /// The report as a test case.
     pub fn to_junit(&self) -> Case {
@@ -59,10 +69,24 @@ impl Report<'_> {
 /// # Errors
 /// If writing to `out` fails.
 pub fn write(suite: &str, cases: &[Case], out: &mut impl io::Write) -> io::Result<()> {
-    out.write_all(document(suite, cases).as_bytes())
+    write_with_skipped(suite, cases, &[], out)
 }
 
-fn document(suite: &str, cases: &[Case]) -> String {
+/// Writes one suite, in which the skipped cases follow the others.
+///
+/// # Errors
+/// If writing to `out` fails.
+#[doc(hidden)]
+pub fn write_with_skipped(
+    suite: &str,
+    cases: &[Case],
+    skipped: &[SkippedCase],
+    out: &mut impl io::Write,
+) -> io::Result<()> {
+    out.write_all(document(suite, cases, skipped).as_bytes())
+}
+
+fn document(suite: &str, cases: &[Case], skipped: &[SkippedCase]) -> String {
     let failures = cases
         .iter()
         .filter(|case| case.outcome == RunOutcome::Violation)
@@ -75,14 +99,18 @@ fn document(suite: &str, cases: &[Case]) -> String {
     let seconds: f64 = cases.iter().map(|case| case.seconds).sum();
     let suite = attribute(suite);
     let totals = format!(
-        "name=\"{suite}\" tests=\"{}\" failures=\"{failures}\" errors=\"{errors}\" skipped=\"0\" \
-         time=\"{seconds:.3}\"",
-        cases.len()
+        "name=\"{suite}\" tests=\"{}\" failures=\"{failures}\" errors=\"{errors}\" \
+         skipped=\"{}\" time=\"{seconds:.3}\"",
+        cases.len() + skipped.len(),
+        skipped.len()
     );
     let mut xml = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
     let _ = writeln!(xml, "<testsuites {totals}>\n  <testsuite {totals}>");
     for case in cases {
         write_case(&suite, case, &mut xml);
+    }
+    for case in skipped {
+        write_skipped(&suite, case, &mut xml);
     }
     xml.push_str("  </testsuite>\n</testsuites>\n");
     xml
@@ -118,6 +146,18 @@ fn write_case(suite: &str, case: &Case, xml: &mut String) {
             writeln!(xml, "      {open}{text}</{element}>")
         }
     };
+    xml.push_str("    </testcase>\n");
+}
+
+fn write_skipped(suite: &str, case: &SkippedCase, xml: &mut String) {
+    let name = attribute(&case.name);
+    let message = attribute(case.text.lines().next().unwrap_or_default());
+    let text = text(&case.text);
+    let _ = writeln!(
+        xml,
+        "    <testcase classname=\"{suite}\" name=\"{name}\" time=\"0.000\">"
+    );
+    let _ = writeln!(xml, "      <skipped message=\"{message}\">{text}</skipped>");
     xml.push_str("    </testcase>\n");
 }
 
@@ -170,12 +210,12 @@ mod tests {
             RunOutcome::Broken,
         ]
         .map(case);
-        insta::assert_snapshot!(document("testimony", &cases));
+        insta::assert_snapshot!(document("testimony", &cases, &[]));
     }
 
     #[test]
     fn nothing_that_xml_cannot_hold_is_left() {
-        let xml = document("a\"b", &[case(RunOutcome::Violation)]);
+        let xml = document("a\"b", &[case(RunOutcome::Violation)], &[]);
         assert!(!xml.contains("]]>") && !xml.contains('\u{1b}') && !xml.contains('\u{0}'));
         assert!(
             !xml.contains("<script>")
@@ -184,7 +224,23 @@ mod tests {
     }
 
     #[test]
+    fn a_skipped_case_is_counted_and_its_text_stays_text() {
+        let skipped = SkippedCase {
+            name: "\"a\"".into(),
+            text: "gone: \"b\"\n</skipped>".into(),
+        };
+        let xml = document("testimony", &[case(RunOutcome::Broken)], &[skipped]);
+        for part in [
+            r#"tests="2" failures="0" errors="1" skipped="1""#,
+            r#"name="&quot;a&quot;""#,
+            "<skipped message=\"gone: &quot;b&quot;\">gone: \"b\"\n&lt;/skipped&gt;</skipped>",
+        ] {
+            assert!(xml.contains(part), "{xml}");
+        }
+    }
+
+    #[test]
     fn a_suite_without_cases_is_a_suite() {
-        assert!(document("testimony", &[]).contains("tests=\"0\""));
+        assert!(document("testimony", &[], &[]).contains("tests=\"0\""));
     }
 }

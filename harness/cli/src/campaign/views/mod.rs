@@ -2,6 +2,7 @@
 
 pub(crate) mod files;
 pub(crate) mod json;
+pub(crate) mod junit;
 mod list;
 pub(crate) mod page;
 mod summary;

@@ -8,7 +8,6 @@ use std::path::PathBuf;
 use anyhow::Context;
 use testimony_engine::RunSpec;
 use testimony_report::RunOutcome;
-use testimony_report::junit::Case;
 
 use super::output::{self, Output};
 use super::{dry_run, namespaces};
@@ -18,7 +17,6 @@ use crate::campaign::views::files::ResultFiles;
 use crate::campaign::views::json::Lists;
 use crate::commands::args::HuntArguments;
 use crate::commands::terminal;
-use crate::running::rendered::Rendered;
 use crate::running::scenario_file;
 use crate::search::hunt;
 use crate::search::hunt::findings::FirstFinding;
@@ -97,7 +95,7 @@ fn write_for_ci(output: &mut Output, review: &Review<'_>, first: Option<&FirstFi
     if let Some(first) = first {
         output.annotate(first.found.seed, &first.run);
     }
-    output.add(case(review, first.map(|first| &first.run)));
+    output.add(review.to_junit(first.map(|first| &first.run)));
     output.close();
 }
 
@@ -108,30 +106,6 @@ fn answer(arguments: &HuntArguments, review: &Review<'_>, files: &ResultFiles) -
         review.to_json(Lists::OfRuns, files)
     } else {
         review.to_json(Lists::OfCauses, files)
-    }
-}
-
-/// Reports a whole hunt as one JUnit case, since it may pass although a few runs tested nothing.
-/// GitLab shows the message as the job's summary, so it begins with the counts of new and ongoing
-/// findings.
-fn case(review: &Review<'_>, finding: Option<&Rendered>) -> Case {
-    let results = review.results;
-    let mut message = match finding {
-        Some(run) => run.case.message.clone(),
-        None => review.headline(),
-    };
-    if let Some(marks) = review.marks_in_words() {
-        message = format!("{marks}: {message}");
-    }
-    let mut text = review.to_summary();
-    text.extend(finding.map(|run| format!("\n{}", run.case.text)));
-    Case {
-        name: format!("hunt of {}", results.subject.system()),
-        seconds: results.seconds,
-        outcome: results.outcome(),
-        message,
-        text,
-        properties: vec![("first seed".to_owned(), results.first_seed().to_string())],
     }
 }
 

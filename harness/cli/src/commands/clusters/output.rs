@@ -7,10 +7,11 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use testimony_report::RunOutcome;
 use testimony_report::github::{self, Annotations, Page};
-use testimony_report::junit::{self, Case};
+use testimony_report::junit::{self, Case, SkippedCase};
 
 use crate::answer::Answer;
 use crate::campaign::review::Review;
+use crate::campaign::views::junit::HuntCases;
 use crate::commands::args::SharedArguments;
 use crate::commands::terminal;
 use crate::files::disk::write_to;
@@ -29,6 +30,7 @@ pub(crate) struct Output {
     /// The JSON objects that are printed after the last run.
     objects: Vec<RunObject>,
     cases: Vec<Case>,
+    skipped: Vec<SkippedCase>,
     /// The current step, if this process runs in GitHub Actions.
     step: Option<Step>,
 }
@@ -58,6 +60,7 @@ impl Output {
             is_shard: arguments.shard.is_some(),
             objects: Vec::new(),
             cases: Vec::new(),
+            skipped: Vec::new(),
             step: Step::here(),
         };
         let tried = output.write_junit_so_far();
@@ -116,9 +119,11 @@ impl Output {
         }
     }
 
-    /// Adds a test case that stands for many runs.
-    pub(crate) fn add(&mut self, case: Case) {
-        self.cases.push(case);
+    /// Adds the test cases of a hunt, each of which stands for many runs.
+    pub(crate) fn add(&mut self, cases: HuntCases) {
+        self.cases.push(cases.whole);
+        self.cases.extend(cases.failed);
+        self.skipped.extend(cases.skipped);
     }
 
     /// Records a run that broke off before there was anything to judge, in the JSON, in JUnit and
@@ -194,7 +199,8 @@ impl Output {
             return Ok(());
         };
         write_to(path, |out| {
-            junit::write(&format!("testimony {}", self.command), cases, out)
+            let suite = format!("testimony {}", self.command);
+            junit::write_with_skipped(&suite, cases, &self.skipped, out)
         })
     }
 }
