@@ -64,6 +64,10 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     tally.excused = positive(least - highest) - tally.lost;
     tally.unknown = if tally.excused > 0 { unknown } else { 0 };
     tally.surplus = positive(lowest - most);
+    if !reads.can_show_loss {
+        tally.checked = tally.checked.saturating_sub(tally.lost);
+        tally.lost = 0;
+    }
     tally
 }
 

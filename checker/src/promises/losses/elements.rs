@@ -85,7 +85,7 @@ fn read_one_by_one<'a>(key: &KeyOperations<'a>) -> Option<FinalReads<'a>> {
     if !is_whole {
         return None;
     }
-    FinalReads::of(&reads)
+    FinalReads::of(key, &reads)
 }
 
 fn offset(key: &KeyOperations<'_>, read: &Row) -> Option<usize> {

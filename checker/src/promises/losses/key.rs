@@ -1,6 +1,5 @@
 //! The operations on one key, the reads that show how it ended, and what is counted of it.
 
-use rustc_hash::FxHashSet;
 use testimony_core::compact::{Action, Fate, Row, ValueId};
 use testimony_core::{CompactHistory, Position, Promise, Value};
 
@@ -16,6 +15,10 @@ pub struct Setting<'a> {
     /// Otherwise one old value of a register is a stale read, and it takes two to call a write
     /// lost.
     pub has_final_reads: bool,
+    /// The index of the nemesis's last event. An earlier read may come from a node that is cut off
+    /// or still starting, and so shows no loss.
+    #[doc(hidden)]
+    pub last_fault_event: Option<u64>,
 }
 
 /// The operations on one key that did not fail.
@@ -35,6 +38,9 @@ pub(super) struct FinalReads<'a> {
     pub(super) since: Position,
     /// The operation number of the last final read.
     pub(super) last: u32,
+    /// Whether that read came at the end of the history. An earlier one can show that an update
+    /// survived, but what it lacks may have come back unread.
+    pub(super) can_show_loss: bool,
 }
 
 /// Counts of the acknowledged, checked and lost updates of one key, or of several.
@@ -68,28 +74,31 @@ impl<'a> KeyOperations<'a> {
             .filter(move |(_, row)| row.action == action && row.fate.happened())
     }
 
-    /// The reads after the last update of the history. Unless they were made on purpose, only each
-    /// client's last one counts. If there are fewer than `least`, the key's last two reads take
-    /// their place.
+    /// The reads after the last update and the last fault of the history. If there are fewer than
+    /// `least`, the key's last two reads take their place.
     pub(super) fn final_reads(&self, least: usize) -> Option<FinalReads<'a>> {
         let whole = || {
             let reads = self.completed(Action::Read).rev();
             reads.filter(|(_, row)| row.argument == ValueId::ABSENT)
         };
-        let quiet = whole().take_while(|(_, row)| row.called > self.quiet_from);
+        let quiet = whole().take_while(|(number, _)| self.is_at_the_end(*number));
         let mut reads: Vec<(u32, &Row)> = quiet.collect();
         if reads.len() < least {
             reads = whole().take(2).collect();
             if reads.len() < 2 {
                 return None;
             }
-            return FinalReads::of(&reads);
         }
-        if !self.setting.has_final_reads {
-            let mut clients = FxHashSet::default();
-            reads.retain(|(number, _)| clients.insert(self.history.process(*number as usize)));
-        }
-        FinalReads::of(&reads)
+        FinalReads::of(self, &reads)
+    }
+
+    /// Whether an operation was called after the last update and the last fault of the history.
+    pub(super) fn is_at_the_end(&self, number: u32) -> bool {
+        self.history.rows()[number as usize].called > self.quiet_from && self.follows_faults(number)
+    }
+
+    pub(super) fn follows_faults(&self, number: u32) -> bool {
+        Some(self.history.index(number as usize)) > self.setting.last_fault_event
     }
 
     /// Whether a `remove` may have removed something.
@@ -102,10 +111,12 @@ impl<'a> KeyOperations<'a> {
 }
 
 impl<'a> FinalReads<'a> {
-    pub(super) fn of(reads: &[(u32, &'a Row)]) -> Option<Self> {
+    pub(super) fn of(key: &KeyOperations<'a>, reads: &[(u32, &'a Row)]) -> Option<Self> {
+        let last = reads.iter().map(|(number, _)| *number).max()?;
         Some(FinalReads {
             since: reads.iter().map(|(_, row)| row.called).min()?,
-            last: reads.iter().map(|(number, _)| *number).max()?,
+            last,
+            can_show_loss: key.is_at_the_end(last),
             rows: reads.iter().map(|(_, row)| *row).collect(),
         })
     }
@@ -120,8 +131,13 @@ impl LossTally {
         }
     }
 
-    /// Counts `update` as lost. The first such update becomes the example.
+    /// Counts a checked update that the reads lack as lost, or as unchecked if they cannot show a
+    /// loss. The first lost update becomes the example.
     pub(super) fn lose(&mut self, update: u32, reads: &FinalReads<'_>) {
+        if !reads.can_show_loss {
+            self.checked -= 1;
+            return;
+        }
         self.lost += 1;
         self.example.get_or_insert([update, reads.last]);
     }

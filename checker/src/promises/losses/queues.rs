@@ -11,8 +11,10 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     let enqueues = || key.completed(Action::Enqueue);
     let mut tally = LossTally::of(enqueues().count());
     let last = key.completed(Action::Dequeue).next_back();
-    let is_emptied = last.is_some_and(|(_, last)| {
-        returned(last) == ValueId::NULL && enqueues().all(|(_, row)| row.returned < last.called)
+    let is_emptied = last.is_some_and(|(number, last)| {
+        key.follows_faults(number)
+            && returned(last) == ValueId::NULL
+            && enqueues().all(|(_, row)| row.returned < last.called)
     });
     if !is_emptied {
         return tally;

@@ -1,5 +1,5 @@
 //! The lost writes of registers and maps. A write that is lost and then overwritten leaves no trace
-//! in the final reads; it shows as stale reads, or as [lost in a restart](super::restart).
+//! in the final reads; it shows as stale reads, or as [missing after a restart](super::restart).
 
 use rustc_hash::FxHashSet;
 use testimony_core::Value;

@@ -1,5 +1,5 @@
-//! The writes of registers that a restart has lost, although later writes hide that from the final
-//! reads.
+//! The writes of registers that were missing after a restart, and that no final read can show. They
+//! need not be lost: a node that answers before it has loaded its data gives the same history.
 //!
 //! A node that lags after its restart gives old values too. So a write counts only if no answer
 //! shows it again, nor any write to any key that was called after it returned, and if two clients
@@ -28,8 +28,8 @@ struct Survivors {
     old_reads: Vec<u32>,
 }
 
-/// The writes that a restart has lost, if there are any. `calm` is the time from the kill until a
-/// fault begins that can make a read stale. O(n).
+/// The writes that a restart may have lost, if there are any. `calm` is the time from the kill
+/// until a fault begins that can make a read stale. O(n).
 pub fn lost_in_restart(
     history: &CompactHistory,
     setting: Setting<'_>,

@@ -66,11 +66,11 @@ fn an_add_is_lost_if_no_final_read_has_it_and_nothing_removed_it() {
     let set = |rest: &str| counts(Model::Set, &format!("{adds}; {rest}"));
     assert_eq!(set("1 read -> [1]"), [4, 0, 3, 0]);
     assert_eq!(set("1 read -> [1,2,3]; 2 read -> [1]"), [4, 0, 1, 0]);
-    assert_eq!(set("1 read -> [1,2,3]; 1 read -> [1]"), [4, 0, 3, 0]);
+    assert_eq!(set("1 read -> [1,2,3]; 1 read -> [1]"), [4, 0, 1, 0]);
     assert_eq!(set("0 remove 2; 3 remove 3 ?; 1 read -> [1]"), [4, 0, 1, 1]);
     assert_eq!(set("0 remove 2 -> false; 1 read -> [1,3,4]"), [4, 0, 1, 0]);
     assert_eq!(set("1 read -> []; 0 add 5"), [5, 5, 0, 0]);
-    assert_eq!(set("1 read -> [1]; 1 read -> [2]; 0 add 5"), [5, 1, 2, 0]);
+    assert_eq!(set("1 read -> [1]; 1 read -> [2]; 0 add 5"), [5, 3, 0, 0]);
 }
 
 #[test]
@@ -97,6 +97,29 @@ fn one_old_value_of_a_register_is_stale_and_two_are_a_loss() {
     assert_eq!(kv("1 read -> 5; 2 read -> 5"), [2, 0, 0, 2]);
     assert_eq!(kv("3 write 6 ?; 1 read -> 6; 2 read -> 6"), [2, 0, 0, 0]);
     assert_eq!(kv("1 read -> 99; 2 read -> 99"), [2, 2, 0, 0]);
+}
+
+#[test]
+fn reads_before_the_last_update_or_the_last_fault_show_no_loss() {
+    for (model, update, read) in [
+        (Model::Kv, "write 1", "read -> null"),
+        (Model::Set, "add 1", "read -> []"),
+        (Model::Log, "append 1", "read -> []"),
+        (Model::Counter, "add 1", "read -> 0"),
+        (Model::Queue, "enqueue 1", "dequeue -> null"),
+    ] {
+        let script = format!("0 {update}; 1 {read}; 2 {read}");
+        assert_eq!(counted(model, &script).lost, 1, "{model}");
+        let updated = format!("{script}; 0 {update}");
+        assert_eq!(counted(model, &updated).lost, 0, "{model}");
+
+        let history = CompactHistory::of(model, &history(model, &script));
+        let healed_late = Setting {
+            last_fault_event: Some(6),
+            ..Setting::default()
+        };
+        assert_eq!(losses(&history, healed_late).unwrap().lost, 0, "{model}");
+    }
 }
 
 #[test]

@@ -7,8 +7,6 @@ use std::io::Write;
 use std::path::Path;
 
 use testimony_checker::Verdict;
-use testimony_checker::promises::losses::{Setting, losses};
-use testimony_checker::promises::one_pass;
 use testimony_history::{Event, Promise, Property};
 use testimony_report::{
     Abridger, ExcusedAnswers, Report, Tally, Timings, evidence, key_history, quotation,
@@ -20,7 +18,7 @@ use crate::files::reading::Beginning;
 use crate::files::reading::options::Reading;
 use crate::judge::judged::Judged;
 use crate::judge::simplest_key::Certainty;
-use crate::judge::{ambiguity, properties};
+use crate::judge::{ambiguity, losses, properties};
 use crate::shell::console::waiting;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
@@ -84,7 +82,7 @@ impl Checked {
         if is_illegal && evidence::is_counterexample(&checked.file.recording.header) {
             checked.explain_as_quoted()?;
         } else if is_illegal && checked.file.beginning != Beginning::Any {
-            checked.count_losses(false);
+            losses::count_in_file(&mut checked);
         }
         Ok(checked)
     }
@@ -152,19 +150,6 @@ impl Checked {
         let recalled = file.history.called_at(&recalled).into_iter();
         operations.extend(recalled.map(|number| file.history.operation(number)));
         file.recall(operations.iter().chain(found.operations.operations()));
-    }
-
-    /// Counts the updates that the history shows as lost, for the report.
-    pub(super) fn count_losses(&mut self, has_final_reads: bool) {
-        // A one-pass check has already counted the losses by the rules of its promise.
-        if self.file.promise().is_some_and(one_pass::covers) {
-            return;
-        }
-        let mut setting = Setting::default();
-        setting.initial = self.file.initial.as_ref();
-        setting.promise = self.file.promise();
-        setting.has_final_reads = has_final_reads;
-        self.judged.detail.losses = losses(&self.file.history, setting);
     }
 
     pub(crate) fn report(&self) -> Report<'_> {

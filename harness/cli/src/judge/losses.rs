@@ -1,53 +1,75 @@
-//! Decides whether a run shows that updates are lost, and not only that a node was behind.
+//! Decides whether a history shows that updates are lost, and not only that a node was behind.
+//! `run` and `check` both ask here, so that they name the same harm.
 
 use std::ops::Range;
+use std::path::Path;
 
-use testimony_checker::promises::losses::{Setting, lost_in_restart};
+use testimony_checker::promises::losses::{Setting, losses, lost_in_restart};
+use testimony_checker::promises::one_pass;
 use testimony_engine::{Action, InjectionRecord, RunSummary};
-use testimony_history::{Event, Kind, Process};
+use testimony_history::Process;
 
+use crate::files::history_file::HistoryFile;
+use crate::files::run_folder::{RunArtifacts, RunFolder};
 use crate::judge::checked::Checked;
 
-/// Counts the updates that are lost at the end of the run, or those lost in the restart before the
-/// wrong answer if they are more. The recording must hold the events of the nemesis, and the last
-/// call.
+/// Counts the losses of a file. If it is the history in a run's folder, it is counted as that run.
+pub(super) fn count_in_file(checked: &mut Checked) {
+    match run_of(Path::new(&checked.file.name)) {
+        Some(run) => count(checked, &run.run_end.summary, &run.injections),
+        None => count(checked, &RunSummary::default(), &[]),
+    }
+}
+
+fn run_of(history: &Path) -> Option<RunArtifacts> {
+    if !history.ends_with("history.jsonl") {
+        return None;
+    }
+    RunFolder::open(history.parent()?).ok()?.artifacts().ok()
+}
+
+/// Counts the updates that are lost at the end of the run. The recording must hold the events of
+/// the nemesis.
 pub(super) fn count(checked: &mut Checked, summary: &RunSummary, faults: &[InjectionRecord]) {
     // The report already says that losses were excused, and a count of none would contradict that.
     if checked.excused.is_some() {
         return;
     }
-    let has_final_reads = summary.final_reads.completed > 0;
-    if has_final_reads || calls_after_the_last_heal(&checked.file.recording.events) {
-        checked.count_losses(has_final_reads);
-    }
+    // A one-pass check has already counted the losses by the rules of its promise.
     let Checked { file, judged, .. } = checked;
+    if file.promise().is_some_and(one_pass::covers) {
+        return;
+    }
+
+    let mut setting = Setting::default();
+    setting.initial = file.initial.as_ref();
+    setting.promise = file.promise();
+    setting.has_final_reads = summary.final_reads.completed > 0;
+    setting.last_fault_event = last_fault_event(file);
+    if setting.has_final_reads || last_call(file) > setting.last_fault_event {
+        judged.detail.losses = losses(&file.history, setting);
+    }
+
     let found = judged.judgement.verdict.counterexample();
     let operations = found.iter().flat_map(|found| found.operations.operations());
     let answered = operations.filter_map(|operation| operation.end?.time).max();
-    let Some(calm) = answered.and_then(|time| calm_after_a_kill(faults, time)) else {
-        return;
-    };
-    let mut setting = Setting::default();
-    setting.initial = file.initial.as_ref();
-    let at_the_end = judged
-        .detail
-        .losses
-        .as_ref()
-        .map_or(0, |losses| losses.lost);
-    let losses = lost_in_restart(&file.history, setting, &calm);
-    if let Some(losses) =
-        losses.filter(|losses| losses.lost > at_the_end && file.promise().is_none())
+    if let Some(calm) = answered.and_then(|time| calm_after_a_kill(faults, time))
+        && file.promise().is_none()
     {
-        judged.detail.losses = Some(losses);
+        let missing = lost_in_restart(&file.history, setting, &calm);
+        judged.detail.misses_writes_after_restart = missing.is_some();
     }
 }
 
-/// Whether a client called after the last heal. Before it, a stale answer may come from a
-/// partitioned node, and shows no loss.
-fn calls_after_the_last_heal(events: &[Event]) -> bool {
-    let is_client = |event: &Event| matches!(event.process, Process::Client(_));
-    let is_call = |event: &Event| is_client(event) && event.kind == Kind::Invoke;
-    events.iter().rposition(is_call) > events.iter().rposition(|event| !is_client(event))
+fn last_fault_event(file: &HistoryFile) -> Option<u64> {
+    let mut events = file.recording.events.iter();
+    let last = events.rfind(|event| !matches!(event.process, Process::Client(_)))?;
+    Some(last.index)
+}
+
+fn last_call(file: &HistoryFile) -> Option<u64> {
+    let last = file.history.len().checked_sub(1)?;
+    Some(file.history.index(last))
 }
 
 /// The time from the last kill before `answered` until a fault of another kind is in effect.

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::Value as Json;
 
-use crate::program::{text_of, typed};
+use crate::program::{file, text_of, typed};
 
 /// A call that did not certainly fail. One without an answer never returns.
 struct Operation {
@@ -203,6 +203,34 @@ fn every_claim_of_a_headline_is_in_the_history_and_in_the_counterexample() {
     check_planted_bugs(0..2);
 }
 
+/// Two clients miss a write after a restart. A node that was still loading would answer alike.
+const OVERWRITTEN: &str = r#"
+lab = "sim"
+target = "single:volatile"
+nodes = 1
+warm_up = "0s"
+time = "5s"
+injections = [
+    { at = "2s", duration = "100ms", kind = "kill-all", fault = { do = "kill", nodes = ["n1"] } },
+]
+script.calls = [
+    { at = "1s", client = 0, node = "n1", f = "write", key = "k1", value = "7" },
+    { at = "3s", client = 1, node = "n1", f = "read", key = "k1" },
+    { at = "3s", client = 2, node = "n1", f = "read", key = "k1" },
+    { at = "4s", client = 3, node = "n1", f = "write", key = "k1", value = "8" },
+]
+"#;
+
+#[test]
+fn a_write_that_is_missing_and_then_overwritten_is_not_called_lost() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    file(folder.path(), "scenario.toml", OVERWRITTEN);
+    for line in ["run --seed 1", "check runs/latest"] {
+        let red = typed(folder.path(), line).exits_with(1);
+        red.says(&["2 of 2 reads were stale", "missing after a restart"]);
+    }
+}
+
 #[cfg(feature = "slow-tests")]
 mod slow {
     #[test]
@@ -240,6 +268,9 @@ fn check_planted_bugs(seeds: std::ops::Range<u64>) {
         let harm = verdict["harm"]["headline"].as_str().unwrap_or_default();
         let again = typed(at, "check runs/latest/counterexample.jsonl").exits_with(1);
         again.says(&[headline, harm]);
+        let checked = typed(at, "check runs/latest --json").stdout;
+        let checked: Json = serde_json::from_str(&checked).unwrap();
+        assert_eq!(checked["harm"], verdict["harm"], "{bug} {seed}");
         kinds.insert(plain(&verdict["harm"]["kind"]));
     }
     assert!(

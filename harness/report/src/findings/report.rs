@@ -84,6 +84,9 @@ pub struct Detail {
     pub is_open_across_keys: bool,
     /// How many acknowledged updates were lost.
     pub losses: Option<Losses>,
+    /// Whether writes were missing after a restart, and no later answer shows them.
+    #[doc(hidden)]
+    pub misses_writes_after_restart: bool,
     /// The counts of a promise that is judged in one pass, such as eventual consistency.
     pub census: Option<Census>,
     /// The summary of the harm in the original recording, as a counterexample's file stores it in

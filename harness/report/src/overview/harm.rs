@@ -73,7 +73,14 @@ impl Harm {
             } else {
                 "read"
             };
-            Harm::stale(examination, noun).or_else(|| Harm::invented(examination.answers))
+            let Some(mut stale) = Harm::stale(examination, noun) else {
+                return Harm::invented(examination.answers);
+            };
+            if detail.misses_writes_after_restart {
+                stale.headline +=
+                    "; writes were missing after a restart, and then overwritten or not read again";
+            }
+            Some(stale)
         };
         detail
             .losses
