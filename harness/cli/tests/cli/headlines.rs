@@ -231,6 +231,27 @@ fn a_write_that_is_missing_and_then_overwritten_is_not_called_lost() {
     }
 }
 
+#[test]
+fn an_edited_counterexample_is_explained_anew() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let at = folder.path();
+    let history = r#"{"testimony":1,"model":"counter"}
+{"process":4,"type":"invoke","f":"add","value":1}
+{"process":4,"type":"ok","f":"add","value":1,"result":555}
+"#;
+    file(at, "history.jsonl", history);
+    typed(at, "check history.jsonl --evidence .").exits_with(1);
+    let written = text_of(at, "counterexample.jsonl");
+    for (old, new, outdated) in [
+        ("\"result\":555", "\"result\":666", "555"),
+        ("\"process\":4", "\"process\":5", "p4"),
+    ] {
+        file(at, "edited.jsonl", written.replace(old, new));
+        let edited = typed(at, "check edited.jsonl").exits_with(1);
+        assert!(!edited.stdout.contains(outdated), "{}", edited.stdout);
+    }
+}
+
 #[cfg(feature = "slow-tests")]
 mod slow {
     #[test]

@@ -28,6 +28,12 @@ struct Quotation {
     checksum: String,
 }
 
+impl Quotation {
+    fn is_about(&self, events: &[Event]) -> bool {
+        self.checksum == checksum(events) || self.checksum == checksum_of_older_files(events)
+    }
+}
+
 impl Report<'_> {
     /// Writes `counterexample.jsonl` with its explanation; nothing if there is no counterexample.
     ///
@@ -61,8 +67,7 @@ pub fn restore(
 ) {
     let quoted = recording.header.get(KEY).map(Value::to_string);
     let quoted = quoted.and_then(|text| serde_json::from_str::<Quotation>(&text).ok());
-    let Some(quoted) = quoted.filter(|quoted| quoted.checksum == checksum(&recording.events))
-    else {
+    let Some(quoted) = quoted.filter(|quoted| quoted.is_about(&recording.events)) else {
         return;
     };
     found.explanation = Explanation {
@@ -80,13 +85,7 @@ pub fn restore(
 /// Restores the function, value and result that were originally recorded. Shrinking may have turned
 /// a read into a write that stands for all operations before it.
 fn as_recorded(event: &mut Event) {
-    let recorded = |key: &str| {
-        let mut extra = event.extra.iter().flatten();
-        extra
-            .find(|(name, _)| **name == *key)
-            .map(|(_, value)| value.clone())
-    };
-    let [f, value, result] = ["f_recorded", "value_recorded", "result_recorded"].map(recorded);
+    let [f, value, result] = recorded(event);
     if let Some(Value::Str(name)) = f {
         event.f = Function::from_name(&name);
         if event.f == Function::Read && event.kind == Kind::Invoke {
@@ -97,19 +96,53 @@ fn as_recorded(event: &mut Event) {
     event.result = result.or(event.result.take());
 }
 
-/// FNV-1a over what the events ask and answer, in their order.
+/// The function, value and result that an event had before shrinking changed them.
+fn recorded(event: &Event) -> [Option<Value>; 3] {
+    ["f_recorded", "value_recorded", "result_recorded"].map(|key| {
+        let mut extra = event.extra.iter().flatten();
+        let (_, value) = extra.find(|(name, _)| **name == *key)?;
+        Some(value.clone())
+    })
+}
+
+/// A hash of all that an explanation may quote of the events, in their order.
 fn checksum(events: &[Event]) -> String {
-    let mut sum: u64 = 0xcbf2_9ce4_8422_2325;
+    // A reader may move all times by the same amount.
+    let start = events.iter().find_map(|event| event.time).unwrap_or(0);
+    let mut text = String::new();
     for event in events {
-        let [key, value] =
-            [&event.key, &event.value].map(|field| field.clone().unwrap_or_default());
-        let text = format!(
-            "{} {:?} {} {key} {value};",
-            event.index, event.kind, event.f
+        text += &call_in_words(event);
+        let time = event.time.map(|time| time.wrapping_sub(start));
+        text += &format!(
+            "{} {time:?} {:?} {:?}",
+            event.process, event.node, event.swapped
         );
-        for byte in text.bytes() {
-            sum = (sum ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+        let answers = [event.result.clone(), event.actual.clone()];
+        for field in answers.into_iter().chain(recorded(event)) {
+            text += &format!(" {};", field.unwrap_or_default());
         }
+    }
+    fnv_1a(&text)
+}
+
+/// The checksum that releases up to 0.1.4 wrote.
+fn checksum_of_older_files(events: &[Event]) -> String {
+    fnv_1a(&String::from_iter(events.iter().map(call_in_words)))
+}
+
+fn call_in_words(event: &Event) -> String {
+    let key = event.key.clone().unwrap_or_default();
+    let value = event.value.clone().unwrap_or_default();
+    format!(
+        "{} {:?} {} {key} {value};",
+        event.index, event.kind, event.f
+    )
+}
+
+fn fnv_1a(text: &str) -> String {
+    let mut sum: u64 = 0xcbf2_9ce4_8422_2325;
+    for byte in text.bytes() {
+        sum = (sum ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
     }
     format!("{sum:016x}")
 }
