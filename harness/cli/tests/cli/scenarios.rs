@@ -146,3 +146,57 @@ fn github_is_told_of_every_run_within_what_it_shows() {
         page.len()
     );
 }
+
+#[test]
+fn a_placeholder_that_would_stay_text_is_refused() {
+    let folder = folder();
+    let dry_run = |of_node: &str, of_client: &str| {
+        let scenario = format!(
+            "variables.SIZE = 1
+            system.services.queue.command = ['./queue']
+            system.start.command = ['./node', '{{service.queue.port}}', '{of_node}']
+            system.client.command = ['./client', '{of_client}']"
+        );
+        file(folder.path(), "scenario.toml", scenario);
+        brief(folder.path(), &["--dry-run"])
+    };
+    for word in ["{services.queue.ip}", "{queue.ip}", "{ service.queue.ip }"] {
+        dry_run(word, "")
+            .exits_with(2)
+            .complains(&[word, "write {service.queue.ip}"]);
+    }
+    dry_run("{variables.SIZE}", "")
+        .exits_with(2)
+        .complains(&["write {var.SIZE}"]);
+    dry_run("", "{service.queue.ip}")
+        .exits_with(2)
+        .complains(&["only where a node starts"]);
+    dry_run(
+        "{env.SIZE} ${queue.port} {{queue.ip} {other.ip}",
+        "{var.SIZE}",
+    )
+    .exits_with(0);
+}
+
+#[test]
+fn a_percentage_out_of_range_is_refused_unless_its_plan_is_stored() {
+    use testimony_engine::{Draft, Plan};
+
+    let resolved = |text: &str| {
+        let draft = Draft::from_toml(text).unwrap();
+        Plan::resolve(draft, &testimony_systems::bundled::raft::info())
+    };
+    for (kind, fault) in [("corrupt-links", "corrupt"), ("starve", "starve")] {
+        let scenario = format!(
+            "seed = 1\nlab = 'netns'\n[[injections]]\nat = '1s'\nduration = '1s'\nkind = '{kind}'
+            fault = {{ do = '{fault}', nodes = ['n1'], percent = 77 }}"
+        );
+        let refusal = resolved(&scenario.replace("77", "177")).unwrap_err();
+        assert!(refusal.to_string().contains("100"), "{refusal}");
+        let stored = resolved(&scenario).unwrap().to_toml().replace("77", "177");
+        assert_eq!(
+            Plan::from_toml(&stored).unwrap(),
+            resolved(&stored).unwrap()
+        );
+    }
+}

@@ -88,6 +88,10 @@ impl Scenario {
             spec.measure_tempo();
         }
         spec.validate()?;
+        // A scenario may name its version too, but hardly every limit as well.
+        if draft.version.is_none() || draft.start_wait.is_none() {
+            spec.check_unstored()?;
+        }
         spec.check_events()?;
         for kind in spec.fault_kinds() {
             spec.supports(target, kind)?;

@@ -1,5 +1,7 @@
 //! Whether a plan describes a run that can be made.
 
+mod unstored;
+
 use std::collections::BTreeSet;
 
 use testimony_core::Function;

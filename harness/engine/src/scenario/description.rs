@@ -177,6 +177,19 @@ impl Description {
         words.map(|word| word.service).collect()
     }
 
+    /// The tables in which the placeholder of a service means nothing.
+    pub(crate) fn without_commands_of_nodes(&self) -> Description {
+        Description {
+            start: None,
+            first: None,
+            roles: BTreeMap::new(),
+            upgrade: None,
+            setup: None,
+            members: None,
+            ..self.clone()
+        }
+    }
+
     /// Whether a node learns the address of this service when it is prepared or started.
     pub(crate) fn tells_nodes_of(&self, service: &str) -> bool {
         let prepare = self.setup.iter().flat_map(|setup| &setup.prepare);

@@ -156,6 +156,15 @@ impl RunSpec {
     /// Checks that every `{var.NAME}` is declared.
     pub(in crate::plan) fn check_variables(&self) -> Result<(), PlanError> {
         let mut texts = Vec::from_iter(self.description().map(Description::to_toml));
+        texts.extend(self.texts_of_own_test());
+        let mut used = texts.iter().flat_map(|text| variables_in(text));
+        used.try_for_each(|name| self.check_declared(&name))
+    }
+
+    /// The commands and requests of the user's own faults, workload and check.
+    #[doc(hidden)]
+    pub fn texts_of_own_test(&self) -> Vec<String> {
+        let mut texts = Vec::new();
         for (_, fault) in self.declared_faults().iter() {
             texts.extend(fault.steps().map(|(_, step)| step.to_string()));
         }
@@ -165,8 +174,7 @@ impl RunSpec {
         for program in workload.iter().chain(&self.keys.own_test.check) {
             texts.extend_from_slice(program.words());
         }
-        let mut used = texts.iter().flat_map(|text| variables_in(text));
-        used.try_for_each(|name| self.check_declared(&name))
+        texts
     }
 
     fn check_declared(&self, name: &str) -> Result<(), PlanError> {
