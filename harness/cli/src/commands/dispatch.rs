@@ -32,7 +32,7 @@ use crate::commands::clusters::namespaces;
 use crate::commands::clusters::{client, dry_run, hunt, node, replay, report, run, simulate};
 use crate::commands::fixing::{self, bisect, confirm, keep};
 use crate::commands::histories::{check, convert, explain, follow, shrink};
-use crate::commands::terminal::Diagnostics;
+use crate::commands::terminal::{Diagnostics, error_object};
 use crate::commands::{doctor, init, maelstrom, manual, targets};
 use crate::files::run_folder::PAGE;
 use crate::files::{browser, pack};
@@ -43,11 +43,11 @@ use crate::shell::failure::stored::{self, StoredFailure};
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     let path = std::env::current_exe().ok();
-    let parsed = Arguments::from_arg_matches(&grouped(Arguments::command()).get_matches());
-    let mut arguments = parsed.unwrap_or_else(|error| error.exit());
+    let words = Vec::from_iter(std::env::args_os().skip(1));
+    let mut arguments = parse_or_exit(&words);
     program::install(Invocation {
         path,
-        words: std::env::args_os().skip(1).collect(),
+        words: words.clone(),
         is_delegate: matches!(arguments.command, Command::Worker(_) | Command::Virtual),
     });
     terminal::adopt(arguments.global_args);
@@ -80,21 +80,45 @@ pub fn main() -> ExitCode {
             let stored = StoredFailure::of(&failure);
             if failure_file(&arguments).is_none_or(|file| stored.write(&file).is_err()) {
                 console::tell(&failure.to_string());
+                let typed = wrapped_words(&arguments.command).unwrap_or(&words);
+                error_object::print(typed, &failure.to_string(), failure.exit_code());
             }
             ExitCode::from(failure.exit_code())
         }
     }
 }
 
+fn parse_or_exit(words: &[OsString]) -> Arguments {
+    let matches = grouped(Arguments::command()).try_get_matches();
+    let error = match matches.and_then(|matches| Arguments::from_arg_matches(&matches)) {
+        Ok(arguments) => return arguments,
+        Err(error) => error,
+    };
+    // The help and the version come as errors too.
+    if error.use_stderr() {
+        error_object::print(words, &error.to_string(), Failure::USAGE_CODE);
+    }
+    error.exit()
+}
+
+/// The user's command line, if this process only takes it into new namespaces.
+fn wrapped_words(command: &Command) -> Option<&[OsString]> {
+    match command {
+        Command::Enter(wrapper) => Some(&wrapper.words),
+        Command::First(wrapper) => Some(&wrapper.words),
+        _ => None,
+    }
+}
+
 /// The file in which the parent process expects this one's failure, if it expects one.
 fn failure_file(arguments: &Arguments) -> Option<PathBuf> {
-    let words = match &arguments.command {
-        // The harness inside the virtual lab uses a fixed path, since an extra argument would
-        // change how stored plans replay.
-        Command::Virtual => return Some(Path::new(paths::FOLDER).join(stored::FILE)),
-        Command::Enter(wrapper) => &wrapper.words,
-        Command::First(wrapper) => &wrapper.words,
-        _ => return arguments.failure_file.clone(),
+    // The harness inside the virtual lab uses a fixed path, since an extra argument would change
+    // how stored plans replay.
+    if matches!(arguments.command, Command::Virtual) {
+        return Some(Path::new(paths::FOLDER).join(stored::FILE));
+    }
+    let Some(words) = wrapped_words(&arguments.command) else {
+        return arguments.failure_file.clone();
     };
     let name = OsString::from("testimony");
     Arguments::try_parse_from([&name].into_iter().chain(words))

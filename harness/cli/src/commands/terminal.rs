@@ -2,7 +2,10 @@
 //!
 //! All text leaves through here and is escaped, since any of it may quote a history or a node.
 
+pub(crate) mod error_object;
+
 use std::io::{self, BufWriter, IsTerminal, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use anyhow::Context;
@@ -21,6 +24,7 @@ use crate::shell::failure::Failure;
 
 static GLOBAL_ARGS: OnceLock<GlobalArgs> = OnceLock::new();
 static CURRENT_BAR: Mutex<Option<ProgressBar>> = Mutex::new(None);
+static HAS_ANSWERED: AtomicBool = AtomicBool::new(false);
 
 /// Installs the terminal as the console, with the user's options for colour and verbosity.
 pub(crate) fn adopt(global_args: GlobalArgs) {
@@ -124,6 +128,7 @@ pub(crate) fn text_of(
 pub(crate) fn verbatim(
     write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> Result<(), Failure> {
+    HAS_ANSWERED.store(true, Ordering::Relaxed);
     let mut out = BufWriter::new(io::stdout().lock());
     match write(&mut out).and_then(|()| out.flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),

@@ -26,6 +26,8 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
+    pub(crate) const USAGE_CODE: u8 = 2;
+
     /// A failure for arguments or input that cannot be used.
     pub(crate) fn usage(error: impl Into<anyhow::Error>) -> Self {
         Failure::Usage {
@@ -58,7 +60,7 @@ impl Failure {
 
     pub(crate) fn exit_code(&self) -> u8 {
         match self {
-            Failure::Usage { .. } => 2,
+            Failure::Usage { .. } => Failure::USAGE_CODE,
             Failure::Broken(_) => 4,
         }
     }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::program::{text_of, typed};
+use crate::program::{file, text_of, typed};
 
 const REFERENCE: &str = include_str!("../../manual/appendix/json.md");
 
@@ -79,11 +79,37 @@ fn each_object_is_documented_and_its_next_command_runs() {
     }
 }
 
+#[test]
+fn an_error_is_one_object_and_hides_no_finding_of_another_shard() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    for line in [
+        "check absent",
+        "confirm absent",
+        "hunt absent",
+        "run --absent",
+    ] {
+        let object = object_of(at, &format!("{line} --json"));
+        assert!(object["error"].as_str().unwrap().contains("absent"));
+        assert!(typed(at, line).exits_with(2).stdout.is_empty());
+        file(at, "failed.json", object.to_string());
+    }
+    let shard = "run --lab sim --time 1s --nodes 3 --nemesis none --seeds 1..3 --shard 1/2 --json";
+    file(at, "green.json", typed(at, shard).stdout);
+    let incomplete = typed(at, "merge green.json failed.json --json").exits_with(2);
+    serde_json::from_str::<Value>(&incomplete.stdout).expect("one object");
+    file(
+        at,
+        "red.json",
+        typed(at, &format!("{shard} --bug local-reads")).stdout,
+    );
+    typed(at, "merge red.json failed.json").exits_with(1);
+}
+
 #[cfg(feature = "slow-tests")]
 mod slow {
     use super::*;
     use crate::hunt_results::slow::store_with;
-    use crate::program::file;
 
     #[test]
     fn a_program_gets_from_a_hunt_to_a_fix_by_json_alone() {

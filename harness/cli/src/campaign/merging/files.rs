@@ -23,13 +23,14 @@ pub(crate) fn of_shards(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// Parses a shard's results, and points them to the recordings near `file`. `None` if the shard was
-/// killed before it had written them whole.
+/// killed before it had written them whole, or printed an error in their place.
 pub(crate) fn parse(bytes: &[u8], file: &Path) -> Result<Option<Results>> {
     let mut results = match Results::from_json(bytes) {
         Ok(results) => results,
         Err(error) if error.downcast_ref().is_some_and(serde_json::Error::is_eof) => {
             return Ok(None);
         }
+        Err(_) if is_error_object(bytes) => return Ok(None),
         Err(error) => return Err(error),
     };
     let beside = file.parent().unwrap_or(Path::new(""));
@@ -41,6 +42,11 @@ pub(crate) fn parse(bytes: &[u8], file: &Path) -> Result<Option<Results>> {
         found.or_else(|| Some(folder.to_owned()))
     });
     Ok(Some(results))
+}
+
+fn is_error_object(bytes: &[u8]) -> bool {
+    let object = serde_json::from_slice::<serde_json::Value>(bytes);
+    object.is_ok_and(|object| object["error"].is_string())
 }
 
 /// Finds the local copy in `runs` of a run's `folder` on another machine, by the folder's name.

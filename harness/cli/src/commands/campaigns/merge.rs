@@ -37,7 +37,9 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
             let bytes = fs::read(&file).with_context(|| format!("{name} cannot be read"));
             match read(&bytes.map_err(Failure::usage)?, &file)? {
                 Some(results) => merger.add(results).context(name).map_err(Failure::usage)?,
-                None => unreadable.push(format!("{name} is empty or cut short")),
+                None => unreadable.push(format!(
+                    "{name} is empty or cut short, or has only an error"
+                )),
             }
         }
     }
