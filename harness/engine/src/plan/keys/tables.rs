@@ -328,7 +328,7 @@ pub(super) const VIRTUAL: &[KeyRow] = keys! {
     /// runtime is stopped and woken less often
     "virtual.lean" = "false", default "true, unless the file has a `version`" {}
     /// which [answers](../appendix/virtual-rules.md#differences-from-linux) system calls get
-    "virtual.revision" = "2", default "2, or 1 if the file has a `version`" {}
+    "virtual.revision" = "2", default "3, or 1 if the file has a `version`" {}
     /// the instructions at which [threads are held](../appendix/virtual-rules.md#breakpoints);
     /// `[]` keeps a hunt from drawing any
     "virtual.breakpoints" = r#"["/box/work/server+0x1a2b"]"#, default "none" {}

@@ -23,11 +23,13 @@ pub enum Revision {
     /// Sockets, timers and signal descriptors give the answers of Linux, and threads can be held at
     /// breakpoints.
     Second = 2,
+    /// The lab records more exactly what it has seen.
+    Third = 3,
 }
 
 impl Revision {
     /// The revision of new plans.
-    pub const LATEST: Revision = Revision::Second;
+    pub const LATEST: Revision = Revision::Third;
 }
 
 impl From<Revision> for u32 {
@@ -43,6 +45,7 @@ impl TryFrom<u32> for Revision {
         match number {
             1 => Ok(Revision::First),
             2 => Ok(Revision::Second),
+            3 => Ok(Revision::Third),
             _ => Err(format!(
                 "this version of Testimony has the revisions 1 to {} of the virtual lab, but not \
                  {number}",
