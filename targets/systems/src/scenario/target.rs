@@ -169,6 +169,10 @@ impl OwnTarget {
             process,
             workload: planned.or(fitting).unwrap_or_default(),
             options: options.clone(),
+            names_asked_node: self
+                .plan
+                .as_ref()
+                .is_none_or(|plan| plan.behaviours().names_asked_node),
         }
     }
 

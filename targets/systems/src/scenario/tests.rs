@@ -231,11 +231,18 @@ fn http(status: u16, header: &str, body: &str) -> String {
 }
 
 async fn ending(urls: &[&str], call: &Call) -> (Ending, u32) {
+    let mut client = client(urls, Duration::from_secs(20));
+    let reply = client.invoke(&"n1".into(), call).await;
+    (reply.ending, reply.attempts)
+}
+
+fn client(urls: &[&str], timeout: Duration) -> OwnClient {
     let system = serde_json::from_value(json!({ "http": {} })).unwrap();
     let mut system: OwnSystem = system;
     system.http = api();
     let names = (1..).map(NodeName::numbered);
-    let mut client = OwnClient {
+    OwnClient {
+        names_asked_node: true,
         system: Arc::new(system.into()),
         variables: Arc::default(),
         process: ProcessId(0),
@@ -246,13 +253,11 @@ async fn ending(urls: &[&str], call: &Call) -> (Ending, u32) {
             .collect(),
         prefix: "".into(),
         options: ClientOptions {
-            timeout: Duration::from_secs(20),
+            timeout,
             model: Model::Kv,
             apart: false,
         },
-    };
-    let reply = client.invoke(&"n1".into(), call).await;
-    (reply.ending, reply.attempts)
+    }
 }
 
 /// An address that refuses connections.
@@ -272,6 +277,14 @@ async fn what_was_certainly_not_applied_is_asked_of_another_node() {
     let second = node(vec![http(200, "", "")]).await;
     let (moved_on, _) = ending(&[&nowhere().await, &second], &write).await;
     assert!(matches!(moved_on, Ending::Ok(_)), "{moved_on:?}");
+}
+
+#[tokio::test]
+async fn a_call_that_has_no_time_for_another_node_names_the_one_that_it_asked() {
+    let first = node(vec![http(503, "", "")]).await;
+    let mut client = client(&[&first, &nowhere().await], 2 * address::PAUSE);
+    let reply = client.invoke(&"n1".into(), &call("read", None)).await;
+    assert_eq!(reply.node, Some("n1".into()));
 }
 
 #[tokio::test]

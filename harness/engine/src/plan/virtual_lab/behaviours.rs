@@ -101,6 +101,8 @@ pub struct Behaviours {
     pub seeds_random_device: bool,
     /// JVMs keep their performance counters in memory.
     pub hides_jvm_counters: bool,
+    /// A call that runs out of time between two nodes is recorded with the one that it asked last.
+    pub names_asked_node: bool,
 }
 
 impl Behaviours {
@@ -148,6 +150,7 @@ impl Behaviours {
             follows_itimer: since_second,
             seeds_random_device: since_second,
             hides_jvm_counters: since_second,
+            names_asked_node: revision >= Revision::Third,
         }
     }
 }

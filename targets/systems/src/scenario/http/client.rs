@@ -33,6 +33,8 @@ pub(crate) struct OwnClient {
     pub(crate) process: ProcessId,
     pub(crate) workload: WorkloadKind,
     pub(crate) options: ClientOptions,
+    /// False only for a stored plan of the virtual lab, whose history has to stay the same.
+    pub(crate) names_asked_node: bool,
 }
 
 enum RequestOutcome {
@@ -65,6 +67,7 @@ impl OwnClient {
                 RequestOutcome::End(ending) => return self.reply(attempts, at, ending, heard),
                 RequestOutcome::Ask(place, error) => (place, error),
             };
+            let asked = at;
             match place {
                 Some(place) if redirects < REDIRECTS_MAX => {
                     at = place;
@@ -77,7 +80,8 @@ impl OwnClient {
                 }
             }
             if Instant::now() + PAUSE >= deadline {
-                return self.reply(attempts, at, Ending::Fail(error.into()), heard);
+                let named = if self.names_asked_node { asked } else { at };
+                return self.reply(attempts, named, Ending::Fail(error.into()), heard);
             }
         }
     }
