@@ -5,6 +5,7 @@ pub(crate) mod cause;
 pub(crate) mod circumstances;
 pub(crate) mod counts;
 pub(crate) mod hunt_facts;
+pub(crate) mod kinds;
 pub(crate) mod record;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,7 @@ use cause::Cause;
 use circumstances::CircumstanceCounts;
 use counts::Counts;
 use hunt_facts::HuntFacts;
+use kinds::RunsByKind;
 
 /// The runs of one shard. The fields with a default are absent from the files of older releases.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -78,6 +80,8 @@ pub(crate) struct Account {
     /// The settings, faults, workloads and log lines of a hunt's passing runs.
     #[serde(default, skip_serializing_if = "CircumstanceCounts::is_empty")]
     pub(crate) passing: CircumstanceCounts,
+    #[serde(default, skip_serializing_if = "RunsByKind::is_empty")]
+    pub(crate) kinds: RunsByKind,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) hunt: Option<HuntFacts>,
 }
@@ -161,6 +165,7 @@ impl Account {
                     .entry(signature.clone())
                     .or_insert(*runs);
             }
+            best.kinds.adopt_findings(&other.kinds);
             best.panics.extend(other.panics.clone());
             best.coverage.assertions.extend(&other.coverage.assertions);
         }

@@ -3,6 +3,7 @@
 mod counting;
 mod file;
 mod known;
+mod older_kinds;
 mod sums;
 
 use std::collections::BTreeMap;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use testimony_engine::finding::FindingKind;
-use testimony_engine::hunt::{Served, failover_in};
+use testimony_engine::hunt::{Length, Served, failover_in};
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{CodeSample, RunSpec, RunSummary};
 use testimony_report::{HarmKind, RunOutcome, Violation, counted};
@@ -15,6 +15,7 @@ use testimony_sim::{SimOptions, Simulator};
 use crate::campaign::account::activity::Activity;
 use crate::campaign::account::cause::KnownAs;
 use crate::campaign::account::circumstances::Circumstances;
+use crate::campaign::account::kinds::RunKind;
 use crate::campaign::decision::repeats::Settlement;
 use crate::campaign::schedule::RunId;
 use crate::files::run_folder::RunFolder;
@@ -85,6 +86,9 @@ pub(crate) struct RunResult {
     pub(crate) log: BTreeSet<String>,
     #[serde(skip)]
     pub(crate) drawn: Option<Drawn>,
+    /// For a hunt's red regression, the kind of drawn run that comes nearest to it.
+    #[serde(skip)]
+    pub(crate) kind_of_regression: Option<RunKind>,
 }
 
 /// The settings that a hunt drew for a run, and the run's circumstances.
@@ -94,6 +98,8 @@ pub(crate) struct Drawn {
     /// The settings that differ from the scenario's.
     pub(crate) unusual: BTreeMap<String, String>,
     pub(crate) circumstances: Circumstances,
+    /// See [`RunKind::length`].
+    pub(crate) length: Option<Length>,
 }
 
 impl RunResult {
@@ -128,6 +134,7 @@ impl RunResult {
             plan: None,
             log: BTreeSet::new(),
             drawn: None,
+            kind_of_regression: None,
         }
     }
 

@@ -187,9 +187,10 @@ impl Hunter {
             out: &options.storage.out,
         };
         if !options.no_regressions
-            && let Some(red) = regressions.first_red()?
+            && let Some(mut red) = regressions.first_red()?
         {
             self.is_regression = true;
+            red.kind_of_regression = evidence::kind_of_regression(setup, &red);
             self.sweep.count(&red);
             self.examples.regression = Some(red);
         }

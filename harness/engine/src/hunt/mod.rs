@@ -39,6 +39,8 @@ pub use crate::recording::log_kinds::LogKinds;
 pub use crate::recording::served::Served;
 pub use failover::failover_in;
 pub use load::pace_in;
+#[doc(hidden)]
+pub use recipe::Length;
 pub use settings::Promises;
 pub use style::Style;
 
@@ -225,6 +227,14 @@ impl Hunt {
     #[doc(hidden)]
     pub fn left_out(&self) -> &BTreeSet<FaultKind> {
         &self.repertoire.left_out
+    }
+
+    /// Whether a seed's place in its [round](Self::ROUND) decides how long its run is.
+    #[doc(hidden)]
+    pub fn has_lengths(&self) -> bool {
+        let draft = &self.scenario.draft;
+        let is_fixed = draft.time.is_some() || draft.injections.is_some() || draft.script.is_some();
+        !is_fixed && !self.is_simulated()
     }
 
     /// A rough classification of the run that the seed gives.

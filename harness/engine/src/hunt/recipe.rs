@@ -3,6 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::deck::{Cards, DECK, Dealer};
 use super::openings::{OPENINGS, Opening};
 
@@ -40,8 +42,10 @@ pub(super) enum CallMix {
 }
 
 /// How long the faults go on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Length {
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Length {
     Short,
     Medium,
     Long,
@@ -98,12 +102,12 @@ impl RunRecipe {
             calls: dealer.deal(CALLS, "hunt calls"),
             catches_up: dealer.deal(CATCHES_UP, "hunt calm"),
             is_dense,
-            length: match place {
-                _ if is_dense => Length::Short,
-                _ if dealer.is_simulated => Length::Long,
-                ..DECK => Length::Short,
-                DECK..FIRST_LONG => Length::Medium,
-                _ => Length::Long,
+            length: if is_dense {
+                Length::Short
+            } else if dealer.is_simulated {
+                Length::Long
+            } else {
+                Length::of_seed(dealer.seed)
             },
         }
     }
@@ -152,9 +156,28 @@ impl StrikeAt {
 }
 
 impl Length {
+    pub const ALL: [Length; 3] = [Length::Short, Length::Medium, Length::Long];
+
+    /// The length of a seed's run on real servers.
+    pub fn of_seed(seed: u64) -> Self {
+        match seed % ROUND {
+            ..DECK => Length::Short,
+            DECK..FIRST_LONG => Length::Medium,
+            _ => Length::Long,
+        }
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Length::Short => "short",
+            Length::Medium => "medium",
+            Length::Long => "long",
+        }
+    }
+
     /// The time of faults. A short run has room for one stage or two episodes. Only in a long one
     /// does a node with a wrong state often become the leader.
-    pub(super) fn time(self, failover: Duration) -> Duration {
+    pub fn time(self, failover: Duration) -> Duration {
         let (failovers, least_seconds, most_seconds) = match self {
             Length::Short => (12, 6, 60),
             Length::Medium => (36, 15, 120),

@@ -6,6 +6,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use super::counts::Counts;
+use super::kinds::{RunsByKind, Sighting};
 
 /// The most earlier hunts that are remembered: more than a year of nightly ones.
 const HUNTS_KEPT: usize = 400;
@@ -31,17 +32,7 @@ pub(crate) struct HuntRecord {
     pub(crate) findings: BTreeMap<String, Sighting>,
     /// For each failure signature, how many runs showed it but were grouped under another finding.
     pub(crate) further_signatures: Counts,
-}
-
-/// The runs of one hunt that had one finding.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Sighting {
-    pub(crate) kind: String,
-    pub(crate) runs: u64,
-    /// How many of the finding's runs each entry of `hunt.known` covered.
-    #[serde(skip_serializing_if = "Counts::is_empty")]
-    pub(crate) known: Counts,
+    pub(crate) kinds: RunsByKind,
 }
 
 impl HuntRecord {

@@ -5,6 +5,7 @@ use testimony_report::RunOutcome;
 use super::{PANICS_KEPT, Results};
 use crate::campaign::account::cause::{Cause, Found};
 use crate::campaign::account::counts::add_to;
+use crate::campaign::account::kinds::RunKind;
 use crate::campaign::decision::repeats::Settlement;
 use crate::campaign::run_result::RunResult;
 
@@ -25,6 +26,11 @@ impl Results {
             self.own().passed += 1;
             if let Some(drawn) = &run.drawn {
                 self.own().passing.add_run(&drawn.circumstances);
+            }
+            if let Some(kind) = self.kind_of(run) {
+                let of_kind = self.own().kinds.entry(kind);
+                of_kind.judged += 1;
+                of_kind.passed += 1;
             }
         }
     }
@@ -71,6 +77,7 @@ impl Results {
         let found = &cause.smallest;
         let is_seed = found.first_run.is_none();
         if cause.outcome == RunOutcome::Violation {
+            self.add_kind_of_finding(&cause, run);
             if cause.known.is_none() {
                 self.list(found.clone());
             }
@@ -92,6 +99,37 @@ impl Results {
             self.list_trouble(found.seed, format!("{}: {}", found.finding, found.what));
         }
         self.own().note(cause);
+    }
+
+    /// `None` unless the run is one of a hunt.
+    fn kind_of(&self, run: &RunResult) -> Option<RunKind> {
+        let Some(drawn) = &run.drawn else {
+            return run.kind_of_regression;
+        };
+        let plan = run.plan.as_ref()?;
+        Some(RunKind {
+            length: drawn.length,
+            has_breakpoints: !plan.virtual_lab().breakpoints().is_empty(),
+            is_in_real_time: plan.lab != self.subject.lab,
+        })
+    }
+
+    fn add_kind_of_finding(&mut self, cause: &Cause, run: &RunResult) {
+        let Some(kind) = self.kind_of(run) else {
+            return;
+        };
+        let of_kind = self.own().kinds.entry(kind);
+        of_kind.judged += 1;
+        let sighting = of_kind.findings.entry(cause.signature.clone()).or_default();
+        sighting.runs += 1;
+        if let Some(known) = &cause.known {
+            add_to(&mut sighting.known, &known.entry, 1);
+        }
+        for signature in &run.signatures {
+            if *signature != cause.signature {
+                add_to(&mut of_kind.further_signatures, signature, 1);
+            }
+        }
     }
 
     /// Makes a group of failed runs that holds only `run`. `None` if the run passed.

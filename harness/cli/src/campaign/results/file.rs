@@ -93,9 +93,14 @@ impl Results {
             seconds: file.seconds,
             accounts,
             troubles: file.troubles,
-            earlier: file.earlier_hunts,
             ..Results::default()
         };
+        for hunt in file.earlier_hunts.iter_mut().flatten() {
+            if hunt.kinds.is_empty() {
+                hunt.kinds = results.estimated_kinds(hunt);
+            }
+        }
+        results.earlier = file.earlier_hunts;
         file.findings
             .into_iter()
             .for_each(|found| results.list(found));

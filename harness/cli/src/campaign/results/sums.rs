@@ -10,6 +10,7 @@ use crate::campaign::account::activity::Activity;
 use crate::campaign::account::cause::Cause;
 use crate::campaign::account::counts::{Counts, add_all, total};
 use crate::campaign::account::hunt_facts::HuntFacts;
+use crate::campaign::account::kinds::RunsByKind;
 use crate::campaign::schedule::FirstRun;
 use crate::judge::own_coverage::OwnCoverage;
 
@@ -98,6 +99,20 @@ impl Results {
             *runs = 1.max(*runs);
         }
         all
+    }
+
+    /// The judged runs by their kinds. `None` if a shard of an older release has not counted them.
+    pub(crate) fn kinds(&self) -> Option<RunsByKind> {
+        let mut all = RunsByKind::default();
+        for account in &self.accounts {
+            let has_findings =
+                account.count(RunOutcome::Violation) > 0 || !account.known.is_empty();
+            if account.kinds.is_empty() && (account.passed > 0 || has_findings) {
+                return None;
+            }
+            all.add(&account.kinds);
+        }
+        Some(all)
     }
 
     pub(crate) fn unfinished(&self) -> BTreeSet<u64> {

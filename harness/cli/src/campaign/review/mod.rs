@@ -1,6 +1,7 @@
 //! What follows from the ledger: the rate of each finding, what its runs share, how it compares
 //! with earlier hunts, and what was never covered. It is pure, and changes no outcome.
 
+mod kind_rates;
 pub(crate) mod reach;
 pub(crate) mod shared;
 pub(crate) mod suggestion;
@@ -179,6 +180,9 @@ impl<'a> Review<'a> {
                 add_to(&mut sighting.known, &known.entry, cause.count);
             }
         }
+        record.kinds = results
+            .kinds()
+            .unwrap_or_else(|| results.estimated_kinds(&record));
         record
     }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use testimony_engine::LabKind;
+use testimony_engine::hunt::Length;
 
 use crate::campaign::account::activity::Activity;
 use crate::campaign::account::counts::{Counts, add_all, count_of};
@@ -15,6 +16,8 @@ pub(crate) struct Reach {
     pub(crate) activity: Activity,
     /// How many judged runs had each value of each setting.
     pub(crate) settings: BTreeMap<String, Counts>,
+    /// The lengths of runs that the hunt may draw, and that no judged run had.
+    pub(crate) missing_lengths: Vec<Length>,
     lab: LabKind,
 }
 
@@ -35,6 +38,7 @@ impl Reach {
             facts,
             activity: results.activity(),
             settings,
+            missing_lengths: results.kinds().unwrap_or_default().missing_lengths(),
             lab: LabKind::of(&results.subject.lab),
         })
     }

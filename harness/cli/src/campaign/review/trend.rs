@@ -1,17 +1,19 @@
 //! Marks a finding as new, ongoing or gone, by following it through a series of hunts.
 //!
 //! A finding is gone once the hunts after its last one have as many passes as `confirm --fixed`
-//! would ask for at its rate. If it shows again after that, it is new again. `trend_cases.txt` has
-//! a case for each rule.
+//! would ask for at its rate, in the kinds of runs that have shown it. If it shows again after
+//! that, it is new again. `trend_cases.txt` has a case for each rule.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::Serialize;
 use testimony_report::counted;
 
-use crate::campaign::account::counts::{count_of, total};
-use crate::campaign::account::record::{HuntRecord, Sighting};
+use super::kind_rates::KindRates;
+use crate::campaign::account::counts::{Counts, count_of, total};
+use crate::campaign::account::kinds::{KindRuns, RunsByKind, Sighting};
+use crate::campaign::account::record::HuntRecord;
 use crate::judge::rate::{RUNS_MAX, Rate};
 
 /// A rate counts as risen if it is more than `RISE_MIN` times the earlier one, with a p-value of at
@@ -56,7 +58,7 @@ pub(crate) struct Trend {
     pub(crate) other_findings_since: u64,
     /// For `unseen`: how many passes would show that it is gone. Null if open runs could hide it.
     pub(crate) passes_needed: Option<u64>,
-    /// For `unseen`: the keys and options in which this hunt differs from the last that had it.
+    /// For `unseen`: the keys, options or kinds of runs for which this hunt does not count.
     pub(crate) differences: Vec<String>,
 }
 
@@ -136,7 +138,8 @@ impl<'f> TrackedFinding<'f> {
             1..=GONE_LISTED => Mark::Gone,
             _ => return None,
         };
-        let since = RunsSince::of(&episode.absent);
+        let rates = self.rates_by_kind(&episode);
+        let since = RunsSince::of(&episode.absent, &rates);
         let mut trend = Trend {
             mark,
             rate: self.rate_over(&episode.present),
@@ -146,7 +149,7 @@ impl<'f> TrackedFinding<'f> {
             has_returned: episode.has_returned,
             risen_from: None,
             passes_since: since.passed,
-            other_findings_since: since.judged.saturating_sub(since.passed),
+            other_findings_since: since.with_other_findings,
             passes_needed: None,
             differences: Vec::new(),
         };
@@ -158,8 +161,13 @@ impl<'f> TrackedFinding<'f> {
                 trend.risen_from = Some(was);
             }
         } else if mark == Mark::Unseen {
-            trend.passes_needed = self.rate_to_beat(&episode).passes_needed_beside(since.open);
+            trend.passes_needed = self
+                .rate_to_beat(&episode, &rates)
+                .passes_needed_beside(since.open);
             trend.differences = latest.differences_from(last);
+            if trend.differences.is_empty() {
+                trend.differences.extend(rates.lack_in(&latest.kinds));
+            }
         }
         Some(trend)
     }
@@ -186,9 +194,10 @@ impl<'f> TrackedFinding<'f> {
                 }
                 episode.untested_for = 0;
                 episode.absent.push(hunt);
-                let since = RunsSince::of(&episode.absent);
+                let rates = self.rates_by_kind(&episode);
+                let since = RunsSince::of(&episode.absent, &rates);
                 if self
-                    .rate_to_beat(&episode)
+                    .rate_to_beat(&episode, &rates)
                     .has_fallen_after(since.passed, since.open)
                 {
                     episode.gone_for = 1;
@@ -202,13 +211,26 @@ impl<'f> TrackedFinding<'f> {
         self.runs_in(hunt) > 0
     }
 
-    /// How many runs of `hunt` showed this finding. Once an entry of `hunt.known` splits the
-    /// signature's runs, only those of `self.part` count.
     fn runs_in(self, hunt: &HuntRecord) -> u64 {
-        let sighting = hunt.findings.get(self.signature);
+        self.runs_among(hunt, &hunt.findings, &hunt.further_signatures)
+    }
+
+    fn runs_of_kind(self, hunt: &HuntRecord, runs: &KindRuns) -> u64 {
+        self.runs_among(hunt, &runs.findings, &runs.further_signatures)
+    }
+
+    /// How many of these runs of `hunt` showed this finding. Once an entry of `hunt.known` splits
+    /// the signature's runs, only those of `self.part` count.
+    fn runs_among(
+        self,
+        hunt: &HuntRecord,
+        findings: &BTreeMap<String, Sighting>,
+        further_signatures: &Counts,
+    ) -> u64 {
+        let sighting = findings.get(self.signature);
         let own = sighting.map_or(0, |sighting| sighting.runs);
         let covered = sighting.map_or(0, |sighting| self.part.covered(sighting));
-        let behind_others = count_of(&hunt.further_signatures, self.signature);
+        let behind_others = count_of(further_signatures, self.signature);
         let has_entry = self
             .known_since
             .is_some_and(|since| *hunt.started >= *since);
@@ -227,28 +249,58 @@ impl<'f> TrackedFinding<'f> {
         rates.fold(Rate::default(), Rate::and)
     }
 
-    /// The rate that later passes have to disprove. It has at least one hit, even if the hunt with
-    /// that hit is left out for sharing seeds.
-    fn rate_to_beat(self, episode: &Episode<'_>) -> Rate {
-        let rate = self.rate_over(&independent(&episode.present));
-        Rate::of(rate.hits.max(1), rate.runs)
+    /// Each of these rates has at least one hit, even if the hunt with that hit is left out for
+    /// sharing seeds.
+    fn rates_by_kind(self, episode: &Episode<'_>) -> KindRates {
+        let mut rates = BTreeMap::new();
+        for hunt in &episode.present {
+            for runs in hunt.kinds.iter() {
+                if self.runs_of_kind(hunt, runs) > 0 {
+                    rates.insert(runs.kind, Rate::default());
+                }
+            }
+        }
+        for hunt in independent(&episode.present) {
+            for runs in hunt.kinds.iter() {
+                if let Some(rate) = rates.get_mut(&runs.kind) {
+                    *rate = rate.and(Rate::of(self.runs_of_kind(hunt, runs), runs.judged));
+                }
+            }
+        }
+        for rate in rates.values_mut() {
+            *rate = Rate::of(rate.hits.max(1), rate.runs.max(1));
+        }
+        KindRates(rates)
+    }
+
+    /// The rate that later passes have to disprove.
+    fn rate_to_beat(self, episode: &Episode<'_>, rates: &KindRates) -> Rate {
+        // The kinds count a failed first run once for each shard, and the hunts only once.
+        let hits = self.rate_over(&independent(&episode.present)).hits;
+        Rate::of(hits.max(1), rates.pooled().runs)
     }
 }
 
 /// The runs of the hunts that did not have a finding.
 struct RunsSince {
-    judged: u64,
+    /// The passes that count against the finding.
     passed: u64,
+    with_other_findings: u64,
     open: u64,
 }
 
 impl RunsSince {
-    fn of(hunts: &[&HuntRecord]) -> Self {
+    fn of(hunts: &[&HuntRecord], rates: &KindRates) -> Self {
         let hunts = independent(hunts);
+        let mut kinds = RunsByKind::default();
+        for runs in hunts.iter().flat_map(|hunt| hunt.kinds.iter()) {
+            let sum = kinds.entry(runs.kind);
+            sum.passed = sum.passed.saturating_add(runs.passed);
+        }
         let sum = |of: fn(&&HuntRecord) -> u64| total(hunts.iter().map(of)).min(RUNS_MAX);
         RunsSince {
-            judged: sum(|hunt| hunt.judged),
-            passed: sum(|hunt| hunt.passed),
+            passed: rates.passes_in(&kinds),
+            with_other_findings: sum(|hunt| hunt.judged.saturating_sub(hunt.passed)),
             open: sum(|hunt| hunt.open),
         }
     }
@@ -342,7 +394,11 @@ impl fmt::Display for Trend {
 
 #[cfg(test)]
 mod tests {
+    use testimony_engine::hunt::Length;
+
     use super::*;
+    use crate::campaign::account::kinds::RunKind;
+    use crate::campaign::results::Results;
 
     fn hunt(night: u64, words: &str) -> HuntRecord {
         let number = |name: &str| {
@@ -372,7 +428,37 @@ mod tests {
             hunt.further_signatures
                 .insert("crash".to_owned(), count("behind"));
         }
+        let mut results = Results::default();
+        results.subject.lab = if words.contains("older") {
+            "process"
+        } else {
+            "sim"
+        }
+        .to_owned();
+        hunt.kinds = results.estimated_kinds(&hunt);
         hunt
+    }
+
+    fn hunt_with_kinds(night: u64, words: &str) -> HuntRecord {
+        let Some((whole, parts)) = words.split_once(" of ") else {
+            return hunt(night, words);
+        };
+        let mut kinds = RunsByKind::default();
+        for part in parts.split(" + ") {
+            let kind = RunKind {
+                length: Length::ALL
+                    .into_iter()
+                    .find(|length| part.contains(length.name())),
+                has_breakpoints: part.contains("breakpoints"),
+                is_in_real_time: part.contains("real-time"),
+            };
+            let runs = hunt(night, part).kinds.entry(RunKind::default()).clone();
+            *kinds.entry(kind) = KindRuns { kind, ..runs };
+        }
+        HuntRecord {
+            kinds,
+            ..hunt(night, &format!("{whole} {parts}"))
+        }
     }
 
     fn marked(nights: &str) -> String {
@@ -383,7 +469,7 @@ mod tests {
             RunsOf::NoEntry(&entries)
         };
         let nights = (1..).zip(nights.split(" | "));
-        let hunts = Vec::from_iter(nights.map(|(night, words)| hunt(night, words)));
+        let hunts = Vec::from_iter(nights.map(|(night, words)| hunt_with_kinds(night, words)));
         let hunts = Vec::from_iter(&hunts);
         let Some(trend) = TrackedFinding::new("crash", part, &hunts).through(&hunts) else {
             return "not listed".to_owned();

@@ -375,7 +375,11 @@ fn never_rows(reach: &Reach, caller: Caller) -> Vec<SummaryRow> {
         lacking.push("a lagging node");
     }
     let mut rows = Vec::from_iter(list_row("never had", lacking, ", "));
-    rows.extend(list_row("never ran", reach.never_run(), ", "));
+    let mut never_run = Vec::from_iter(reach.never_run().into_iter().map(str::to_owned));
+    for length in &reach.missing_lengths {
+        never_run.push(format!("a {} run", length.name()));
+    }
+    rows.extend(list_row("never ran", never_run, ", "));
     let unmet: usize = reach.never_paired().values().map(Vec::len).sum();
     if unmet > 0 && reach.workloads().len() > 1 {
         let all = reach.workloads().len() * reach.faults().len();

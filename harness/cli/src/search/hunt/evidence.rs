@@ -8,14 +8,16 @@ use std::path::Path;
 
 use anyhow::anyhow;
 use testimony_engine::RunSpec;
-use testimony_engine::hunt::LogKinds;
+use testimony_engine::hunt::{Length, LogKinds};
 use testimony_engine::plan::KnownFinding;
 use testimony_report::{RunOutcome, Violation};
 
 use super::setup::HuntSetup;
 use crate::campaign::account::cause::KnownAs;
 use crate::campaign::account::circumstances::Circumstances;
+use crate::campaign::account::kinds::RunKind;
 use crate::campaign::run_result::{Drawn, RunResult};
+use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::node_logs;
 use crate::shell::failure::Failure;
 
@@ -30,7 +32,12 @@ pub(super) fn describe(setup: &HuntSetup<'_>, run: &RunResult) -> Option<Drawn> 
     let mut log = LogKinds::default();
     let read = read_logs(run, plan, &mut |line| log.add(line));
     log.is_incomplete |= read.is_err();
+    let length = match run.id.first_run {
+        Some(_) => Length::Short,
+        None => Length::of_seed(run.id.seed),
+    };
     Some(Drawn {
+        length: setup.hunt.has_lengths().then_some(length),
         settings,
         unusual,
         circumstances: Circumstances {
@@ -39,6 +46,16 @@ pub(super) fn describe(setup: &HuntSetup<'_>, run: &RunResult) -> Option<Drawn> 
             workload: run.workload()?.to_owned(),
             log,
         },
+    })
+}
+
+/// The kind of run that can refute a regression's finding. Its plan may come from a long run.
+pub(super) fn kind_of_regression(setup: &HuntSetup<'_>, red: &RunResult) -> Option<RunKind> {
+    let plan = RunFolder::open(red.folder()?.as_ref()).ok()?.plan().ok()?;
+    Some(RunKind {
+        length: setup.hunt.has_lengths().then_some(Length::Long),
+        has_breakpoints: !plan.virtual_lab().breakpoints().is_empty(),
+        is_in_real_time: setup.lab.row().repeatable && !plan.lab_kind().row().repeatable,
     })
 }
 

@@ -1,0 +1,63 @@
+//! Estimates the kinds of the runs of a hunt by release 0.1.4 or earlier, which counted none.
+
+use std::ops::Range;
+
+use testimony_engine::LabKind;
+use testimony_engine::hunt::{Hunt, Length};
+
+use super::Results;
+use crate::campaign::account::kinds::{RunKind, RunsByKind};
+use crate::campaign::account::record::HuntRecord;
+
+/// The key of a hunt's scope by which those releases noted a fixed length.
+const FIXED_TIME: &str = "whether time is set";
+
+impl Results {
+    /// The kinds of `hunt`, which is this hunt or one that it remembers. The seeds give the
+    /// lengths. Each finding is taken to need the longest of them, and breakpoints if this hunt had
+    /// any.
+    pub(crate) fn estimated_kinds(&self, hunt: &HuntRecord) -> RunsByKind {
+        let races = self.hunt_facts().and_then(|facts| facts.races);
+        let mut kind = RunKind {
+            has_breakpoints: races.is_some_and(|races| races.instructions > 0),
+            ..RunKind::default()
+        };
+        let mut kinds = RunsByKind::default();
+        if LabKind::of(&self.subject.lab).is_simulated() || hunt.scope.contains_key(FIXED_TIME) {
+            kinds.entry(kind).passed = hunt.passed;
+        } else {
+            let all = hunt.seeds.end.saturating_sub(hunt.seeds.start);
+            let failed = all.saturating_sub(hunt.passed);
+            for length in Length::ALL {
+                let seeds = count_seeds(&hunt.seeds, length);
+                if seeds > 0 {
+                    kind.length = Some(length);
+                    kinds.entry(kind).passed = seeds.saturating_sub(failed);
+                }
+            }
+        }
+
+        // The rate stays that of the whole hunt, since shorter runs may have had the finding too.
+        let longest = kinds.entry(kind);
+        longest.judged = hunt.judged;
+        longest.findings.clone_from(&hunt.findings);
+        longest
+            .further_signatures
+            .clone_from(&hunt.further_signatures);
+        kinds
+    }
+}
+
+fn count_seeds(seeds: &Range<u64>, length: Length) -> u64 {
+    count_seeds_below(seeds.end, length).saturating_sub(count_seeds_below(seeds.start, length))
+}
+
+fn count_seeds_below(end: u64, length: Length) -> u64 {
+    let mut count = 0;
+    for place in 0..Hunt::ROUND {
+        if Length::of_seed(place) == length {
+            count += end.saturating_sub(place).div_ceil(Hunt::ROUND);
+        }
+    }
+    count
+}
