@@ -135,6 +135,7 @@ fn test(protocol: Protocol, variety: Variety, options: &Options) -> Result<Repor
         variety,
         duration: options.duration,
         runs: seeds.count,
+        has_seed_range: false,
         runs_min: Some(RunsMin {
             count: seeds.count.unwrap_or(RUNS_MIN).min(RUNS_MIN),
             advice: MORE_RUNS,

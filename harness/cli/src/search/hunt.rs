@@ -17,12 +17,11 @@ pub(crate) mod setup;
 use std::time::Duration;
 
 use chrono::{SecondsFormat, Utc};
-use testimony_engine::hunt::Hunt;
 use testimony_engine::span;
 use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::account::hunt_facts::HuntFacts;
-use crate::campaign::merging::earlier;
+use crate::campaign::merging::earlier::EarlierHunts;
 use crate::campaign::regressions::Regressions;
 use crate::campaign::results::{ForcedOutcome, Results};
 use crate::campaign::review::Review;
@@ -34,7 +33,7 @@ use crate::campaign::views::files::ResultFiles;
 use crate::campaign::workers::{self, GRACE};
 use crate::search::shrink::Shrunk;
 use crate::shell::failure::Failure;
-use crate::shell::{chance, console, limits};
+use crate::shell::{console, limits};
 use examples::Examples;
 use findings::FirstFinding;
 use real_time::FindLabs;
@@ -105,27 +104,29 @@ impl Hunter {
         let files = setup.result_files();
         evidence::check_known(setup)?;
         let options = setup.options;
-        // Shards start from seed 0 and not from a random one, so that they belong to one campaign.
-        let drawn = || options.shard.map_or_else(chance::seed, |_| 0) / Hunt::ROUND * Hunt::ROUND;
-        let seeds = Seeds {
-            first: setup.first_seed.unwrap_or_else(drawn),
-            count: options.runs,
-            interleavings: None,
-            shard: options.shard,
-        };
         let usual_duration = options.runs.is_none().then_some(USUAL_DURATION);
         let stop = StopRule {
             duration: options.duration.or(usual_duration),
             outcome: (!options.keep_going).then_some(RunOutcome::Violation),
         };
         let subject = Subject::here(options.variety, &setup.usual, setup.scenario.as_deref());
+        let earlier = EarlierHunts::read(options.earlier, &subject);
+        let last = earlier.as_ref().and_then(EarlierHunts::last);
+        let seeds = Seeds {
+            first: setup.first_seed_after(last, stop.duration),
+            count: options.runs,
+            interleavings: None,
+            shard: options.shard,
+        };
         let mut sweep = Sweep::new(subject, seeds, jobs(setup)?, stop, files);
 
         // This also writes the files, so that a killed hunt leaves none of an earlier pass.
         sweep.listen_for_interrupts();
         sweep.amend(|results| {
             results.own().hunt = Some(facts(setup));
-            earlier::add_to(results, options.earlier);
+            if let Some(earlier) = earlier {
+                earlier.add_to(results);
+            }
         });
         Ok(Hunter {
             sweep,

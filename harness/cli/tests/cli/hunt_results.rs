@@ -6,6 +6,7 @@ use std::process::Stdio;
 
 use serde_json::{Value, json};
 
+use crate::example::workplace;
 use crate::program::{command, file, text_of, typed, wait_for};
 
 /// Some of its runs crash.
@@ -176,6 +177,37 @@ fn a_killed_hunt_leaves_no_pass_and_still_remembers_the_earlier_ones() {
     assert_eq!(left["earlier_hunts"][0]["passed"], 2);
 }
 
+#[test]
+fn a_hunt_goes_on_to_longer_runs_and_those_do_not_refute_a_finding_of_short_ones() {
+    let Some(folder) = workplace() else { return };
+    let at = folder.path();
+    let scenario = include_str!("hunt_results/scenario.toml")
+        .replace("time = \"500ms\"\n", "")
+        .replace("rate = 60", "rate = 10");
+    file(at, "scenario.toml", scenario);
+    file(at, "server.py", include_str!("hunt_results/server.py"));
+    file(at, "bugs", "stale");
+    let red = "hunt --seeds 19..20 --set CACHE=on --keep-going --no-shrink --out red";
+    typed(at, red)
+        .exits_with(1)
+        .says(&["never ran a medium run, a long run"]);
+
+    let next = typed(
+        at,
+        "hunt --seed 4000 --runs 1 --set CACHE=off --earlier red",
+    )
+    .exits_with(0);
+    next.says(&[
+        "from seed 4020",
+        "0 runs passed since",
+        "it had no short runs",
+    ]);
+    for exact in ["--seeds 4000..4001", "--seed 4000 --runs 2 --shard 1/2"] {
+        let next = typed(at, &format!("hunt {exact} --set CACHE=off --earlier red"));
+        next.says(&["from seed 4000", "1 run passed since"]);
+    }
+}
+
 #[cfg(feature = "slow-tests")]
 pub(crate) mod slow {
     use std::process::Command;
@@ -183,7 +215,6 @@ pub(crate) mod slow {
     use prerequisites::skip_without;
 
     use super::*;
-    use crate::example::workplace;
     use crate::program::Answer;
 
     /// A folder with a small server that has these bugs.

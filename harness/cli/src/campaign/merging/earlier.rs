@@ -15,30 +15,52 @@ use crate::campaign::subject::Subject;
 use crate::campaign::views::files::RESULTS;
 use crate::shell::console;
 
-/// Adds the hunts in these files or folders to `results` as earlier ones, with all hunts that they
-/// remember.
-pub(crate) fn add_to(results: &mut Results, typed: &[PathBuf]) {
-    if typed.is_empty() {
-        return;
-    }
-    let mut hunts: Vec<Results> = Vec::new();
-    for file in typed.iter().flat_map(|path| files_in(path)) {
-        let read = read(&file, &results.subject);
-        if let Err(error) = read.and_then(|earlier| add_hunt(&mut hunts, earlier)) {
-            let note = format!(
-                "the earlier results in {} are left out, so their findings count as new: {error:#}",
-                file.display()
-            );
-            console::tell(&format!("warning: {note}"));
-            results.notes.push(note);
+/// The hunts in the files of `--earlier`.
+#[derive(Default)]
+pub(crate) struct EarlierHunts {
+    hunts: Vec<Results>,
+    /// Why files are left out.
+    notes: Vec<String>,
+}
+
+impl EarlierHunts {
+    /// Reads these files or folders. `None` if there are none.
+    pub(crate) fn read(typed: &[PathBuf], own: &Subject) -> Option<Self> {
+        if typed.is_empty() {
+            return None;
         }
+        let mut earlier = EarlierHunts::default();
+        for file in typed.iter().flat_map(|path| files_in(path)) {
+            let read = read(&file, own);
+            if let Err(error) = read.and_then(|hunt| add_hunt(&mut earlier.hunts, hunt)) {
+                let note = format!(
+                    "the earlier results in {} are left out, so their findings count as new: \
+                     {error:#}",
+                    file.display()
+                );
+                console::tell(&format!("warning: {note}"));
+                earlier.notes.push(note);
+            }
+        }
+        Some(earlier)
     }
-    let mut records = Vec::new();
-    for mut hunt in hunts {
-        records.extend(hunt.earlier.take().into_iter().flatten());
-        records.push(Review::of(&hunt).record());
+
+    pub(crate) fn last(&self) -> Option<&Results> {
+        self.hunts
+            .iter()
+            .max_by_key(|hunt| hunt.hunt_facts().map(|facts| facts.started))
     }
-    results.remember(records);
+
+    /// Adds the hunts to `results` as earlier ones, with all hunts that they remember.
+    pub(crate) fn add_to(self, results: &mut Results) {
+        let mut records = Vec::new();
+        for mut hunt in self.hunts {
+            records.extend(hunt.earlier.take().into_iter().flatten());
+            records.push(Review::of(&hunt).record());
+        }
+        results.remember(records);
+        results.notes.extend(self.notes);
+    }
 }
 
 fn files_in(path: &Path) -> Vec<PathBuf> {

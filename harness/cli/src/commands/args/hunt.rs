@@ -20,8 +20,8 @@ pub(crate) struct HuntArguments {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     #[arg(hide = true, conflicts_with = "seeds")]
     pub(crate) runs: Option<u64>,
-    /// Mark each finding as new, ongoing or gone, by an earlier hunt's results.json or its folder;
-    /// may be repeated.
+    /// Mark each finding as new, ongoing or gone, by an earlier hunt's results.json or its folder,
+    /// and go on with the lengths of runs at which it stopped; may be repeated.
     #[arg(long, value_name = "FILE", help_heading = heading::OUTPUT)]
     pub(crate) earlier: Vec<PathBuf>,
     /// Keep a finding as it was found. Otherwise it is shrunk, in the sim and the virtual lab.

@@ -7,7 +7,8 @@ use anyhow::{Context, anyhow};
 use testimony_report::RunOutcome;
 
 use crate::answer::NextStep;
-use crate::campaign::merging::{Merger, earlier, files};
+use crate::campaign::merging::earlier::EarlierHunts;
+use crate::campaign::merging::{Merger, files};
 use crate::campaign::results::{ForcedOutcome, Results};
 use crate::campaign::review::Review;
 use crate::campaign::subject::Variety;
@@ -59,7 +60,9 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
     } else {
         whole.notes = unreadable;
     }
-    earlier::add_to(&mut whole, &arguments.earlier);
+    if let Some(earlier) = EarlierHunts::read(&arguments.earlier, &whole.subject) {
+        earlier.add_to(&mut whole);
+    }
     let outcome = present(&whole, &arguments.out, arguments.json);
     // Incomplete input is a usage error, unless there is a violation to report.
     match whole.missing().into_iter().next() {

@@ -1,5 +1,7 @@
 //! The options of a hunt, and the scenario that it draws its runs from.
 
+mod first_seed;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -37,6 +39,8 @@ pub(crate) struct HuntOptions<'a> {
     pub(crate) duration: Option<Duration>,
     /// How many seeds to run, over all shards.
     pub(crate) runs: Option<u64>,
+    /// Whether `--seeds` names the very seeds to run.
+    pub(crate) has_seed_range: bool,
     /// The runs that a pass needs, if the time may end the hunt before them.
     pub(crate) runs_min: Option<RunsMin>,
     pub(crate) keep_going: bool,

@@ -47,6 +47,7 @@ impl<'a> LabChoice<'a> {
             variety: Variety::Drawn,
             duration: arguments.duration,
             runs: seeds.count,
+            has_seed_range: arguments.seeds.is_some(),
             runs_min: None,
             keep_going: arguments.keep_going,
             shrinking: if arguments.no_shrink {
