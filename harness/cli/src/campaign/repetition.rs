@@ -290,9 +290,12 @@ impl Repetition<'_> {
             rate = rate.and(earlier);
         }
         // Under another seed a fault may keep the few calls of a shrunk plan from completing. Such
-        // a run was still judged, so it counts, but such runs may make up at most half of all.
+        // a run is tolerated, for up to half of all. It cannot show the finding, so it is no
+        // evidence of a fix.
         let unserved = results.sum(|account| account.unserved).min(rate.runs);
-        rate.runs += unserved;
+        if matches!(goal, Goal::Rate(_) | Goal::Passes(_)) {
+            rate.runs += unserved;
+        }
         let causes = || results.accounts.iter().flat_map(|account| &account.causes);
         // Report the main reason for untested runs: an unexplained symptom if there is one, or else
         // the most frequent reason.
@@ -385,5 +388,47 @@ pub(crate) fn interleaved(plan: &RunSpec, more: u64) -> RunSpec {
         plan.interleaved(plan.virtual_lab().interleaving.wrapping_add(more))
     } else {
         plan.clone()
+    }
+}
+
+#[cfg(all(test, feature = "cli"))]
+mod tests {
+    use testimony_engine::{Draft, Plan};
+
+    use super::*;
+
+    #[test]
+    fn a_run_whose_listed_calls_failed_is_no_evidence_of_a_fix() {
+        let draft = Draft::from_toml("seed = 1").unwrap();
+        let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
+        let repetition = Repetition {
+            plan: &RunSpec::of(&plan),
+            finding: None,
+            earlier: None,
+            early_end: None,
+            first: 0,
+            jobs: None,
+            duration: None,
+            grace: Duration::ZERO,
+            limits: &Limits::default(),
+            simulator: Simulator::BUNDLED,
+            out: Path::new(""),
+        };
+        let mut results = Results::new(Subject::default(), &Seeds::of(&(0..6), None));
+        for seed in 0..6 {
+            let mut run = RunResult::without_plan(RunId::default(), String::new());
+            run.id.seed = seed;
+            if seed < 3 {
+                run.outcome = RunOutcome::Pass;
+            } else {
+                run.settlement = Some(Settlement::Unserved);
+            }
+            results.add(&run);
+        }
+
+        let fix = Goal::Fix(Rate::of(6, 6));
+        assert!(!repetition.read(&results, fix).is_over(fix));
+        let regression = Goal::Passes(6);
+        assert!(repetition.read(&results, regression).is_over(regression));
     }
 }
