@@ -41,6 +41,8 @@ pub use spec::RunSpec;
 pub use spec::compose::Compose;
 pub(crate) use spec::hunt_keys::HuntKeys;
 pub use spec::hunt_keys::{Choices, LinkOrder, SimKeys, Values};
+#[doc(hidden)]
+pub use spec::keys::PlanOrigin;
 pub use spec::keys::{ScenarioKeys, Server, ServerProgram};
 pub use spec::known::KnownFinding;
 pub use spec::tempo::{Tempo, Until};

@@ -19,6 +19,8 @@ use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::running::planning;
 use crate::running::planning::Overrides;
+#[cfg(feature = "cli")]
+use crate::running::planning::today::TodaysPlan;
 use crate::shell::failure::{Failure, placed};
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
@@ -66,6 +68,8 @@ pub(crate) fn files() -> Vec<PathBuf> {
 pub(crate) struct Regressions<'a> {
     /// One of the command's own plans. Only the regressions of its system are tried.
     pub(crate) usual: &'a RunSpec,
+    /// The command's scenario, if it has one.
+    pub(crate) scenario: Option<&'a Path>,
     pub(crate) overrides: &'a Overrides,
     pub(crate) jobs: Option<u16>,
     /// This process's shard. Only a campaign's first shard runs the regressions.
@@ -109,10 +113,10 @@ impl Regressions<'_> {
     fn try_one(&self, file: &Path) -> Result<Option<RunResult>, Failure> {
         let (plan, runs) = read(file).map_err(Failure::usage)?;
         let name = file.display();
-        if !is_same_system(&plan, self.usual) {
+        let Some(plan) = self.plan_for_today(plan, file)? else {
             console::progress(&format!("{name} is about another system, and is left out"));
             return Ok(None);
-        }
+        };
         console::progress(&format!("trying {name}: {}", counted(runs, "run")));
         let repetition = Repetition {
             grace: Duration::ZERO,
@@ -160,6 +164,21 @@ impl Regressions<'_> {
             is_extra: true,
             ..RunResult::recorded(id, red)
         }))
+    }
+
+    /// The plan with the system of today's scenario. `None` if the command tests another system.
+    fn plan_for_today(&self, stored: RunSpec, file: &Path) -> Result<Option<RunSpec>, Failure> {
+        #[cfg(feature = "cli")]
+        if self.scenario.is_some() && stored.system_name() == self.usual.system_name() {
+            let today = TodaysPlan::of(&stored, self.scenario)?;
+            if is_same_system(&today.plan, self.usual) {
+                for remark in &today.remarks {
+                    console::tell(&format!("{}: {remark}", file.display()));
+                }
+                return Ok(Some(today.plan));
+            }
+        }
+        Ok(is_same_system(&stored, self.usual).then_some(stored))
     }
 }
 

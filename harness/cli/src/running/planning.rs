@@ -2,6 +2,8 @@
 
 #[cfg(feature = "cli")]
 pub(crate) mod targets;
+#[cfg(feature = "cli")]
+pub(crate) mod today;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -4,6 +4,8 @@
 //! the current folder is never ignored, an empty one is refused, and if nothing names a system, the
 //! output says which one was tested.
 
+pub(super) mod written;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -14,6 +16,7 @@ use crate::files::run_folder::RunFolder;
 use crate::files::run_folder::model::{self, SCENARIO as USUAL};
 use crate::shell::console;
 use crate::shell::failure::Failure;
+use written::WrittenKeys;
 
 /// Printed before and after a run for which the user has named no system.
 pub(crate) const BUNDLED: &str = "no target was given, so this run tests the Raft that comes with \
@@ -79,6 +82,7 @@ pub(crate) fn as_written(
     let is_plan = text
         .as_ref()
         .is_ok_and(|text| Plan::from_toml(text).is_ok());
+    let written = WrittenKeys::of(text.as_deref().unwrap_or_default());
     let scenario = text.and_then(|text| Draft::from_toml(&text).context(name.clone()));
     let mut scenario =
         scenario.map_err(|error| Failure::usage(wrong_command_error(path).unwrap_or(error)))?;
@@ -93,6 +97,7 @@ pub(crate) fn as_written(
     if !is_plan {
         let taken = scenario.take_variables(&|name| std::env::var(name).ok());
         taken.map_err(Failure::usage)?;
+        scenario.change_keys(|keys| keys.origin = Some(written.origin(path)))?;
     }
     let lab = scenario.lab.clone();
     Ok((scenario.overlay(typed), lab))

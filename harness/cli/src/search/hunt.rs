@@ -179,6 +179,7 @@ impl Hunter {
         let duration = self.sweep.stop.duration;
         let regressions = Regressions {
             usual: &setup.usual,
+            scenario: setup.scenario.as_deref(),
             overrides: options.overrides,
             jobs: options.jobs,
             shard: options.shard,

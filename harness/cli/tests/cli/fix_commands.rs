@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use crate::example::{change, workplace};
 use crate::program::{file, testimony, text_of, typed};
 
 const RED: &str = "run --lab sim --bug local-reads --seed 1 --time 1s --nodes 3 --nemesis none";
@@ -83,6 +84,38 @@ fn a_pack_stands_for_its_run_in_another_folder() {
     torn.complains(&["torn cannot be unpacked"]);
 }
 
+#[test]
+fn a_fix_in_the_scenario_counts_for_a_pack_and_a_regression_but_not_for_a_replay() {
+    let Some(folder) = workplace() else { return };
+    let at = folder.path();
+    let right = include_str!("hunt_results/scenario.toml");
+    let cached = "start.command = ['env', 'CACHE=on', ";
+    file(at, "store.toml", right.replace("start.command = [", cached));
+    file(at, "scenario.toml", right);
+    file(at, "server.py", include_str!("hunt_results/server.py"));
+    file(at, "bugs", "stale");
+    typed(at, "run store.toml --seed 1").exits_with(1);
+    file(
+        at,
+        "runs/latest/rate.json",
+        r#"{"hits":400,"runs":400,"made":400}"#,
+    );
+    typed(at, "keep runs/latest").exits_with(0);
+    typed(at, "pack runs/latest --output red").exits_with(0);
+    typed(at, "confirm red --fixed")
+        .exits_with(1)
+        .says(&["NOT FIXED"]);
+
+    change(at, "store.toml", "CACHE=on", "CACHE=off");
+    let differs = "store.toml differs in system.start";
+    let fixed = typed(at, "confirm red --fixed").exits_with(0);
+    fixed.says(&["FIXED", differs, "next: testimony run"]);
+    typed(at, "run store.toml --seed 1")
+        .exits_with(0)
+        .complains(&[differs]);
+    typed(at, "replay red").exits_with(1);
+}
+
 #[cfg(feature = "slow-tests")]
 mod slow {
     use std::path::Path;
@@ -92,7 +125,7 @@ mod slow {
     use serde_json::Value;
 
     use super::*;
-    use crate::example::{example, workplace};
+    use crate::example::example;
 
     /// Two additions and a read, on a server that forgets them if `FORGETS` is set.
     const FORGETFUL: &str = r#"

@@ -166,7 +166,7 @@ fn a_stale_read_has_one_story() {
 
 #[test]
 fn lost_writes_have_one_story() {
-    tells_one_story("--bug ack-before-fsync --nodes 3", "lost");
+    tells_one_story("--bug ack-before-fsync --nodes 3 --workload append", "lost");
 }
 
 #[test]

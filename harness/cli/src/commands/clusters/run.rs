@@ -194,6 +194,7 @@ fn regression(
 ) -> Result<Option<RunResult>, Failure> {
     let regressions = Regressions {
         usual,
+        scenario,
         overrides: &arguments.overrides,
         jobs: arguments.jobs,
         shard: arguments.shard,

@@ -12,6 +12,7 @@ use crate::campaign::repetition::{Goal, Repeated, Repetition};
 use crate::commands::args::ConfirmArguments;
 use crate::commands::terminal;
 use crate::judge::rate::Rate;
+use crate::running::planning::today::TodaysPlan;
 use crate::running::{planning, scenario_file};
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -50,7 +51,7 @@ struct ConfirmJson<'a> {
     untested: u64,
     /// How many of them had another finding.
     other_findings: u64,
-    /// Why runs tested nothing, and a panic that a node survived.
+    /// Why runs tested nothing, a panic that a node survived, and how the scenario has changed.
     remarks: Vec<String>,
     /// The folder of a run with another finding. With `--fixed`: of the run that failed.
     path: Option<String>,
@@ -107,7 +108,7 @@ impl<'a> ConfirmJson<'a> {
 pub(crate) fn run(arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
     let red = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
     if arguments.fixed {
-        test_fix(&red, arguments)
+        test_fix(red, arguments)
     } else {
         measure(red, arguments)
     }
@@ -177,7 +178,15 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
     Ok(fields.conclude(arguments, &text, Some(next)))
 }
 
-fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
+fn test_fix(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
+    // A regression is named after the recorded plan, so look for it first.
+    let once_fixed = after_the_fix(&red);
+    let today = TodaysPlan::of(&red.plan, None)?;
+    red.plan = today.plan;
+    for remark in &today.remarks {
+        console::progress(remark);
+    }
+
     let plan = planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?;
     let was = red.rate_to_beat(&plan)?;
     let passes = was.passes_needed().unwrap_or_default();
@@ -189,18 +198,29 @@ fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Fa
         ..red.repetition(&plan, &arguments.repeating)
     };
     let repeated = repetition.until(Goal::Fix(was))?;
-    let verdict = judge_fix(red, was, &repeated, red.test_of_fix(&plan));
+    let verdict = judge_fix(&red, was, &repeated, red.test_of_fix(&plan), once_fixed);
     let next_line = NextStep::line_of(verdict.next.as_ref());
-    let text = format!("{}\n{}{next_line}", verdict.text, repeated.remarks());
-    let fields = ConfirmJson {
+    let mut remarks = repeated.remarks();
+    for remark in &today.remarks {
+        remarks += &format!("  {remark}\n");
+    }
+    let text = format!("{}\n{remarks}{next_line}", verdict.text);
+    let mut fields = ConfirmJson {
         now: Some(repeated.rate),
         passes_needed: repeated.passes_needed(was),
-        ..ConfirmJson::new(verdict.result, red, was, &repeated)
+        ..ConfirmJson::new(verdict.result, &red, was, &repeated)
     };
+    fields.remarks.extend(today.remarks);
     Ok(fields.conclude(arguments, &text, verdict.next))
 }
 
-fn judge_fix(red: &RedRun, was: Rate, repeated: &Repeated, again: NextStep) -> FixVerdict {
+fn judge_fix(
+    red: &RedRun,
+    was: Rate,
+    repeated: &Repeated,
+    again: NextStep,
+    once_fixed: Option<NextStep>,
+) -> FixVerdict {
     let counts = format!(
         "was {was}; {} in {} now",
         repeated.rate.hits, repeated.rate.runs
@@ -227,7 +247,7 @@ fn judge_fix(red: &RedRun, was: Rate, repeated: &Repeated, again: NextStep) -> F
                  lower end of its interval",
                 100.0 * was.interval()[0],
             ),
-            next: after_the_fix(red),
+            next: once_fixed,
         },
         None if let Some(passes) = repeated.passes_needed(was) => FixVerdict {
             result: Confirmation::Undecided,

@@ -74,7 +74,8 @@ impl Surroundings {
         }
         let here = env::current_dir()?;
         let mut virtual_lab = plan.virtual_lab().clone();
-        let bare = plan.with_virtual_lab(|settings| *settings = Virtual::default());
+        let mut bare = plan.with_virtual_lab(|settings| *settings = Virtual::default());
+        bare.change_keys(|keys| keys.origin = None);
         let text = bare.to_toml();
         let is_first = virtual_lab.folder.is_none();
         let start = virtual_lab

@@ -196,6 +196,11 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     /// a table whose list `calls` replaces the workload. If `probes` is true (default: false), the
     /// run also checks that the cluster recovers
     "script" = r#"{ calls = [{ at = "1s", client = 0, node = "n1", f = "read", key = "1" }] }"#, default "none" {}
+    /// written by a run: the path of its `scenario` and `hashes` of that file's values, by which [a
+    /// fix in the scenario](../appendix/fixing-rules.md#todays-scenario) is noticed
+    "origin" = r#"{ scenario = "scenario.toml" }"#, default "none" {
+        overlay: replace!(origin),
+    }
     /// the version of the file's format
     "version" = "1", default "1" {}
 };

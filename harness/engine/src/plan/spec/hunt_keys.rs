@@ -118,7 +118,8 @@ impl Values {
     }
 
     /// Whether the value is one of them, or lies in one of their ranges.
-    pub(super) fn contains(&self, value: &str) -> bool {
+    #[doc(hidden)]
+    pub fn contains(&self, value: &str) -> bool {
         self.texts().iter().any(|text| {
             let Some(ValueRange { min, max, unit }) = range(text) else {
                 return text == value;

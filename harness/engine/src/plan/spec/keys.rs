@@ -75,6 +75,9 @@ pub struct ScenarioKeys {
     /// The program of a third-party target.
     #[serde(skip_serializing_if = "is_default")]
     pub server: Server,
+    /// The scenario that the plan was made from.
+    #[doc(hidden)]
+    pub origin: Option<PlanOrigin>,
     /// The cluster of the compose lab.
     pub compose: Option<Compose>,
     /// The checks and limits of the simulated lab.
@@ -89,6 +92,18 @@ pub struct ScenarioKeys {
     /// The user's own faults, workload and check. A file has them in `[system]`.
     #[serde(rename = "system", skip_serializing_if = "is_default")]
     pub own_test: OwnTest,
+}
+
+/// The table `[origin]`, by which a later command tells what has changed in a plan's scenario.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PlanOrigin {
+    /// The path of the scenario, as seen from the command's folder.
+    pub scenario: String,
+    /// A hash of the value of each key that the file had. An origin that a user wrote has none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub hashes: BTreeMap<String, String>,
 }
 
 /// The table `[server]`: which executable a third-party target runs.

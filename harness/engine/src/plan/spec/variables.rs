@@ -141,7 +141,7 @@ impl RunSpec {
         self.name_passwords();
         let names = self.secret_names();
         if !names.is_empty() {
-            self.change_keys(|keys| keys.variables.retain(|name, _| !names.contains(&name.0)));
+            self.change_keys(|keys| keys.forget_values_of(&names));
         }
         let mut inherited = self.virtual_lab.environment.keys();
         if inherited.any(|name| names.contains(name)) {
@@ -196,6 +196,20 @@ impl ScenarioKeys {
     fn values(&self) -> BTreeMap<String, String> {
         let variables = self.variables.clone().into_iter();
         variables.map(|(name, value)| (name.0, value.0)).collect()
+    }
+
+    fn forget_values_of(&mut self, secrets: &BTreeSet<String>) {
+        self.variables.retain(|name, _| !secrets.contains(&name.0));
+
+        // A short password could be guessed from its hash.
+        let Some(origin) = &mut self.origin else {
+            return;
+        };
+        origin.hashes.remove("external.nodes");
+        for name in secrets {
+            origin.hashes.remove(&format!("variables.{name}"));
+            origin.hashes.remove(&format!("virtual.environment.{name}"));
+        }
     }
 
     pub(crate) fn set(&mut self, name: &str, value: &str) {

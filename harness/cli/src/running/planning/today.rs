@@ -1,0 +1,123 @@
+//! Finds the scenario of a stored plan as it is today, since a fix may be one of its lines.
+
+mod changes;
+#[cfg(test)]
+mod tests;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use testimony_engine::{Draft, RunSpec};
+
+use super::targets::target_name;
+use crate::files::disk;
+use crate::files::run_folder::model::SCENARIO;
+use crate::running::scenario_file::written::WrittenKeys;
+use crate::running::scenario_file::{as_written, is_plan};
+use crate::shell::failure::Failure;
+use changes::ScenarioChanges;
+
+/// A stored plan that starts and calls the system as its scenario now says.
+pub(crate) struct TodaysPlan {
+    pub(crate) plan: RunSpec,
+    /// Sentences that name the keys which differ, or say why no scenario was used.
+    pub(crate) remarks: Vec<String>,
+}
+
+impl TodaysPlan {
+    /// `in_use` is the scenario of the command, if that has one.
+    ///
+    /// # Errors
+    /// If the plan's own scenario cannot be read, or no longer fits the plan.
+    pub(crate) fn of(stored: &RunSpec, in_use: Option<&Path>) -> Result<Self, Failure> {
+        let origin = stored.keys().origin.as_ref();
+        let own = origin.map(|origin| Path::new(&origin.scenario));
+        if let Some(path) = own
+            && is_scenario_of(stored, path)?
+        {
+            return TodaysPlan::by(stored, path);
+        }
+
+        // Of several scenarios, the wrong one may be a variant that never had the bug.
+        let why = match (&scenarios_of(stored, in_use)[..], own) {
+            ([only], _) => match TodaysPlan::by(stored, only) {
+                Ok(today) => return Ok(today),
+                Err(Failure::Usage { error, .. } | Failure::Broken(error)) => format!("{error:#}"),
+            },
+            ([], None) if stored.system.is_none() => return Ok(TodaysPlan::as_stored(stored)),
+            ([], None) => "no scenario here describes it".to_owned(),
+            (_, None) => "several scenarios here describe it".to_owned(),
+            (_, Some(path)) => format!("{} is gone, or describes another", path.display()),
+        };
+        let mut today = TodaysPlan::as_stored(stored);
+        today.remarks.push(format!(
+            "warning: the plan keeps its recorded system, since {why}; set `origin.scenario` in \
+             the plan to its scenario"
+        ));
+        Ok(today)
+    }
+
+    fn as_stored(stored: &RunSpec) -> Self {
+        TodaysPlan {
+            plan: stored.clone(),
+            remarks: Vec::new(),
+        }
+    }
+
+    fn by(stored: &RunSpec, scenario: &Path) -> Result<Self, Failure> {
+        let name = scenario.display();
+        let written = WrittenKeys::of(&fs::read_to_string(scenario)?);
+        let updated = match ScenarioChanges::since(stored, &written).apply() {
+            Ok(updated) => updated,
+            Err(Failure::Usage { error, .. } | Failure::Broken(error)) => {
+                return Err(Failure::usage(
+                    error.context(format!("{name} does not fit the plan")),
+                ));
+            }
+        };
+
+        let mut remarks = Vec::new();
+        if !updated.taken.is_empty() {
+            let keys = updated.taken.join(", ");
+            remarks.push(format!(
+                "{name} differs in {keys}, which the plan now takes from it"
+            ));
+        }
+        if !updated.kept.is_empty() {
+            let keys = updated.kept.join(", ");
+            remarks.push(format!(
+                "{name} differs in {keys}, which the plan keeps as recorded"
+            ));
+        }
+        Ok(TodaysPlan {
+            plan: updated.plan,
+            remarks,
+        })
+    }
+}
+
+/// The scenarios of the plan's system that lie beside the one in use, or else in this folder.
+fn scenarios_of(plan: &RunSpec, in_use: Option<&Path>) -> Vec<PathBuf> {
+    let beside = Path::new(".").join(in_use.unwrap_or(Path::new(SCENARIO)));
+    let mut found = Vec::new();
+    for path in disk::entries(beside.parent().unwrap_or(&beside)) {
+        let is_toml = path
+            .extension()
+            .is_some_and(|extension| extension == "toml");
+        if is_toml && is_scenario_of(plan, &path).unwrap_or(false) {
+            found.push(path.strip_prefix(".").unwrap_or(&path).to_owned());
+        }
+    }
+    found
+}
+
+fn is_scenario_of(plan: &RunSpec, path: &Path) -> Result<bool, Failure> {
+    if !path.is_file() || is_plan(path) {
+        return Ok(false);
+    }
+    let (mut draft, _) = as_written(Some(path), Draft::default())?;
+    let name = draft.change_keys(|keys| keys.name.clone())?;
+    // A scenario may leave its target to the command line.
+    let is_open = draft.target.is_none() && draft.system.is_none() && plan.system.is_none();
+    Ok(name == plan.keys().name && (is_open || target_name(&draft) == plan.target))
+}
