@@ -86,6 +86,9 @@ runs:
           "\`scenario\` spelt as in the repository, and does actions/checkout come before this?"
         # No hunt gets through so many seeds, so each build has new ones.
         [[ -z $HUNT ]] || SEEDS=1000000000
+        # Shards cannot go on where the last hunt stopped. With this step they begin at another length
+        # of run each night, if they have the five minutes that the longest needs.
+        [[ -z $SHARDS || ! $HUNT =~ ^([1-9][0-9]*h|([5-9]|[1-9][0-9]+)m) ]] || SEEDS=1000000017
         [[ $SEEDS =~ ^[1-9][0-9]*$ ]] || fail "\`seeds\` is \"$SEEDS\": give a number from 1 on"
         : "${FIRST:=$((GITHUB_RUN_NUMBER * SEEDS))}"
         [[ $FIRST =~ ^(0|[1-9][0-9]*)$ ]] || fail "\`first-seed\` is \"$FIRST\", which is no number"

@@ -19,7 +19,7 @@ use stopped::Stopped;
 pub trait Caller {
     /// Is told, several times in a real second, how much virtual time has passed. Returns how many
     /// interrupts have been asked for: the first sends `SIGINT` to the command, the second ends the
-    /// box.
+    /// box within a second, and the third ends it without an account.
     fn elapsed(&mut self, elapsed: Duration) -> u32;
 }
 
@@ -100,15 +100,14 @@ fn follow(
     output: ChildStdout,
     caller: &mut dyn Caller,
 ) -> io::Result<Option<Note>> {
-    let mut is_interrupted = false;
+    let mut forwarded = 0;
     for line in BufReader::new(output).lines() {
         match serde_json::from_str(&line?)? {
             last @ (Note::Ended(_) | Note::Stopped(_)) => return Ok(Some(last)),
             Note::Refused(why) => return Err(io::Error::other(why)),
             Note::Elapsed(elapsed) => match caller.elapsed(elapsed) {
-                0 => {}
-                1 if is_interrupted => {}
-                1 => is_interrupted = input.write_all(b"!").is_ok(),
+                asked if asked <= forwarded => {}
+                1 | 2 => forwarded += u32::from(input.write_all(b"!").is_ok()),
                 _ => return Err(io::Error::new(io::ErrorKind::Interrupted, "interrupted")),
             },
         }

@@ -57,7 +57,7 @@ pub(crate) fn serve() -> io::Result<()> {
         loops: Loops::new(&order),
         races: Races::new(&order),
         survey: Survey::new(&order),
-        watchdog: Watchdog::start(order.patience)?,
+        watchdog: Watchdog::start(order.patience, order.grace)?,
     };
     // Switching between threads that differ in whether `rdtsc` faults writes a control register,
     // which takes a tenth of a run's time in a virtual machine. Of the supervisor's threads, only

@@ -68,6 +68,9 @@ pub struct Order {
     /// The real time after which the run is aborted, if virtual time stands still or a busy thread
     /// makes it lag that much.
     pub patience: Duration,
+    /// The real time that an interrupted command gets to end by itself.
+    #[doc(hidden)]
+    pub grace: Duration,
     /// Whether to write [`paths::TRACE`].
     pub trace: bool,
     /// Whether the run also records its programs' answers and log lines as [points to stop
@@ -125,6 +128,7 @@ impl Order {
             project: None,
             shown: Vec::new(),
             patience: Duration::from_secs(60),
+            grace: Duration::from_secs(1),
             trace: false,
             survey: false,
             lean: false,
@@ -200,7 +204,7 @@ pub enum Ending {
     Exited(i32),
     /// Virtual time could not go on. The text names the thread.
     Stalled(String),
-    /// The caller interrupted the command, and it did not end within a second of real time.
+    /// The caller interrupted the command, and it did not end in the real time that it was given.
     Interrupted,
     /// A thread made system calls without a pause, until virtual time lagged real time by more than
     /// [`Order::patience`].

@@ -49,7 +49,8 @@ use injections::Injections;
 use pace::Pace;
 use processes::{Caller, Processes, Purpose};
 use real_time::RealTime;
-use recovery::overload::Overload;
+use recovery::load::LoadLimit;
+use recovery::lower_rate::LowerRate;
 use signal::{Command, Phase, Signal};
 
 /// The delay before retrying work that is due but blocked, for example because all clients are
@@ -74,7 +75,8 @@ pub struct Conductor {
     workload: Workload,
     processes: Processes,
     pace: Pace,
-    overload: Overload,
+    load: LoadLimit,
+    lower_rate: LowerRate,
     /// The calls that the plan lists. `None` if the workload draws them at random.
     calls: Option<Calls>,
     /// Whether a program of the user's makes all calls, so that the conductor makes none.
@@ -85,6 +87,10 @@ pub struct Conductor {
     leader: Option<(NodeName, Option<u64>)>,
     /// When the last heal was over.
     healed_at: Option<Nanos>,
+    /// How long after the last heal every node had served.
+    recovered_after: Option<Duration>,
+    /// When each node first served after a fault began or ended.
+    settled_at: BTreeMap<NodeName, Nanos>,
     /// The nodes through which an update has completed since the last heal. A read counts if the
     /// workload has no updates.
     served: BTreeSet<NodeName>,
@@ -134,12 +140,15 @@ impl Conductor {
             has_program: spec.workload_program().is_some(),
             processes: Processes::new(plan),
             pace: Pace::new(plan),
-            overload: Overload::new(spec),
+            load: LoadLimit::new(spec),
+            lower_rate: LowerRate::new(spec),
             calls: Calls::new(spec),
             injections: Injections::new(spec),
             status: None,
             leader: None,
             healed_at: None,
+            recovered_after: None,
+            settled_at: BTreeMap::new(),
             served: BTreeSet::new(),
             asked: BTreeMap::new(),
             past_reads: spec.has_whole_ending().then(PastReads::default),
@@ -184,6 +193,7 @@ impl Conductor {
         self.keep_time();
         self.monitor_signal(&signal);
         let mut commands = self.handle_signal(signal);
+        self.follow_excuses();
         self.advance(&mut commands);
         self.monitor_commands(&commands);
         commands.extend(self.arm());
@@ -342,7 +352,7 @@ impl Conductor {
         tally::ended(&mut self.summary, &open.call, ending);
         self.monitor_call(process, &open, ending);
         let took = self.now.since(open.invoked_at);
-        self.overload.note_call(ending, took);
+        self.lower_rate.note_call(ending, took);
         if self.phase == Phase::Faults && matches!(ending, Ending::Ok(_)) {
             self.summary.completed_during_faults += 1;
         }
@@ -487,9 +497,9 @@ impl Conductor {
             .injections
             .backlog()
             .and_then(|(backlog, _)| backlog.rate);
-        let rate = own_rate.or(self.overload.rate());
+        let rate = own_rate.or(self.lower_rate.rate());
         self.pace.set_rate(rate.unwrap_or(self.plan.rate));
-        while self.pace.due() <= self.now
+        while self.next_call_at() <= self.now
             && let Some(caller) = self.pick()
         {
             self.pace.started(self.now);
@@ -498,17 +508,26 @@ impl Conductor {
         }
     }
 
-    /// Picks the process and the node of the next call. After the last heal, every second call goes
-    /// to a node that has not served yet.
+    fn next_call_at(&self) -> Nanos {
+        self.pace.due().max(self.load.resumes_at())
+    }
+
+    /// Picks the process and the node of the next call. While the run waits for nodes to serve,
+    /// every second call goes to one of them.
     fn pick(&mut self) -> Option<Caller> {
-        if self.phase == Phase::Healing && self.healed_at.is_some() {
-            let silent = self.silent();
-            let turn = usize::try_from(self.summary.invoked()).unwrap_or(0);
-            let due = turn.is_multiple_of(2) || self.calls.is_some();
-            if due && !silent.is_empty() {
-                return self.processes.pick_for(&silent[turn / 2 % silent.len()]);
-            }
+        let awaited = if self.phase == Phase::Healing && self.healed_at.is_some() {
+            self.silent()
+        } else if self.injections.is_held {
+            self.monitor.suspects()
+        } else {
+            Vec::new()
+        };
+        let turn = usize::try_from(self.summary.invoked()).unwrap_or(0);
+        let is_due = turn.is_multiple_of(2) || self.calls.is_some();
+        if is_due && !awaited.is_empty() {
+            return self.processes.pick_for(&awaited[turn / 2 % awaited.len()]);
         }
+
         // Clients that wait for the node that is away would add nothing to its backlog.
         if let Some((_, away)) = self.injections.backlog() {
             let leader = self
@@ -571,7 +590,7 @@ impl Conductor {
     /// The next time at which a call, a fault, a final read or the phase's deadline is due.
     fn wake(&self) -> Option<Nanos> {
         let idle = self.processes.any_idle();
-        let drawn = (idle && self.draws()).then(|| self.pace.due());
+        let drawn = (idle && self.draws()).then(|| self.next_call_at());
         let calls = self.calls.as_ref();
         let planned = calls.and_then(|calls| calls.wake(self.started_at, self.now));
         let work = drawn.or(planned);

@@ -5,6 +5,7 @@ pub(crate) mod error;
 pub(crate) mod events;
 pub(crate) mod injection;
 pub(crate) mod packet_faults;
+pub(crate) mod sightings;
 pub(crate) mod verification;
 
 use std::collections::BTreeMap;
@@ -22,6 +23,7 @@ use death::Death;
 use error::LabError;
 use events::EventSink;
 use injection::Prepared;
+use sightings::Sighting;
 
 /// A cluster that a run can start, query, inject faults into and stop.
 pub(crate) trait Lab: Send + Sync {
@@ -67,6 +69,21 @@ pub(crate) trait Lab: Send + Sync {
     /// The running processes of a node, in a lab that starts them.
     fn processes(&self, _node: &NodeName) -> Option<Vec<u32>> {
         None
+    }
+
+    /// The running processes of all services.
+    fn service_processes(&self) -> Vec<u32> {
+        Vec::new()
+    }
+
+    /// Whether every service shows that the nodes can use it. This may never return.
+    fn are_services_ready(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { true })
+    }
+
+    /// What the lab has seen of its nodes since the last call.
+    fn take_sightings(&self) -> Vec<Sighting> {
+        Vec::new()
     }
 
     /// Starts a node again that has ended by itself, unless it runs.

@@ -6,12 +6,14 @@
 //! reasons are typed, and their sentences are made last. `decision/cases.txt` has a case for each
 //! rule.
 
+mod failed_calls;
 mod findings;
 mod gaps;
 mod missed;
 pub mod outcome;
 mod owed;
 mod reason;
+mod unwatched;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +21,7 @@ use testimony_checker::Standing;
 use testimony_core::{Event, Warning};
 use testimony_engine::finding::Finding;
 use testimony_engine::power::{FailedRestart, Outage};
-use testimony_engine::proof::{Blame, BreakOff, EndRecord, Excuse, Proof};
+use testimony_engine::proof::{Blame, BreakOff, EndRecord, Excuse, Observations, Proof};
 use testimony_engine::{InjectionRecord, NodeName, RunSpec, RunSummary};
 
 pub use gaps::own_fault_name;
@@ -120,6 +122,16 @@ pub(crate) struct Gap {
     pub(crate) reason: Reason,
 }
 
+impl Gap {
+    fn thin(proof: Proof, reason: Reason) -> Self {
+        Gap {
+            proof,
+            state: ProofState::Thin,
+            reason,
+        }
+    }
+}
+
 impl<'a> Evidence<'a> {
     /// A run of which only the plan, the verdict on its history and the summary are known.
     pub fn new(plan: &'a RunSpec, history: Standing, summary: &'a RunSummary) -> Self {
@@ -149,6 +161,21 @@ impl<'a> Evidence<'a> {
         fingerprint.is_some_and(|ran| !ran.unknown_calls.is_empty() || !ran.differences.is_empty())
     }
 
+    fn has_damaged_data(&self) -> bool {
+        self.injections
+            .iter()
+            .any(|record| !record.action.damaged().is_empty())
+    }
+
+    fn observations(&self) -> Option<&'a Observations> {
+        Some(&self.ending?.observations)
+    }
+
+    /// Whether the run was stopped from outside before its end, which says nothing of the system.
+    fn was_cut_off(&self) -> bool {
+        self.summary.interrupted && !self.summary.finished && self.broke_off.is_none()
+    }
+
     /// Whether the machine was overloaded during the run's final checks.
     fn was_starved(&self) -> bool {
         self.ending.is_some_and(|ending| ending.starved)
@@ -165,7 +192,7 @@ impl Decision {
         })
     }
 
-    /// Whether the run had a wrong answer or a crash that `findings.excuses` covers.
+    /// Whether the run had a symptom that `findings.excuses` covers.
     pub fn has_excused_finding(&self) -> bool {
         self.findings
             .iter()

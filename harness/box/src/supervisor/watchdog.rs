@@ -26,8 +26,8 @@ const TICK_NANOS: u64 = 10 * MILLISECOND;
 const STATE: usize = 3;
 const USER_TIME: usize = 14;
 const SYSTEM_TIME: usize = 15;
-/// The real time that an interrupted command gets to end by itself.
-const GRACE: Duration = Duration::from_secs(1);
+/// The real time that a command gets to end by itself after a second interrupt.
+const LAST_GRACE: Duration = Duration::from_secs(1);
 const INTERVAL: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 25_000_000,
@@ -62,10 +62,10 @@ struct Quiet {
 }
 
 impl Watchdog {
-    pub(super) fn start(patience: Duration) -> io::Result<Arc<Self>> {
+    pub(super) fn start(patience: Duration, grace: Duration) -> io::Result<Arc<Self>> {
         let watchdog = Arc::new(Watchdog::default());
         let watching = Arc::clone(&watchdog);
-        std::thread::Builder::new().spawn(move || watching.keep_watch(patience))?;
+        std::thread::Builder::new().spawn(move || watching.keep_watch(patience, grace))?;
         Ok(watchdog)
     }
 
@@ -115,18 +115,21 @@ impl Watchdog {
         clippy::disallowed_methods,
         reason = "a stall is measured in real time"
     )]
-    fn keep_watch(&self, patience: Duration) {
+    fn keep_watch(&self, patience: Duration, grace: Duration) {
         let mut turn = 0;
         let mut spent_before = None;
         let mut elapsed = 0;
         let mut advanced = Instant::now();
-        let mut interrupted = None;
+        let mut end_at: Option<Instant> = None;
         let mut quiet = Quiet::default();
         let mut lag = Lag::default();
         let began = Instant::now();
         for round in 0_u64.. {
             if self.listen() {
-                interrupted.get_or_insert_with(Instant::now);
+                end_at = Some(match end_at {
+                    Some(earlier) => earlier.min(Instant::now() + LAST_GRACE),
+                    None => Instant::now() + grace,
+                });
             }
             let now = self.elapsed_nanos.load(Relaxed);
             if round % 4 == 0 {
@@ -136,7 +139,7 @@ impl Watchdog {
             if self.is_resting.load(Relaxed) {
                 continue;
             }
-            if interrupted.is_some_and(|since| since.elapsed() >= GRACE) {
+            if end_at.is_some_and(|time| Instant::now() >= time) {
                 self.end(thread, Ending::Interrupted);
             } else if now != elapsed {
                 elapsed = now;

@@ -7,6 +7,7 @@ pub(crate) mod counts;
 pub(crate) mod hunt_facts;
 pub(crate) mod kinds;
 pub(crate) mod record;
+pub(crate) mod trials;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -59,12 +59,16 @@ pub(crate) enum StopRequest {
     None,
     /// The run heals its faults, and is judged as far as it goes.
     End,
+    /// The run ends where it is, and is judged as far as it goes.
+    EndAtOnce,
     /// The worker is killed, and its run is lost.
     Kill,
 }
 
 /// How long after the end of `--for` a run in progress is told to heal its faults and end.
 pub(crate) const GRACE: Duration = Duration::from_secs(60);
+/// How long a run that was told to end may take to heal and to read its keys.
+const HEALING_TIME: Duration = Duration::from_secs(20);
 /// How long a run that was told to end may take before it is killed.
 const KILL_AFTER: Duration = Duration::from_secs(30);
 
@@ -79,8 +83,19 @@ impl StopRequest {
             StopRequest::None
         } else if may_stop && is_past(KILL_AFTER) {
             StopRequest::Kill
+        } else if may_stop && is_past(HEALING_TIME) {
+            StopRequest::EndAtOnce
         } else {
             StopRequest::End
+        }
+    }
+
+    /// How many interrupts the worker has to have had.
+    fn interrupts(self) -> u8 {
+        match self {
+            StopRequest::None => 0,
+            StopRequest::End => 1,
+            StopRequest::EndAtOnce | StopRequest::Kill => 2,
         }
     }
 }
@@ -164,11 +179,13 @@ impl<'a> Workers<'a> {
         };
         let mut result = match result {
             Err(ref failure @ Failure::Broken(ref error)) => {
-                let broke_off = failure.broke_off();
-                RunResult {
-                    refuses_value_size: broke_off.is_some_and(|known| known.refuses_value_size),
-                    ..RunResult::lost(id, format!("{error:#}"))
+                let broke_off = failure.broke_off().cloned().unwrap_or_default();
+                let mut lost = RunResult::lost(id, format!("{error:#}"));
+                lost.refuses_value_size = broke_off.refuses_value_size;
+                if broke_off.was_interrupted {
+                    lost.proofs.open = None;
                 }
+                lost
             }
             result => result?,
         };
@@ -345,7 +362,7 @@ fn wait_for(
         let stop_request = stop_request();
         if stop_request == StopRequest::Kill {
             child.kill()?;
-        } else if passed_on < interrupts::count().max((stop_request == StopRequest::End).into()) {
+        } else if passed_on < interrupts::count().max(stop_request.interrupts().into()) {
             passed_on += 1;
             // The worker may have ended meanwhile, which the next round notices.
             let _ = kill_process(Pid::from_child(&child), Signal::INT);

@@ -129,8 +129,12 @@ impl JudgedRun {
             limits
         };
         let checked = Checked::of_run(file, limits)?;
-        let mut checked =
-            checked.without_excused(&artifacts.plan, &artifacts.injections, limits)?;
+        let mut checked = checked.without_excused(
+            &artifacts.plan,
+            &artifacts.injections,
+            artifacts.run_end.ending.as_ref(),
+            limits,
+        )?;
         let survey = Survey::take(&mut artifacts, &mut checked)?;
         Ok(JudgedRun::decide(folder, artifacts, checked, survey))
     }

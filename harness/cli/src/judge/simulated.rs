@@ -70,7 +70,9 @@ pub(crate) fn harm(plan: &RunSpec, run: &Simulated, limits: &Limits) -> Option<H
     let limits = limits.for_fixed_bytes();
     let injections = injections(run);
     let checked = Checked::of_run(history_of(plan, run)?, &limits).ok()?;
-    let mut checked = checked.without_excused(plan, &injections, &limits).ok()?;
+    let mut checked = checked
+        .without_excused(plan, &injections, None, &limits)
+        .ok()?;
     checked.file.recall_all().ok()?;
     losses::count(&mut checked, &run.summary, &injections);
     checked.report().harm()
@@ -94,9 +96,9 @@ pub(crate) fn judge(
     let source = Source::of_bytes(history);
     let file = HistoryFile::of_lines(name, source, &as_recorded(plan));
     let checked = file.and_then(|file| check(file, limits));
-    let checked = match checked
-        .and_then(|checked| checked.without_excused(plan, injections, &as_asked(limits)))
-    {
+    let checked = match checked.and_then(|checked| {
+        checked.without_excused(plan, injections, end.ending.as_ref(), &as_asked(limits))
+    }) {
         Ok(checked) => checked,
         Err(failure) => return Assessed::broken(&failure),
     };

@@ -16,6 +16,7 @@ use std::cell::Cell;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::Context;
 use testimony_box::{Account, Ending, Order, Sampling, paths};
@@ -44,6 +45,8 @@ const HARNESS: &str = "__boxed";
 const SECOND: &str = "second";
 /// The environment variable that makes each run write a list of its system calls.
 const TRACE: &str = "TESTIMONY_TRACE";
+/// The real time in which a campaign's interrupted run may heal and read its keys.
+const WORKER_GRACE: Duration = Duration::from_secs(25);
 /// The reason given for a run that was ended before the harness in the box wrote its summary.
 const CUT_OFF: &str = "the run was interrupted, and was ended before it had healed its faults; its \
                        history is judged as far as it goes";
@@ -272,6 +275,9 @@ impl VirtualRun {
         order.project.clone_from(&self.surroundings.project);
         order.shown.clone_from(&self.surroundings.shown);
         order.trace = std::env::var_os(TRACE).is_some();
+        if program::is_delegate() {
+            order.grace = WORKER_GRACE;
+        }
         order.patience = order
             .patience
             .max(self.plan.keys().findings.patience.unwrap_or_default());
@@ -401,7 +407,12 @@ fn run_end(
             end.untested_reasons.push(CUT_OFF.to_owned());
             return Ok(end);
         }
-        Ending::Interrupted => "the run was interrupted before its first call".to_owned(),
+        Ending::Interrupted => {
+            let mut failure =
+                StoredFailure::broken("it was interrupted before its first call".to_owned());
+            failure.broke_off.get_or_insert_default().was_interrupted = true;
+            return Err(with_differences(failure, account));
+        }
         Ending::Stalled(why) => why.clone(),
         ending => match failure {
             Some(failure) => return Err(with_differences(failure, account)),

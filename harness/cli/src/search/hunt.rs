@@ -140,7 +140,7 @@ impl Hunter {
         setup: &mut HuntSetup<'a>,
         real_time: &FindLabs<'a>,
     ) -> Result<(), Failure> {
-        let runs = HuntRuns::new(setup.options, &self.sweep, real_time);
+        let mut runs = HuntRuns::new(setup.options, &self.sweep, real_time);
         self.try_regressions(setup)?;
         if setup.options.variety == Variety::Drawn {
             self.make_first_runs(setup, &runs)?;
@@ -151,7 +151,11 @@ impl Hunter {
         if !self.is_decided(setup.options) && !runs.is_too_late() {
             swept = self.run_seeds(setup, &runs);
         }
+        if let Some(run) = runs.failed_control.take() {
+            self.count(setup, run);
+        }
         self.note(|facts| {
+            facts.trials = runs.trials().clone();
             facts.is_out_of_time = runs.is_too_late();
             facts.dropped = runs.dropped().iter().map(ToString::to_string).collect();
         });

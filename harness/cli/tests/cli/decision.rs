@@ -1,5 +1,7 @@
 //! A run passes only with every proof, and a hunt repeats a run that lacks one.
 
+#[cfg(feature = "slow-tests")]
+mod pairs;
 mod storm;
 
 use std::path::Path;
@@ -9,9 +11,8 @@ use serde_json::{Value, json};
 use crate::program::{file, text_of, typed};
 
 const DECLARED: &str = "expected-exit exiting-fault damaged-data failed-disk removed";
-const OPEN: &str = "out-of-memory disk-full starved lab-differed ended-from-outside cut-off \
-    never-served not-awaited restless unread unlisted-exit under-fault timeout switched-off \
-    interrupted failed-kill unhealed no-process out-of-reach after-damage no-member never-worked";
+const OPEN: &str = "out-of-memory disk-full lab-differed ended-from-outside cut-off switched-off \
+    interrupted failed-kill";
 
 fn crash(severity: &str, excuse: Option<&str>) -> String {
     let finding = json!({

@@ -33,7 +33,7 @@ fn a_run_passes_without_the_excused_losses_and_still_finds_others() {
     assert!(!at.join("runs/latest/witness.jsonl").exists());
     typed(at, "hunt --runs 3")
         .exits_with(0)
-        .says(&["had a wrong answer or a crash that the scenario excuses"]);
+        .says(&["had a symptom that the scenario excuses"]);
     let cuts = "nemesis = { kinds = ['kill-all', 'isolate-leader'], gap = '2s', swarm = false }";
     run(at, UNREPLICATED, &format!("{cuts}\n{EXCUSE}")).exits_with(1);
 }

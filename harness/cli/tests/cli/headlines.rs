@@ -273,7 +273,8 @@ fn check_planted_bugs(seeds: std::ops::Range<u64>) {
         let at = folder.path();
         let run = "run --lab sim --workload register --nodes 3 --rate 20 --time 3s";
         typed(at, &format!("{run} --bug {bug} --seed {seed}"));
-        let verdict: Json = serde_json::from_str(&text_of(at, "runs/latest/verdict.json")).unwrap();
+        let verdict: Json =
+            serde_json::from_str(&text_of(at, "runs/latest/verdict.json")).expect("it is JSON");
         if verdict["verdict"] != "illegal" {
             continue;
         }
@@ -290,7 +291,7 @@ fn check_planted_bugs(seeds: std::ops::Range<u64>) {
         let again = typed(at, "check runs/latest/counterexample.jsonl").exits_with(1);
         again.says(&[headline, harm]);
         let checked = typed(at, "check runs/latest --json").stdout;
-        let checked: Json = serde_json::from_str(&checked).unwrap();
+        let checked: Json = serde_json::from_str(&checked).expect("it is JSON");
         assert_eq!(checked["harm"], verdict["harm"], "{bug} {seed}");
         kinds.insert(plain(&verdict["harm"]["kind"]));
     }

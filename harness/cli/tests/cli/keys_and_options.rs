@@ -50,6 +50,7 @@ const KEYS: &str = "
     system.setup.command = 'true' | process virtual netns compose external
     system.replica.digest.path = '/d' | process virtual netns compose external
     findings.patience = '3s' | process virtual netns compose external maelstrom
+    findings.needs_restart = ['pause-one'] | process virtual netns compose maelstrom
     findings.panic = 'finding' | process virtual netns compose maelstrom
     findings.expected_exits = [{ code = 3 }] | process virtual netns compose maelstrom
     triggers = [{ on = 'sync', strike = 'kill' }] | virtual netns sim
@@ -60,7 +61,7 @@ const KEYS: &str = "
 const EVERYWHERE: &str = "name lab seed nodes clients rate promise warm_up time updates_until \
     call_timeout verify_timeout start_wait recovery require_recovery require_progress \
     require_availability final_reads variables secrets injections script version nemesis hunt \
-    tempo shrunk";
+    tempo shrunk origin left_out";
 
 /// A row of `KEYS`.
 struct KeyRow {

@@ -166,7 +166,10 @@ fn a_stale_read_has_one_story() {
 
 #[test]
 fn lost_writes_have_one_story() {
-    tells_one_story("--bug ack-before-fsync --nodes 3 --workload append", "lost");
+    tells_one_story(
+        "--bug ack-before-fsync --nodes 3 --workload counter",
+        "lost",
+    );
 }
 
 #[test]

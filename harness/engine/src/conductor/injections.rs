@@ -14,6 +14,7 @@ use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
 use crate::fault::action::{Action, Targets};
 use crate::fault::{DeclaredFaults, FaultKind, PlannedInjection, Unresolved};
+use crate::finding::Restarts;
 use crate::plan::{Plan, RunSpec};
 use crate::recording::summary::{InjectionCounts, InjectionTrouble, Trouble};
 use crate::units::nanos::Nanos;
@@ -110,6 +111,13 @@ pub(super) struct Injections {
     pub(super) stalled_since: Option<Nanos>,
     /// Whether the planned faults wait, because the cluster has stopped serving by itself.
     pub(super) is_held: bool,
+    pub(super) allowed_restarts: Restarts,
+    /// The kinds of faults whose heal restarts the nodes that they hit.
+    needs_restart: Vec<FaultKind>,
+    /// The kinds of faults that would now come too soon after an excuse, and how many faults were
+    /// left out for that.
+    pub(super) too_soon: Vec<FaultKind>,
+    pub(super) spaced_out: u64,
     /// The state for prolonging faults until the cluster has reacted. `None` if every fault keeps
     /// its planned length.
     pacing: Option<tempo::Pacing>,
@@ -139,6 +147,10 @@ impl Injections {
             lag: Lag::of_simulation(plan),
             stalled_since: None,
             is_held: false,
+            allowed_restarts: Restarts::Any,
+            needs_restart: plan.keys().findings.needs_restart.clone(),
+            too_soon: Vec::new(),
+            spaced_out: 0,
             pacing: None,
             strikes: Strikes::new(plan),
             declared: plan.declared_faults(),
@@ -364,6 +376,13 @@ impl Injections {
             self.give_up(index, Trouble::Skipped, FUTILE);
             return None;
         }
+        if self.leave_out_if_too_soon(index) {
+            self.counts_of(index).planned -= 1;
+            return None;
+        }
+        if self.allowed_restarts != Restarts::Any && self.may_restart(&self.list[index].planned) {
+            return None;
+        }
         match self.action(index, status) {
             Ok(action) => Some(self.request(index, action, now)),
             Err(obstacle @ Obstacle::Refuses(_)) => {
@@ -376,6 +395,19 @@ impl Injections {
                 None
             }
         }
+    }
+
+    /// Ends an injection that would leave nothing to judge after the last excuse. An upgrade goes
+    /// on, because it has to reach every node.
+    fn leave_out_if_too_soon(&mut self, index: usize) -> bool {
+        let injection = &mut self.list[index];
+        let kind = injection.planned.kind;
+        if !kind.is_among(&self.too_soon) || kind == FaultKind::RollingUpgrade {
+            return false;
+        }
+        injection.state = State::Over;
+        self.spaced_out += 1;
+        true
     }
 
     /// Resolves an injection to an action, if it can begin now.
@@ -391,8 +423,10 @@ impl Injections {
                 None => Unresolved::NoLeader.into(),
             });
         }
+        let own_nodes = self.taken_down(self.list[index].planned.kind, &action);
         for (id, kind, other) in self.in_effect() {
             if action.fights(other)
+                || !own_nodes.is_disjoint(&self.taken_down(kind, other))
                 || self.declared.conflict(&action, other)
                 || takes_turns(self.list[index].planned.kind, kind)
                 || self.strikes_a_second_member(index, id)

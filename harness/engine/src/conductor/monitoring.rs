@@ -1,9 +1,11 @@
 //! Tells the monitor what the conductor knows of faults and calls.
 
+mod calm_calls;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use testimony_core::{Ending, Value};
+use testimony_core::{Call, Ending, Function, Value};
 
 use super::Conductor;
 use super::processes::OpenCall;
@@ -12,6 +14,9 @@ use crate::cluster::node::{NodeName, ProcessId};
 use crate::finding::{Monitor, Required, Silence};
 use crate::plan::{Plan, RunSpec};
 use crate::recording::summary::Recovery;
+
+/// Some clients of a workload only ever read.
+const REDRAWS_MAX: u32 = 16;
 
 /// The longest time that a run waits for a required recovery: one week.
 const RECOVERY_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
@@ -25,8 +30,10 @@ pub(super) fn prepare(spec: &RunSpec) -> (Plan, Monitor) {
         progress: keys.require_progress,
     };
     plan.recovery = plan.recovery.max(required.recovery.unwrap_or_default());
-    let monitor = Monitor::new(plan.node_names(), keys.findings.clone(), required)
+    let mut monitor = Monitor::new(plan.node_names(), keys.findings.clone(), required)
         .with_faults(spec.declared_faults());
+    monitor.records_everything = spec.behaviours().records_everything;
+    monitor.examines_stalls = spec.behaviours().examines_stalls;
     (plan, monitor)
 }
 
@@ -76,13 +83,43 @@ impl Conductor {
             Signal::Status(status) => self.monitor.status(self.now, status),
             _ => {}
         }
-        self.injections.is_held = self.monitor.holds_faults(self.now);
+        self.injections.allowed_restarts = self.monitor.allowed_restarts(self.now);
+        self.injections.is_held =
+            self.monitor.holds_faults(self.now) || self.injections.holds_restart(self.now);
         self.injections.restart_patience = self.monitor.restart_patience();
         // Only a real run ends its faults early. A simulation's recording must depend on its plan
         // alone.
         if self.real_time.is_some() && self.monitor.has_seen_enough() {
             self.end_faults();
         }
+    }
+
+    /// Only failed updates show that progress is overdue, so no client then waits in a read.
+    pub(super) fn draw_from_workload(&mut self, process: ProcessId) -> Call {
+        let mut call = self.workload.next(process, self.now);
+        if !self.monitor.is_progress_due(self.now) {
+            return call;
+        }
+
+        for _ in 0..REDRAWS_MAX {
+            if call.f != Function::Read || self.shows_service(&call) {
+                break;
+            }
+            self.workload
+                .observe(process, &call, &Ending::Fail("".into()));
+            call = self.workload.next(process, self.now);
+        }
+        call
+    }
+
+    /// Ends the excuses of the faults that are over, and keeps the next such faults at a distance.
+    pub(super) fn follow_excuses(&mut self) {
+        let injections = &self.injections;
+        self.monitor.end_excuses(self.now, |injection| {
+            injections.in_effect().all(|(other, ..)| other != injection)
+        });
+        self.monitor.observations().spaced_out = injections.spaced_out;
+        self.injections.too_soon = self.monitor.too_soon(self.now);
     }
 
     pub(super) fn monitor_commands(&mut self, commands: &[Command]) {
@@ -93,14 +130,19 @@ impl Conductor {
                     kind,
                     action,
                 } => {
-                    self.monitor.excusing(self.now, *injection, *kind, action);
+                    self.monitor.excusing(self.now, *injection, *kind);
                     self.monitor.injecting(self.now, *injection, action);
                     if kind.is_for_good() {
                         self.monitor.never_heals(*injection);
                     }
                 }
-                Command::Invoke { call, .. } if self.shows_service(call) => {
-                    self.monitor.called(self.now, self.draws());
+                Command::Invoke { call, node, .. } => {
+                    if self.draws() {
+                        self.monitor.call_began(node);
+                    }
+                    if self.shows_service(call) {
+                        self.monitor.called(self.now, self.draws());
+                    }
                 }
                 Command::Heal { injection } => self.monitor.healing(self.now, *injection),
                 _ => {}
@@ -117,9 +159,16 @@ impl Conductor {
                 .entry(open.node.clone())
                 .or_insert(open.invoked_at);
         }
-        if !self.shows_service(&open.call) {
-            return;
+
+        self.note_calm_call(open, ending);
+        if self.shows_service(&open.call) {
+            self.monitor_update(process, open, ending);
         }
+        self.monitor
+            .call_ended(&open.node, matches!(ending, Ending::Ok(_)));
+    }
+
+    fn monitor_update(&mut self, process: ProcessId, open: &OpenCall, ending: &Ending) {
         match ending {
             Ending::Ok(_) => self.monitor.served(self.now, &open.node),
             Ending::Fail(error) | Ending::Info(error) => {
@@ -138,7 +187,7 @@ impl Conductor {
             unanswering: unanswering.cloned().collect(),
             recovery: self.plan.recovery,
             is_interrupted: self.summary.interrupted,
-            may_be_overload: self.overload.rate().is_some(),
+            may_be_overload: self.load.lowered().is_some() || self.lower_rate.rate().is_some(),
         };
         self.monitor.not_recovered(self.now, &silence)
     }

@@ -25,6 +25,8 @@ pub(super) struct OpenCall {
     pub(super) call: Call,
     pub(super) invoked_at: Nanos,
     pub(super) purpose: Purpose,
+    /// How many calls were under way when it began, itself included.
+    pub(super) among: u32,
 }
 
 /// A process that is ready to call, and the node it asks.
@@ -48,6 +50,8 @@ pub(super) struct Processes {
     open: BTreeMap<ProcessId, OpenCall>,
     /// The slots without an open call.
     idle: Vec<usize>,
+    /// No process is drawn while so many calls are under way.
+    pub(super) calls_at_once: u32,
 }
 
 impl Processes {
@@ -63,12 +67,17 @@ impl Processes {
             current: (0..u64::from(plan.clients)).map(ProcessId).collect(),
             open: BTreeMap::new(),
             idle: (0..slots).collect(),
+            calls_at_once: plan.clients,
         }
     }
 
     /// Whether a process is ready to call.
     pub(super) fn any_idle(&self) -> bool {
-        !self.idle.is_empty()
+        self.open_count() < self.calls_at_once
+    }
+
+    fn open_count(&self) -> u32 {
+        u32::try_from(self.open.len()).expect("a checked number of clients")
     }
 
     /// Whether that client is ready to call.
@@ -128,6 +137,9 @@ impl Processes {
 
     fn pick_slot(&mut self) -> Option<usize> {
         let index = self.chance.index(self.idle.len());
+        if !self.any_idle() {
+            return None;
+        }
         self.idle.get(index).copied()
     }
 
@@ -139,6 +151,7 @@ impl Processes {
             call: call.clone(),
             invoked_at: now,
             purpose,
+            among: self.open_count() + 1,
         };
         let before = self.open.insert(caller.process, open);
         assert!(

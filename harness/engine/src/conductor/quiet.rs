@@ -17,7 +17,7 @@ impl Conductor {
             self.monitor.end_updates();
         }
         if !self.is_quiet {
-            return self.workload.next(process, self.now);
+            return self.draw_from_workload(process);
         }
         let keys = self.workload.touched();
         let turn = usize::try_from(self.summary.invoked()).unwrap_or(0);

@@ -1,6 +1,7 @@
 //! The healing phase: every fault is undone, and then every node that is left has to serve again.
 
-pub(super) mod overload;
+pub(super) mod load;
+pub(super) mod lower_rate;
 
 use std::time::Duration;
 
@@ -60,6 +61,9 @@ impl Conductor {
             }
             return;
         };
+        if let Some(after) = self.recovered_after {
+            return self.end_healing_if_judged(after);
+        }
         let is_late = self.is_late();
         match &mut self.calls {
             Some(calls) if !calls.are_over() && !is_late => return,
@@ -79,13 +83,14 @@ impl Conductor {
             _ => {}
         }
         if self.real_time.is_some() {
-            self.overload.note_waiting(is_late);
+            self.lower_rate.note_waiting(is_late);
         }
         let mut silent = self.silent();
         if silent.is_empty() {
             self.monitor.recovered(self.now);
             let after = self.now.since(healed_at);
-            self.end_healing(Recovery::Recovered { after });
+            self.recovered_after = Some(after);
+            self.end_healing_if_judged(after);
         } else if self.is_late() {
             silent.retain(|name| self.had_time(name));
             if silent.is_empty() && self.may_ask_longer() {
@@ -103,6 +108,30 @@ impl Conductor {
                 Recovery::NotRecovered { silent }
             });
         }
+    }
+
+    /// Every node has served. The clients still go on while the last excuse has left nothing to
+    /// judge, or while the cluster is far slower than it was.
+    fn end_healing_if_judged(&mut self, after: Duration) {
+        let slowdown = self.load.slowdown();
+        let is_too_soon = !self.monitor.too_soon(self.now).is_empty();
+        if (slowdown.is_some() || is_too_soon)
+            && self.monitor.is_patient_after_heal(self.now)
+            && !self.summary.interrupted
+            && !self.monitor.is_decided()
+        {
+            self.deadline = self.now + ASKING_STEP;
+            return;
+        }
+
+        if let Some(slowdown) = slowdown
+            && !self.summary.interrupted
+            && !self.monitor.is_decided()
+        {
+            self.monitor
+                .stayed_slow(self.now, slowdown.takes, slowdown.before);
+        }
+        self.end_healing(Recovery::Recovered { after });
     }
 
     /// Whether the run goes on until its clients get round to every node. A simulation keeps its

@@ -282,6 +282,19 @@ impl Action {
         }
     }
 
+    /// The nodes and services that the action hits, or that are at either end of a link which it
+    /// hits.
+    #[doc(hidden)]
+    pub fn touched(&self) -> BTreeSet<&NodeName> {
+        match self.targets() {
+            Targets::Nodes(nodes) => nodes,
+            Targets::Links(links) => links
+                .iter()
+                .flat_map(|link| [&link.from, &link.to])
+                .collect(),
+        }
+    }
+
     /// Whether the action certainly ends all its nodes, and they are started again.
     pub fn restarts(&self) -> bool {
         matches!(

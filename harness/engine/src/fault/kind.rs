@@ -113,6 +113,13 @@ impl FaultKind {
         self.row().group != Group::Unpromised
     }
 
+    /// Whether a scenario that names these kinds means this one. It means related kinds too, since
+    /// a hunt records its strikes under kinds that the user has not named.
+    #[doc(hidden)]
+    pub fn is_among(self, named: &[FaultKind]) -> bool {
+        named.contains(&self) || self.alike().iter().any(|kind| named.contains(kind))
+    }
+
     /// The kinds that may do to a node all that this one does.
     pub(crate) fn alike(self) -> &'static [FaultKind] {
         match self {

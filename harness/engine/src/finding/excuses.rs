@@ -1,12 +1,15 @@
 //! `[[findings.excuses]]`: what a system does not promise under some kinds of faults.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
+use super::record::FindingKind;
 use crate::fault::FaultKind;
+use crate::proof::Excuse;
 use crate::units::nanos::Nanos;
 use crate::units::span;
 
@@ -63,6 +66,20 @@ fn not_empty<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<
 }
 
 impl Excusable {
+    /// The word for findings of this kind about nodes, if a scenario can excuse them.
+    #[doc(hidden)]
+    pub fn for_nodes(kind: FindingKind) -> Option<Self> {
+        match kind {
+            FindingKind::Crash => Some(Excusable::Crash),
+            FindingKind::Panic => Some(Excusable::Panic),
+            FindingKind::Log => Some(Excusable::Log),
+            FindingKind::Stall => Some(Excusable::Stall),
+            FindingKind::Divergence => Some(Excusable::Divergence),
+            FindingKind::TwoLeaders => Some(Excusable::TwoLeaders),
+            _ => None,
+        }
+    }
+
     /// Whether the finding is a wrong answer in the history.
     #[doc(hidden)]
     pub fn is_of_history(self) -> bool {
@@ -71,53 +88,153 @@ impl Excusable {
 }
 
 impl FaultExcuse {
-    /// Whether a fault of this kind brings the excuse into force. Related kinds do too, since a
-    /// hunt records its strikes under kinds that the user has not named.
+    /// Whether a fault of this kind brings the excuse into force.
     #[doc(hidden)]
     pub fn applies_to(&self, kind: FaultKind) -> bool {
-        let is_named = |kind: &FaultKind| self.faults.contains(kind);
-        is_named(&kind) || kind.alike().iter().any(is_named)
+        kind.is_among(&self.faults)
     }
+}
+
+/// When a fault was asked for, and when it was healed or given up.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+pub struct FaultTime {
+    pub kind: FaultKind,
+    pub from: Nanos,
+    pub until: Option<Nanos>,
+}
+
+/// The end of an excuse whose fault has not ended.
+const NEVER: Nanos = Nanos(u64::MAX);
+
+/// The times in which these faults excuse a finding, in order and apart. It serves the nodes while
+/// the run goes on, and the history afterwards.
+#[doc(hidden)]
+pub fn excused_times(
+    finding: Excusable,
+    excuses: &[FaultExcuse],
+    faults: &[FaultTime],
+) -> Vec<Range<Nanos>> {
+    let mut times = Vec::new();
+    for excuse in excuses
+        .iter()
+        .filter(|excuse| excuse.findings.contains(&finding))
+    {
+        for fault in faults.iter().filter(|fault| excuse.applies_to(fault.kind)) {
+            times.push(fault.from..fault.until.map_or(NEVER, |end| end + excuse.aftermath));
+        }
+    }
+    times.sort_by_key(|time| time.start);
+
+    let mut joined: Vec<Range<Nanos>> = Vec::new();
+    for time in times {
+        match joined.last_mut() {
+            Some(last) if time.start <= last.end => last.end = last.end.max(time.end),
+            _ => joined.push(time),
+        }
+    }
+    joined
 }
 
 /// What the faults of a run excuse, as the run goes on.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExcusesInForce {
-    /// The excuses of each fault that is in effect, by its injection.
-    open: BTreeMap<u64, Vec<FaultExcuse>>,
-    /// Until when the healed faults excuse each finding.
-    until: BTreeMap<Excusable, Nanos>,
+    excuses: Vec<FaultExcuse>,
+    /// The faults that may still matter, by their injection.
+    faults: BTreeMap<u64, FaultTime>,
+    /// The latest time in which each finding was excused.
+    latest: BTreeMap<Excusable, Range<Nanos>>,
 }
 
 impl ExcusesInForce {
-    pub(super) fn begin(&mut self, injection: u64, kind: FaultKind, all: &[FaultExcuse]) {
-        let own = Vec::from_iter(all.iter().filter(|excuse| excuse.applies_to(kind)).cloned());
-        if !own.is_empty() {
-            self.open.insert(injection, own);
+    pub(super) fn new(excuses: Vec<FaultExcuse>) -> Self {
+        ExcusesInForce {
+            excuses,
+            ..ExcusesInForce::default()
         }
     }
 
+    pub(super) fn begin(&mut self, now: Nanos, injection: u64, kind: FaultKind) {
+        if !self.excuses.iter().any(|excuse| excuse.applies_to(kind)) {
+            return;
+        }
+        if self.latest.values().all(|time| time.end < now) {
+            self.faults.clear();
+        }
+        self.faults.insert(
+            injection,
+            FaultTime {
+                kind,
+                from: now,
+                until: None,
+            },
+        );
+        self.derive_times();
+    }
+
+    /// The injections that have an excuse, and have not ended.
+    pub(super) fn unended(&self) -> Vec<u64> {
+        self.faults
+            .iter()
+            .filter(|(_, fault)| fault.until.is_none())
+            .map(|(injection, _)| *injection)
+            .collect()
+    }
+
     pub(super) fn end(&mut self, now: Nanos, injection: u64) {
-        for excuse in self.open.remove(&injection).unwrap_or_default() {
-            for finding in BTreeSet::from_iter(excuse.findings) {
-                let until = self.until.entry(finding).or_default();
-                *until = (*until).max(now + excuse.aftermath);
+        if let Some(fault) = self.faults.get_mut(&injection) {
+            fault.until = Some(now);
+            self.derive_times();
+        }
+    }
+
+    fn derive_times(&mut self) {
+        let faults: Vec<FaultTime> = self.faults.values().copied().collect();
+        for &finding in self.excuses.iter().flat_map(|excuse| &excuse.findings) {
+            if let Some(time) = excused_times(finding, &self.excuses, &faults).pop() {
+                self.latest.insert(finding, time);
             }
         }
     }
 
     /// Whether a fault that is in effect excuses the finding.
     pub(super) fn is_open(&self, finding: Excusable) -> bool {
-        let mut open = self.open.values().flatten();
-        open.any(|excuse| excuse.findings.contains(&finding))
+        self.until(finding) == NEVER
     }
 
-    /// Until when the healed faults excuse the finding.
+    /// Until when the finding is excused.
     pub(super) fn until(&self, finding: Excusable) -> Nanos {
-        self.until.get(&finding).copied().unwrap_or_default()
+        self.latest
+            .get(&finding)
+            .map_or(Nanos::ZERO, |time| time.end)
     }
 
     pub(super) fn cover(&self, finding: Excusable, now: Nanos) -> bool {
-        self.is_open(finding) || now < self.until(finding)
+        now < self.until(finding)
+    }
+
+    /// The excuse for the finding at this time, if there is one.
+    pub(super) fn excuse(&self, finding: Excusable, now: Nanos) -> Option<Excuse> {
+        self.cover(finding, now).then_some(Excuse::ExcusingFault)
+    }
+
+    /// The kinds of faults whose last excuse has not been followed by enough time to judge: its own
+    /// `for`, and at least half of the time that it covered. While such a fault is still in effect,
+    /// another may join it.
+    pub(super) fn too_soon(&self, now: Nanos) -> Vec<FaultKind> {
+        let mut kinds = Vec::new();
+        for excuse in &self.excuses {
+            for time in excuse
+                .findings
+                .iter()
+                .filter_map(|finding| self.latest.get(finding))
+            {
+                let rest = excuse.aftermath.max(time.end.since(time.start) / 2);
+                if time.end != NEVER && now < time.end + rest {
+                    kinds.extend(&excuse.faults);
+                }
+            }
+        }
+        kinds
     }
 }

@@ -6,16 +6,20 @@ use std::time::Duration;
 
 use super::faults::{Faults, reaches, removes};
 use super::output::{gist, is_panic, printable, reason, without_numbers};
-use super::record::{Finding, FindingKind, listed};
+use super::record::{Finding, FindingKind, Symptom, listed};
 use super::rules::{ExpectedExit, FindingRules};
 use crate::cluster::node::NodeName;
 use crate::fault::action::Action;
-use crate::proof::{Blame, Excuse};
+use crate::proof::{Blame, Excuse, Sign};
 use crate::units::nanos::Nanos;
 
 /// SIGHUP, SIGINT, SIGQUIT, SIGKILL and SIGTERM, which another process sends, and SIGXCPU and
 /// SIGXFSZ, which enforce a `ulimit`. Linux and macOS give them the same numbers.
 const SIGNALS_FROM_OUTSIDE: [i32; 7] = [1, 2, 3, 9, 15, 24, 25];
+/// SIGFPE and SIGSEGV.
+const SIGNALS_OF_BAD_CODE: [i32; 2] = [8, 11];
+/// SIGILL, SIGTRAP and SIGABRT, and SIGBUS as Linux numbers it.
+const SIGNALS_OF_ABORTS: [i32; 4] = [4, 5, 6, 7];
 /// A shell or a JVM exits with this number plus that of the signal.
 const SIGNAL_BASE: i32 = 128;
 /// A shell exits with these if it cannot run a program.
@@ -30,6 +34,23 @@ const SHUTDOWN: Duration = Duration::from_secs(10);
 pub(super) const STOP_SIGNALS: [&str; 2] = ["SIGTERM", "SIGINT"];
 const SIGKILL: i32 = 9;
 
+/// The excuses that an exit may have, in the order in which they are tried: the declared first.
+const EXCUSES: [Excuse; 13] = [
+    Excuse::ExpectedExit,
+    Excuse::ExitingFault,
+    Excuse::RunOver,
+    Excuse::ExcusingFault,
+    Excuse::DamagedData,
+    Excuse::FailedDisk,
+    Excuse::Removed,
+    Excuse::OutOfMemory,
+    Excuse::DiskFull,
+    Excuse::FailedKill,
+    Excuse::EndedFromOutside,
+    Excuse::CutOff,
+    Excuse::SwitchedOff,
+];
+
 /// What the lab has measured of the machine when a node ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -43,6 +64,26 @@ pub struct Shortage {
     pub lacks_disk: bool,
 }
 
+/// What the lab was doing to a node that ended. The lab sees to its next start by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Occasion {
+    /// The node had run on a disk that refused to save.
+    BrokenDisk,
+    /// The node had started after its disk was healed.
+    HealedDisk,
+    /// The node had started on damaged data, which the lab can still repair.
+    DamagedData,
+    /// The node was outside of the members, and its target says that it may exit then.
+    Removal,
+    /// The run was trying whether the system stores a value of `value_size`.
+    PaddedValue,
+    /// A fault had sent SIGTERM.
+    GracefulStop,
+    /// The run was over, and had sent SIGTERM.
+    EndOfRun,
+}
+
 /// How a process ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exit {
@@ -53,6 +94,21 @@ pub struct Exit {
 }
 
 impl Exit {
+    /// What the exit looks like, also where a shell has turned a signal into a code.
+    pub(super) fn sign(self) -> Sign {
+        let of_code = self.code.map(|code| code - SIGNAL_BASE);
+        let signal = self.signal.or(of_code).unwrap_or_default();
+        if SIGNALS_OF_BAD_CODE.contains(&signal) {
+            Sign::Segfault
+        } else if SIGNALS_FROM_OUTSIDE.contains(&signal) {
+            Sign::Killed
+        } else if SIGNALS_OF_ABORTS.contains(&signal) || self.signal.is_some() {
+            Sign::Abort
+        } else {
+            Sign::Exit
+        }
+    }
+
     /// Whether this is the exit code of a shell that could not start its program.
     #[doc(hidden)]
     pub fn is_of_unstarted_program(self) -> bool {
@@ -80,6 +136,7 @@ pub(super) struct Ended {
     pub(super) lines: Vec<String>,
     /// The reason why the exit is not a violation, if there is one.
     pub(super) excuse: Option<Excuse>,
+    pub(super) occasion: Option<Occasion>,
 }
 
 /// The state of the run when a node exited.
@@ -97,18 +154,20 @@ pub(super) struct Circumstances<'a> {
     pub(super) is_declared: bool,
     /// Whether one of `findings.excuses` allows a crash at present.
     pub(super) is_excused: bool,
+    /// Whether the process has met a disk that refused to save.
+    pub(super) has_met_broken_disk: bool,
 }
 
 impl Ended {
-    /// Why this exit is no violation, if it is none.
+    /// The first of the circumstances that can cause such an exit, if one can.
     pub(super) fn excuse_in(&self, run: &Circumstances<'_>) -> Option<Excuse> {
-        let excuse = self
-            .declared_excuse(run)
-            .or_else(|| self.undeclared_excuse(run));
-        if excuse.is_none() && !run.rules.crash {
-            return Some(Excuse::SwitchedOff);
-        }
-        excuse
+        EXCUSES
+            .into_iter()
+            .find(|excuse| excuse.explains(self.sign()) && self.has(*excuse, run))
+    }
+
+    fn sign(&self) -> Sign {
+        self.exit.map_or(Sign::Exit, Exit::sign)
     }
 
     /// Whether the scenario or the definition of a fault expects this exit.
@@ -125,57 +184,52 @@ impl Ended {
         }
     }
 
-    /// The reason why this exit is expected, if the scenario lists it or an injected fault allows
-    /// it.
-    fn declared_excuse(&self, run: &Circumstances<'_>) -> Option<Excuse> {
-        let expected = &run.rules.expected_exits;
-        let is_removal = |action: &Action| removes(action, &self.node);
-        if expected
-            .iter()
-            .any(|rule| self.fits(rule, run.logged_texts))
-        {
-            Some(Excuse::ExpectedExit)
-        } else if run.is_declared {
-            Some(Excuse::ExitingFault)
-        } else if self.exit.is_none() {
-            None
-        } else if run.is_excused {
-            Some(Excuse::ExcusingFault)
-        } else if run.faults.damaged.contains(&self.node) {
-            Some(Excuse::DamagedData)
-        } else if run.faults.has_failed_disk(&self.node, run.since) {
-            Some(Excuse::FailedDisk)
-        } else if self.deliberate_code().is_some() && run.faults.since(run.since).any(is_removal) {
-            Some(Excuse::Removed)
-        } else {
-            None
-        }
-    }
-
-    /// Why a correct program may have ended like this, although nothing has declared it.
-    fn undeclared_excuse(&self, run: &Circumstances<'_>) -> Option<Excuse> {
-        let exit = self.exit?;
-        let signal = exit.signal.or(exit.code.map(|code| code - SIGNAL_BASE));
+    /// Whether the circumstance that an excuse names was there.
+    fn has(&self, excuse: Excuse, run: &Circumstances<'_>) -> bool {
         let is_clean = self.deliberate_code() == Some(0);
-        let names_a_signal = run
-            .logged_texts
-            .iter()
-            .any(|text| STOP_SIGNALS.contains(&&**text));
-        let is_from_outside = signal.is_some_and(|signal| SIGNALS_FROM_OUTSIDE.contains(&signal))
-            || exit.is_of_unstarted_program()
-            || (is_clean && names_a_signal);
-        if run.shortage.lacks_memory || (run.shortage.has_oom_kill && signal == Some(SIGKILL)) {
-            Some(Excuse::OutOfMemory)
-        } else if run.shortage.lacks_disk {
-            Some(Excuse::DiskFull)
-        } else if run.faults.has_survived_a_kill(&self.node) {
-            Some(Excuse::FailedKill)
-        } else if is_from_outside {
-            Some(Excuse::EndedFromOutside)
-        } else if is_clean && self.is_cut_off(run) {
-            Some(Excuse::CutOff)
-        } else {
-            None
+        match (excuse, self.exit) {
+            (Excuse::ExpectedExit, _) => {
+                let expected = &run.rules.expected_exits;
+                expected
+                    .iter()
+                    .any(|rule| self.fits(rule, run.logged_texts))
+            }
+            (Excuse::ExitingFault, _) => run.is_declared,
+            (Excuse::SwitchedOff, _) => !run.rules.crash,
+            // The others are circumstances of processes, which a simulation does not have.
+            (_, None) => false,
+            (Excuse::RunOver, _) => self.occasion == Some(Occasion::EndOfRun),
+            (Excuse::ExcusingFault, _) => run.is_excused,
+            (Excuse::DamagedData, _) => run.faults.damaged.contains(&self.node),
+            (Excuse::FailedDisk, _) => run.has_met_broken_disk,
+            (Excuse::Removed, _) => {
+                let was_removed = run
+                    .faults
+                    .since(run.since)
+                    .any(|action| removes(action, &self.node));
+                // Some servers leave by sending SIGTERM to themselves.
+                let has_left =
+                    self.occasion == Some(Occasion::Removal) && self.sign() == Sign::Killed;
+                has_left || (was_removed && self.deliberate_code().is_some())
+            }
+            (Excuse::OutOfMemory, Some(exit)) => {
+                let is_killed =
+                    exit.signal == Some(SIGKILL) || exit.code == Some(SIGNAL_BASE + SIGKILL);
+                run.shortage.lacks_memory || (run.shortage.has_oom_kill && is_killed)
+            }
+            (Excuse::DiskFull, _) => run.shortage.lacks_disk,
+            (Excuse::FailedKill, _) => run.faults.has_survived_a_kill(&self.node),
+            (Excuse::EndedFromOutside, Some(exit)) => {
+                let names_a_signal = run
+                    .logged_texts
+                    .iter()
+                    .any(|text| STOP_SIGNALS.contains(&&**text));
+                exit.sign() == Sign::Killed
+                    || exit.is_of_unstarted_program()
+                    || (is_clean && names_a_signal)
+            }
+            (Excuse::CutOff, _) => is_clean && self.is_cut_off(run),
+            _ => false,
         }
     }
 
@@ -215,7 +269,7 @@ impl Ended {
 }
 
 /// One finding for all nodes that ended alike, in the order of the first of them.
-pub(super) fn findings(ended: &[Ended]) -> Vec<Finding> {
+pub(super) fn findings(ended: &[Ended], names_signs: bool) -> Vec<Finding> {
     let mut groups: Vec<(String, Vec<&Ended>)> = Vec::new();
     for node_exit in ended {
         let cause = node_exit.cause();
@@ -229,22 +283,27 @@ pub(super) fn findings(ended: &[Ended]) -> Vec<Finding> {
     }
     groups
         .iter()
-        .map(|(cause, alike)| crash_of(cause, alike))
+        .map(|(cause, alike)| crash_of(cause, alike, names_signs))
         .collect()
 }
 
 /// The finding for exits that have the same cause and the same excuse.
-fn crash_of(cause: &str, alike: &[&Ended]) -> Finding {
+fn crash_of(cause: &str, alike: &[&Ended], names_sign: bool) -> Finding {
     let nodes = BTreeSet::from_iter(alike.iter().map(|ended| ended.node.clone()));
     let nodes = Vec::from_iter(nodes);
     let text = sentence(&nodes, alike);
     let first = alike[0];
-    let mut finding = Finding::new(FindingKind::Crash, first.time, nodes, text).because(cause);
+    let mut finding = Finding::new(FindingKind::Crash, first.time, nodes, text);
     finding.lines.clone_from(&first.lines);
-    match first.excuse {
-        Some(excuse) => finding.with_excuse(excuse),
-        None => finding,
+    if names_sign {
+        finding = match first.sign() {
+            Sign::Killed => finding.showing(Symptom::Killed),
+            Sign::Abort => finding.showing(Symptom::Abort),
+            Sign::Segfault => finding.showing(Symptom::Segfault),
+            _ => finding,
+        };
     }
+    finding.because(cause).with_any(first.excuse)
 }
 
 /// One sentence for all nodes that ended alike, from each node's exit and the end of its log.
@@ -260,9 +319,10 @@ pub fn in_sentences<'a>(ended: impl Iterator<Item = (&'a NodeName, Exit, &'a str
             exit: Some(exit),
             lines: lines.map(printable).collect(),
             excuse: None,
+            occasion: None,
         }
     };
-    let findings = findings(&Vec::from_iter(ended.map(to_ended)));
+    let findings = findings(&Vec::from_iter(ended.map(to_ended)), false);
     findings.into_iter().map(|finding| finding.text).collect()
 }
 
@@ -272,7 +332,17 @@ fn sentence(nodes: &[NodeName], alike: &[&Ended]) -> String {
     } else {
         "themselves"
     };
-    let ended = format!("{} ended by {by}", listed(nodes));
+    let when = match alike[0].occasion {
+        Some(Occasion::HealedDisk) => " at a start on its healed disk",
+        Some(Occasion::GracefulStop) => " after SIGTERM",
+        Some(Occasion::PaddedValue) => " at the first write of a long text (`value_size`)",
+        // The logs are no longer read at that time.
+        Some(Occasion::EndOfRun) => {
+            return format!("{} ended with {}.", listed(nodes), alike[0].cause());
+        }
+        _ => "",
+    };
+    let ended = format!("{} ended by {by}{when}", listed(nodes));
     let mut reasons = alike.iter().filter_map(|ended| reason(&ended.lines));
     // Exits with one cause may differ in their numbers, which the sentence then leaves out.
     let reason = match reasons.next() {

@@ -20,6 +20,8 @@ pub(super) struct Faults {
     recent: VecDeque<(Nanos, Action)>,
     /// The nodes that lost synced data. Such a node may refuse to work at any later time.
     pub(super) damaged: BTreeSet<NodeName>,
+    /// When the disk of each node last began to refuse saves.
+    pub(super) disks_broken_at: BTreeMap<NodeName, Nanos>,
     /// The injections that are never healed, so that their nodes stay down.
     pub(super) lasting: BTreeSet<u64>,
     /// When a fault last began or ended.
@@ -61,6 +63,11 @@ impl Faults {
     /// make exit.
     pub(super) fn asked(&mut self, now: Nanos, injection: u64, action: &Action) {
         self.damaged.extend(action.damaged().into_iter().cloned());
+        if breaks_disk(action) {
+            for node in action.lives() {
+                self.disks_broken_at.insert(node.clone(), now);
+            }
+        }
         if let Some((_, fault, node)) = self.declared.of(action)
             && fault.exits
         {
@@ -201,15 +208,15 @@ impl Faults {
 
     /// Whether the node's disk has refused to save at some time from `since` on.
     pub(super) fn has_failed_disk(&self, node: &NodeName, since: Nanos) -> bool {
-        self.since(since).any(|action| {
-            matches!(
-                action,
-                Action::FailDisk { .. }
-                    | Action::FailCall { .. }
-                    | Action::FillDisk { .. }
-                    | Action::LockDisk { .. }
-            ) && action.lives().contains(node)
-        })
+        self.since(since)
+            .any(|action| breaks_disk(action) && action.lives().contains(node))
+    }
+
+    /// Whether no fault is in effect that keeps a node from serving. A wrong clock or a slow disk
+    /// does not.
+    pub(super) fn are_mild(&self) -> bool {
+        self.in_effect()
+            .all(|action| matches!(action, Action::Skew { .. } | Action::SlowDisk { .. }))
     }
 
     /// Whether the lab has failed to end the node, so that its old processes may still be there.
@@ -265,6 +272,16 @@ pub(super) fn reaches<'a>(
             links.is_some_and(|links| between.iter().any(|link| links.contains(link)));
         is_disturbed || lives.contains(source) || lives.contains(peer)
     })
+}
+
+fn breaks_disk(action: &Action) -> bool {
+    matches!(
+        action,
+        Action::FailDisk { .. }
+            | Action::FailCall { .. }
+            | Action::FillDisk { .. }
+            | Action::LockDisk { .. }
+    )
 }
 
 /// Whether the fault takes this node out of the members.

@@ -17,9 +17,10 @@ mod replicas;
 mod rules;
 mod stalls;
 
-pub use excuses::{Excusable, FaultExcuse};
-pub use exits::{Exit, Shortage, in_sentences};
+pub use excuses::{Excusable, FaultExcuse, FaultTime, excused_times};
+pub use exits::{Exit, Occasion, Shortage, in_sentences};
 pub use monitor::Monitor;
+pub(crate) use monitor::service::Restarts;
 pub use output::{Stream, printable, without_numbers};
 pub use patience::{PATIENCE, Scheduling};
 pub use record::{Finding, FindingKind, Severity, Symptom};

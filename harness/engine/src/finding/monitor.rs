@@ -1,36 +1,36 @@
 //! Collects what a run shows of its nodes, and turns it into findings.
 
+mod controls;
+mod deaths;
 mod ending;
 mod members;
 mod panics;
+pub(super) mod service;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::excuses::{Excusable, ExcusesInForce};
-use super::exits::{self, Circumstances, Ended, Exit, STOP_SIGNALS, Shortage};
+use super::exits::{self, Ended};
 use super::faults::{Faults, restarted};
 use super::leaders::Leaders;
-use super::output::{LINE_MAX, Stream, Tail, is_unfinished, shortened, without_numbers};
+use super::output::{LINE_MAX, Stream, Tail, is_unfinished, shortened};
 use super::patience::{Patience, Scheduling, Wait};
 use super::record::{Finding, FindingKind, Severity, Symptom};
 use super::replicas::{ReplicaState, Replicas};
 use super::rules::{FindingRules, PanicRule, Required};
-use super::stalls::outages::{Downtime, FROZEN_FOR};
+use super::stalls::lapses::Lapses;
+use super::stalls::outages::Downtime;
 use super::stalls::{Progress, Service};
 use crate::cluster::node::NodeName;
 use crate::cluster::status::{ClusterStatus, NodeStatus};
 use crate::fault::action::Action;
 use crate::fault::{DeclaredFaults, FaultKind};
-use crate::proof::EndRecord;
+use crate::proof::{Blame, EndRecord, Excuse, Observations};
 use crate::units::nanos::Nanos;
+use controls::Controls;
 use members::RemovedNodes;
 use panics::Panics;
-
-/// How long the lab waits before it restarts a node that exits again and again.
-const RESTART_DELAY: Duration = Duration::from_millis(200);
-/// The monitor keeps at most this many different lines from the nodes' start-up.
-const STARTUP_LINES_MAX: usize = 1_000;
 
 /// The findings of one run. The [`Conductor`](crate::Conductor) tells it of faults and calls, and
 /// the lab tells it of the nodes.
@@ -41,17 +41,25 @@ pub struct Monitor {
     required: Required,
     /// Whether the nodes are real programs, and not simulated.
     is_real: bool,
+    /// Two behaviours that only a stored plan of the virtual lab may lack.
+    pub(crate) records_everything: bool,
+    pub(crate) examines_stalls: bool,
+    ticked_at: Nanos,
     faults: Faults,
     excuses: ExcusesInForce,
     /// The latest known leader. `is_led` says whether any node leads at present.
     leader: Option<NodeName>,
     is_led: bool,
     leaders: Leaders,
+    /// Also has the claims that were made under an excuse.
+    all_leaders: Leaders,
     tails: BTreeMap<NodeName, Tail>,
     /// The lines with a text that could explain an exit, but that a node logged before it first
     /// served. The node kept running after them, so they explain no exit.
     startup_lines: BTreeSet<String>,
     ended: Vec<Ended>,
+    /// When each node ended that has not been seen since.
+    exited: BTreeMap<NodeName, Nanos>,
     /// The nodes to start again after an explained exit, and when.
     restarts: BTreeMap<NodeName, Nanos>,
     interrupted_at: Option<Nanos>,
@@ -64,10 +72,17 @@ pub struct Monitor {
     /// Whether a client has called an update, from when on the cluster has to make progress.
     has_called: bool,
     outage: Option<Downtime>,
+    lapses: Lapses,
+    /// The wait for each node that has stopped serving, while no fault is in effect.
+    lapse_waits: BTreeMap<NodeName, Wait>,
+    controls: Controls,
     members: RemovedNodes,
     /// The wait for recovery, from the last heal on.
     recovery: Option<Wait>,
+    has_recovered: bool,
     replicas: Replicas,
+    /// Compares the states that were read under an excuse.
+    excused_replicas: Replicas,
     statuses: Option<Replicas>,
     /// The message about the current wait, if that makes the run longer than planned.
     notice: Option<Notice>,
@@ -98,8 +113,9 @@ impl Monitor {
     /// All findings so far. Violations come first, and the earliest of them leads.
     pub fn findings(&self) -> Vec<Finding> {
         let mut all = self.found.clone();
-        all.extend(exits::findings(&self.ended));
-        all.extend(self.leaders.found().cloned());
+        all.extend(exits::findings(&self.ended, self.records_everything));
+        all.extend(self.two_leaders());
+        all.extend(self.interrupted_lapse());
         // A panic that ends its node is a crash, or has the excuse of that exit.
         let has_ended = |panic: &Finding| {
             let is_of = |ended: &Ended| {
@@ -118,6 +134,12 @@ impl Monitor {
                 .filter(|panic| !has_ended(panic) && !is_crash(panic))
                 .cloned(),
         );
+        if !self.records_everything {
+            all.retain(|finding| {
+                finding.kind == FindingKind::Crash
+                    || finding.excuse.map(Excuse::blame) != Some(Blame::Declared)
+            });
+        }
         all.sort_by_key(|finding| (finding.severity, finding.time));
         all
     }
@@ -128,8 +150,21 @@ impl Monitor {
     }
 
     /// Adds a finding that the lab has made by looking inside the nodes.
-    pub fn report(&mut self, finding: Finding) {
-        if !self.found.iter().any(|known| known.cause == finding.cause) {
+    pub fn report(&mut self, mut finding: Finding) {
+        // A stall whose excuse blames nothing else becomes a violation if it recurs.
+        let may_accuse =
+            finding.is_violation() || finding.excuse.map(Excuse::blame) == Some(Blame::Unknown);
+        if finding.kind == FindingKind::Stall && may_accuse && self.is_real && self.examines_stalls
+        {
+            finding = self.controlled(finding);
+        }
+
+        // A symptom that was excused once must not hide the same symptom later.
+        let is_warning = finding.severity == Severity::Warning;
+        let is_known = self.found.iter().any(|known| {
+            known.cause == finding.cause && (is_warning || known.severity != Severity::Warning)
+        });
+        if !is_known {
             self.found.push(finding);
         }
     }
@@ -137,13 +172,12 @@ impl Monitor {
     /// Checks a line of a node's log for the scenario's patterns, for texts that can explain an
     /// exit, and for panics.
     pub fn logged(&mut self, now: Nanos, node: &NodeName, stream: Stream, line: &str) {
-        if let Some(pattern) = self.rules.log.iter().find(|pattern| pattern.is_in(line))
-            && !self.excuses.cover(Excusable::Log, now)
-        {
+        if let Some(pattern) = self.rules.log.iter().find(|pattern| pattern.is_in(line)) {
             let text = format!("{node} logged a line that matches `{pattern}`.");
             let mut finding = Finding::new(FindingKind::Log, now, vec![node.clone()], text);
             finding.lines.push(shortened(line, LINE_MAX));
-            self.report(finding.because(&pattern.to_string()));
+            let excuse = self.excuses.excuse(Excusable::Log, now);
+            self.report(finding.because(&pattern.to_string()).with_any(excuse));
         }
         self.note_exit_texts(now, node, line);
         let tail = self.tails.entry(node.clone()).or_default();
@@ -153,118 +187,51 @@ impl Monitor {
         else {
             return;
         };
-        let since = now - self.patience.aftermath();
-        let is_explained = self.faults.has_failed_disk(node, since)
-            || self.faults.damaged.contains(node)
-            || self.excuses.cover(Excusable::Panic, now)
-            || self.faults.explains_panic(node, lines, since);
-        if is_explained || self.rules.panic == PanicRule::Ignore {
+        if self.rules.panic == PanicRule::Ignore {
             return;
         }
-        self.panics.logged(now, node, lines, self.rules.panic);
-    }
 
-    /// A node has ended by itself after its last [`logged`](Self::logged) line. A simulated node
-    /// has no `exit`. Returns whether the scenario or a fault explains it.
-    pub fn exited(&mut self, now: Nanos, node: &NodeName, exit: Option<Exit>) -> bool {
-        self.exited_with(now, node, exit, Shortage::default())
-    }
-
-    /// Like [`exited`](Self::exited), with the lab's measurement of memory and disk space.
-    #[doc(hidden)]
-    pub fn exited_with(
-        &mut self,
-        now: Nanos,
-        node: &NodeName,
-        exit: Option<Exit>,
-        shortage: Shortage,
-    ) -> bool {
         let since = now - self.patience.aftermath();
-        let tail = self.tails.remove(node).unwrap_or_default();
-        let mut ended = Ended {
-            time: now,
-            node: node.clone(),
-            exit,
-            lines: tail.last_lines(since),
-            excuse: None,
+        let excuse = if self.faults.has_failed_disk(node, since) {
+            Some(Excuse::FailedDisk)
+        } else if self.faults.damaged.contains(node) {
+            Some(Excuse::DamagedData)
+        } else if self.faults.explains_panic(node, lines, since) {
+            Some(Excuse::ExitingFault)
+        } else {
+            self.excuses.excuse(Excusable::Panic, now)
         };
-        let logged_texts = tail.exit_texts_since(since);
-        let is_declared = self
-            .faults
-            .explains_exit(node, &ended.cause(), &logged_texts, since);
-        ended.excuse = ended.excuse_in(&Circumstances {
-            is_declared,
-            is_excused: self.excuses.cover(Excusable::Crash, now),
-            rules: &self.rules,
-            nodes: &self.nodes,
-            leader: self.leader.as_ref(),
-            faults: &self.faults,
-            since,
-            logged_texts: &logged_texts,
-            shortage,
-        });
-        if let Some(interrupt) = self.interrupted_at {
-            ended.excuse_if_near(interrupt);
-        }
-        let is_expected = ended.is_expected();
-        if is_expected && !self.faults.damaged.contains(node) {
-            let earlier = self.ended.iter().rfind(|earlier| earlier.node == *node);
-            let is_retry = earlier.is_some_and(|earlier| earlier.time >= since);
-            let delay = if is_retry {
-                RESTART_DELAY
-            } else {
-                Duration::ZERO
-            };
-            self.restarts.insert(node.clone(), now + delay);
-        }
-        self.ended.push(ended);
-        self.panics.restarted(node);
-        self.leaders.end_claim(node);
-        self.progress = None;
-        self.outage = None;
-        is_expected
-    }
-
-    /// Notes which of the texts that can explain an exit a line has.
-    fn note_exit_texts(&mut self, now: Nanos, node: &NodeName, line: &str) {
-        let expected = self.rules.expected_exits.iter();
-        let expected = expected.filter_map(|exit| exit.log.as_deref());
-        let declared = self.faults.declared.iter();
-        let declared = declared.filter_map(|(_, fault)| fault.exit_log.as_deref());
-        for text in expected.chain(declared).chain(STOP_SIGNALS) {
-            if !line.contains(text) {
-                continue;
-            }
-            let shape = without_numbers(&shortened(line, LINE_MAX));
-            if self.is_real && self.startup_lines.contains(&shape) {
-                return;
-            }
-            if !self.is_real && self.startup_lines.len() < STARTUP_LINES_MAX {
-                self.startup_lines.insert(shape);
-            }
-            let tail = self.tails.entry(node.clone()).or_default();
-            tail.note_exit_text(now, text);
-        }
-    }
-
-    /// The nodes that the lab has to start now, as a supervisor would after an explained exit.
-    pub fn take_restarts(&mut self, now: Nanos) -> Vec<NodeName> {
-        let faults = &self.faults;
-        let is_due = |node: &NodeName, at: &mut Nanos| {
-            *at <= now
-                && !faults
-                    .in_effect()
-                    .any(|action| restarted(action).contains(node))
-        };
-        let due = self.restarts.extract_if(.., is_due);
-        due.map(|(node, _)| node).collect()
+        self.panics
+            .logged(now, node, lines, self.rules.panic, excuse);
     }
 
     /// Takes a new status answer of a real server that promises one leader in each term.
     pub fn answered(&mut self, now: Nanos, node: &NodeName, status: &NodeStatus) {
+        self.all_leaders.answered(now, node, status);
         if self.compares_leaders(now) {
             self.leaders.answered(now, node, status);
         }
+    }
+
+    fn two_leaders(&self) -> Option<Finding> {
+        if self.leaders.found().is_some() || !self.rules.two_leaders {
+            return self.leaders.found().cloned();
+        }
+        let excuse = if self.faults.damaged.is_empty() {
+            Excuse::ExcusingFault
+        } else {
+            Excuse::ForgottenVote
+        };
+        Some(self.all_leaders.found()?.clone().with_excuse(excuse))
+    }
+
+    /// Forgets what belongs to a node's process, which has ended or is about to.
+    fn forget_process(&mut self, node: &NodeName) {
+        self.tails.remove(node);
+        self.panics.restarted(node);
+        self.leaders.end_claim(node);
+        self.all_leaders.end_claim(node);
+        self.lapses.forget(node);
     }
 
     fn compares_leaders(&self, now: Nanos) -> bool {
@@ -291,12 +258,14 @@ impl Monitor {
 
     /// Compares the states that the nodes have reported at about the same time.
     pub fn compare(&mut self, now: Nanos, mut states: BTreeMap<NodeName, ReplicaState>) {
-        if self.excuses.cover(Excusable::Divergence, now) {
-            return;
-        }
         states.retain(|node, _| !self.faults.damaged.contains(node));
-        if let Some(finding) = self.replicas.compare(now, &states, &self.patience) {
-            self.report(finding);
+        let excuse = self.excuses.excuse(Excusable::Divergence, now);
+        let replicas = match excuse {
+            Some(_) => &mut self.excused_replicas,
+            None => &mut self.replicas,
+        };
+        if let Some(finding) = replicas.compare(now, &states, &self.patience) {
+            self.report(finding.with_any(excuse));
         }
     }
 
@@ -309,6 +278,7 @@ impl Monitor {
 
     /// The lab is running at `now`. A long time without this call or a signal counts as starved.
     pub fn tick(&mut self, now: Nanos) {
+        self.pass_time(now);
         if self.is_real {
             self.patience.note_report(now);
         }
@@ -327,6 +297,7 @@ impl Monitor {
     /// Ends the observation, so that the claims of the present leaders are judged too.
     pub fn finish(&mut self) {
         self.leaders.finish();
+        self.all_leaders.finish();
     }
 }
 
@@ -335,6 +306,9 @@ impl Monitor {
     pub(crate) fn new(nodes: Vec<NodeName>, rules: FindingRules, required: Required) -> Self {
         Monitor {
             nodes,
+            records_everything: true,
+            examines_stalls: true,
+            excuses: ExcusesInForce::new(rules.excuses.clone()),
             rules,
             required,
             ..Monitor::default()
@@ -368,27 +342,52 @@ impl Monitor {
             self.leader = leader.cloned();
             self.service.disturb();
         }
+        self.note_returns(now, status);
         self.judge_outage(now, status);
-        if !self.is_real && self.compares_leaders(now) {
+        self.judge_lapses(now, status);
+        if !self.is_real {
             for (node, status) in &status.nodes {
-                self.leaders.seen_exactly(now, node, status);
+                self.all_leaders.seen_exactly(now, node, status);
+                if self.compares_leaders(now) {
+                    self.leaders.seen_exactly(now, node, status);
+                }
             }
         }
     }
 
     /// Lets the excuses of a fault begin, before the monitor is told of [its
     /// injection](Self::injecting).
-    pub(crate) fn excusing(
-        &mut self,
-        now: Nanos,
-        injection: u64,
-        kind: FaultKind,
-        action: &Action,
-    ) {
-        self.excuses.begin(injection, kind, &self.rules.excuses);
-        if action.is_instant() {
+    pub(crate) fn excusing(&mut self, now: Nanos, injection: u64, kind: FaultKind) {
+        self.excuses.begin(now, injection, kind);
+    }
+
+    /// Lets the excuses of the faults run out that are healed, or were given up.
+    pub(crate) fn end_excuses(&mut self, now: Nanos, is_over: impl Fn(u64) -> bool) {
+        for injection in self.excuses.unended() {
+            if !is_over(injection) {
+                continue;
+            }
             self.excuses.end(now, injection);
+            self.end
+                .observations
+                .excusing_faults_ended
+                .insert(injection, now);
+            if self.progress.is_none() {
+                self.expect_progress(now);
+            }
         }
+    }
+
+    /// The kinds of faults that would now come too soon after an excuse.
+    pub(crate) fn too_soon(&self, now: Nanos) -> Vec<FaultKind> {
+        if !self.rules.spaced {
+            return Vec::new();
+        }
+        self.excuses.too_soon(now)
+    }
+
+    pub(crate) fn observations(&mut self) -> &mut Observations {
+        &mut self.end.observations
     }
 
     pub(crate) fn injecting(&mut self, now: Nanos, injection: u64, action: &Action) {
@@ -419,17 +418,15 @@ impl Monitor {
                 .filter(|(node, _)| nodes.contains(node));
             paused.for_each(|(_, tail)| tail.postpone_exit_texts(now.since(since)));
         }
-        let action = self.faults.healing(now, injection);
-        for node in action.map(restarted).unwrap_or_default() {
-            self.tails.remove(node);
-            self.panics.restarted(node);
-            self.leaders.end_claim(node);
+        let action = self.faults.healing(now, injection).cloned();
+        for node in action.iter().flat_map(restarted) {
+            self.forget_process(node);
         }
         self.disturb(now);
     }
 
     pub(crate) fn healed(&mut self, now: Nanos, injection: u64) {
-        self.excuses.end(now, injection);
+        self.end_excuses(now, |other| other == injection);
         let times = self.faults.healed(now, injection).unwrap_or_default();
         self.patience.measure(times.heal);
         self.patience.measure_fault(times.fault);
@@ -442,128 +439,6 @@ impl Monitor {
         self.ended
             .iter_mut()
             .for_each(|ended| ended.excuse_if_near(now));
-    }
-
-    /// Notes that a client has called an update, and starts timing an outage. Only randomly
-    /// generated calls (`is_drawn`) go on for as long as an outage lasts, and so can show a stall.
-    pub(crate) fn called(&mut self, now: Nanos, is_drawn: bool) {
-        if !std::mem::replace(&mut self.has_called, true) {
-            self.expect_progress(now);
-        }
-        let is_watched = is_drawn && self.is_real && self.rules.stall && self.recovery.is_none();
-        if is_watched && self.outage.is_none() && self.service.has_any_served() {
-            self.outage = Some(Downtime::new(self.patience.begin(now)));
-        }
-    }
-
-    /// An update through this node has completed.
-    pub(crate) fn served(&mut self, now: Nanos, node: &NodeName) {
-        self.outage = None;
-        self.service.served(node, self.nodes.len());
-        self.panics.served(node);
-        if let Some(last) = self.last_event.take() {
-            self.patience.measure(now.since(last));
-        }
-        if let Some(Progress { majority, .. }) = self.progress.take() {
-            self.progress = Some(self.await_progress(majority, now));
-        }
-    }
-
-    /// An update of a client at `home` through `node` has failed, or its outcome is unknown.
-    pub(crate) fn refused(
-        &mut self,
-        called: Nanos,
-        now: Nanos,
-        home: &NodeName,
-        node: &NodeName,
-        error: &str,
-    ) {
-        if self.recovery.is_some() {
-            self.service.refused(node, error);
-        }
-        if let Some(outage) = &mut self.outage {
-            outage.note_failure();
-        }
-        let (Some(progress), Some(limit)) = (&mut self.progress, self.required.progress) else {
-            return;
-        };
-        progress.failed(called, home, node);
-        if let Some(finding) = progress.judge(now, limit, &self.patience) {
-            let is_milder = |known: &Finding| known.cause == finding.cause && !known.is_violation();
-            self.found.retain(|known| !is_milder(known));
-            self.report(finding);
-        }
-    }
-
-    /// The nodes that have to serve now, in the time of faults.
-    pub(crate) fn majority(&self, now: Nanos) -> Vec<NodeName> {
-        if let Some(progress) = &self.progress {
-            return progress.majority.clone();
-        }
-        match self.long_outage(now) {
-            Some(_) => self.obliged_majority().unwrap_or_default(),
-            None => Vec::new(),
-        }
-    }
-
-    /// Whether planned faults have to wait. They do while the cluster has stopped serving under no
-    /// fault, because a fault could cure that stall and hide it.
-    pub(crate) fn holds_faults(&self, now: Nanos) -> bool {
-        self.long_outage(now).is_some() && !self.is_under_fault()
-    }
-
-    /// The current outage, if it is long enough to become a stall. `None` once the run cannot pass,
-    /// after damage to data, which allows a cluster to refuse service, and under an excuse.
-    fn long_outage(&self, now: Nanos) -> Option<&Downtime> {
-        let outage = self.outage.as_ref().filter(|outage| outage.is_long(now))?;
-        let is_excused =
-            !self.faults.damaged.is_empty() || self.excuses.cover(Excusable::Stall, now);
-        (!is_excused && !self.is_decided()).then_some(outage)
-    }
-
-    /// Reports a stall if the cluster has completed no update for too long under no fault, or if a
-    /// connected majority has stopped answering during a fault.
-    fn judge_outage(&mut self, now: Nanos, status: &ClusterStatus) {
-        let Some(outage) = self.long_outage(now) else {
-            return;
-        };
-        let finding = if self.holds_faults(now) {
-            let finding = outage.judge_without_fault(now, self.limit(), &self.patience);
-            let are_all_mute = status.nodes.values().all(|node| !node.alive);
-            match self.service.lab_excuse(are_all_mute) {
-                Some(excuse) => finding.map(|finding| finding.with_excuse(excuse)),
-                None => finding,
-            }
-        } else {
-            let majority = self.obliged_majority();
-            let limit = self.rules.patience.unwrap_or(FROZEN_FOR);
-            let outage = self.outage.as_mut().zip(majority);
-            outage.and_then(|(outage, majority)| {
-                outage.judge_majority(now, &majority, status, limit, &self.patience)
-            })
-        };
-        if let Some(finding) = finding {
-            self.report(finding);
-        }
-    }
-
-    /// Since when the connected majority has completed no update. Returns `None` once a longer wait
-    /// cannot show a stall.
-    pub(crate) fn stalled_since(&self, now: Nanos) -> Option<Nanos> {
-        let (progress, limit) = self.progress.as_ref().zip(self.required.progress)?;
-        let is_stall =
-            |finding: &Finding| finding.kind == FindingKind::Stall && finding.is_violation();
-        let is_judged = self.found.iter().any(is_stall);
-        if is_judged {
-            return None;
-        }
-        progress.since(now, limit)
-    }
-
-    /// The clients only read from now on, so no update can be required.
-    pub(crate) fn end_updates(&mut self) {
-        self.required.progress = None;
-        self.progress = None;
     }
 
     /// Whether the node has ended by itself, and nothing expects that.
@@ -583,7 +458,10 @@ impl Monitor {
 
     /// The real nodes that have exited after a fault damaged their data. They stay down.
     pub(crate) fn refusing(&self) -> impl Iterator<Item = &NodeName> {
-        let ended = self.ended.iter().filter(|ended| ended.exit.is_some());
+        let ended = self
+            .ended
+            .iter()
+            .filter(|ended| ended.exit.is_some() && ended.occasion.is_none());
         let nodes = ended.map(|ended| &ended.node);
         nodes.filter(|node| self.faults.damaged.contains(*node))
     }
@@ -612,7 +490,7 @@ impl Monitor {
     pub(crate) fn has_seen_enough(&self) -> bool {
         let ends_faults = |finding: &Finding| {
             let is_outage = matches!(finding.symptom(), Some(Symptom::Outage | Symptom::Frozen));
-            finding.kind.is_own() || is_outage
+            (finding.kind.is_own() || is_outage) && finding.severity != Severity::Warning
         };
         self.found.iter().any(ends_faults)
             || self.has_crash()
@@ -626,41 +504,6 @@ impl Monitor {
         findings
             .iter()
             .any(|finding| finding.severity != Severity::Warning)
-    }
-
-    /// A fault begins or ends, so the cluster may need a new leader.
-    fn disturb(&mut self, now: Nanos) {
-        self.last_event = Some(now);
-        self.faults.last_change = Some(now);
-        self.service.disturb();
-        self.outage = None;
-        self.expect_progress(now);
-    }
-
-    /// Restarts the clock of `require_progress`. It runs only for a connected majority, before the
-    /// last heal, and while no node has ended by itself.
-    fn expect_progress(&mut self, now: Nanos) {
-        let is_whole = self.ended.is_empty() && self.recovery.is_none();
-        self.progress = None;
-        if self.required.progress.is_some() && is_whole {
-            let majority = self.obliged_majority();
-            self.progress = majority.map(|nodes| self.await_progress(nodes, now));
-        }
-    }
-
-    /// The connected majority, unless a fault that is in effect excuses a stall.
-    fn obliged_majority(&self) -> Option<Vec<NodeName>> {
-        if self.excuses.is_open(Excusable::Stall) {
-            return None;
-        }
-        self.faults.connected_majority(&self.nodes)
-    }
-
-    fn await_progress(&self, majority: Vec<NodeName>, now: Nanos) -> Progress {
-        let undisturbed_from = now
-            .max(self.faults.delayed_until)
-            .max(self.excuses.until(Excusable::Stall));
-        Progress::new(majority, self.patience.begin(now), undisturbed_from)
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::node::NodeName;
-use crate::proof::{Blame, Excuse};
+use crate::proof::{Blame, Excuse, Sign};
 use crate::units::nanos::Nanos;
 use crate::units::span;
 
@@ -66,6 +66,14 @@ pub enum Symptom {
     UnreadStatus,
     /// A simulation used up its events.
     MessageLoop,
+    /// A node ended by a signal such as SIGKILL.
+    Killed,
+    /// A node ended by a signal such as SIGABRT.
+    Abort,
+    /// A node ended by SIGSEGV or SIGFPE.
+    Segfault,
+    /// The cluster stayed far slower after a fault than it was before.
+    Slowdown,
     /// The simulator's audit saw an invariant violated.
     Invariant {
         /// The invariant's name.
@@ -92,6 +100,8 @@ impl Symptom {
             Symptom::UnreadReplica => "no answer",
             Symptom::UnreadStatus => "no status",
             Symptom::MessageLoop => "loop of messages",
+            Symptom::Killed | Symptom::Abort | Symptom::Segfault => "signal",
+            Symptom::Slowdown => "slowdown",
             Symptom::Invariant { name, .. } => name,
         }
     }
@@ -264,6 +274,34 @@ impl Finding {
     /// The exact symptom of the finding, if its kind does not say that.
     pub fn symptom(&self) -> Option<Symptom> {
         self.symptom.clone().or_else(|| Symptom::of_older(self))
+    }
+
+    /// What the finding looks like, for the table of [excuses](Excuse::explains).
+    #[doc(hidden)]
+    pub fn sign(&self) -> Sign {
+        match (self.kind, &self.symptom) {
+            (FindingKind::Crash, Some(Symptom::Killed)) => Sign::Killed,
+            (FindingKind::Crash, Some(Symptom::Abort)) => Sign::Abort,
+            (FindingKind::Crash, Some(Symptom::Segfault)) => Sign::Segfault,
+            (FindingKind::Crash, _) => Sign::Exit,
+            (FindingKind::Panic, _) => Sign::Panic,
+            (FindingKind::Log, _) => Sign::ForbiddenLine,
+            (FindingKind::Stall, _) => Sign::Silence,
+            (FindingKind::Divergence, _) => Sign::Divergence,
+            (FindingKind::TwoLeaders, _) => Sign::TwoLeaders,
+            (FindingKind::History, _) => Sign::WrongAnswer,
+            (FindingKind::Workload | FindingKind::Check, _) => Sign::Program,
+            (FindingKind::Invariant | FindingKind::Assertion, _) => Sign::Assertion,
+        }
+    }
+
+    /// The same finding with its excuse, if it has one.
+    #[must_use]
+    pub(super) fn with_any(self, excuse: Option<Excuse>) -> Self {
+        match excuse {
+            Some(excuse) => self.with_excuse(excuse),
+            None => self,
+        }
     }
 
     /// The same finding with the reason why it is no violation.

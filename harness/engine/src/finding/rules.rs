@@ -6,6 +6,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::excuses::FaultExcuse;
+use crate::fault::FaultKind;
 use crate::proof::Proof;
 use crate::units::pattern::LinePattern;
 use crate::units::span;
@@ -53,6 +54,12 @@ pub struct FindingRules {
     /// The findings that some kinds of faults excuse.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub excuses: Vec<FaultExcuse>,
+    /// The kinds of faults whose heal restarts the nodes that they hit.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub needs_restart: Vec<FaultKind>,
+    /// Whether a fault with an excuse is left out if it would come too soon after another.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub spaced: bool,
     /// The required checks that an earlier run of this plan could not complete. If one is
     /// incomplete again, that is a finding. A hunt sets this when it repeats a run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -111,6 +118,8 @@ impl Default for FindingRules {
             agree: Vec::new(),
             expected_exits: Vec::new(),
             excuses: Vec::new(),
+            needs_restart: Vec::new(),
+            spaced: false,
             recurred: Vec::new(),
         }
     }

@@ -1,5 +1,6 @@
 //! Decides whether nodes have stalled: after the last heal, or as a majority during a fault.
 
+pub(super) mod lapses;
 pub(super) mod outages;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -128,6 +129,10 @@ impl Service {
         self.has_any_served
     }
 
+    pub(super) fn have_all_served(&self) -> bool {
+        self.have_all_served
+    }
+
     /// Describes how a silent node failed to serve.
     pub(super) fn symptom(&self, node: &NodeName, silence: &Silence) -> String {
         if silence.unanswering.contains(node) {
@@ -145,7 +150,7 @@ impl Service {
 
 /// A stall needs at least this many failed updates. A single one may have gone to a leader that was
 /// just lost.
-const ATTEMPTS_MIN: u64 = 3;
+pub(super) const ATTEMPTS_MIN: u64 = 3;
 
 /// A majority that has been connected, and has completed no update, since some time.
 #[derive(Clone, Debug)]

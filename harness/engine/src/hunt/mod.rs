@@ -91,6 +91,8 @@ impl Hunt {
             return Err(PlanError::Own(why.to_owned()));
         }
         let usual = scenario.clone().resolve(&target)?;
+        let findings = &mut scenario.keys.findings;
+        findings.spaced |= !findings.excuses.is_empty() && scenario.draft.injections.is_none();
         let draft = &scenario.draft;
         let profile = target.profile_of(usual.mode.as_deref());
         choices.retain(|name, _| {

@@ -22,6 +22,12 @@ pub enum Excuse {
     Removed,
     /// One of `findings.excuses` covers a fault of that time.
     ExcusingFault,
+    /// A node answered nothing after a fault of its disk, whose heal then restarts it.
+    RestartedWithDisk,
+    /// Two nodes led in one term after a fault had damaged data, and so perhaps a vote.
+    ForgottenVote,
+    /// The node failed while the lab stopped it, after the last check.
+    RunOver,
 
     /// The machine was out of memory.
     OutOfMemory,
@@ -50,6 +56,8 @@ pub enum Excuse {
     UnlistedExit,
     /// A program of the user's ran past its `timeout`.
     Timeout,
+    /// The cluster served after a fault, but only under less load than before.
+    LowerLoad,
 
     /// The scenario switches this kind of finding off.
     SwitchedOff,
@@ -71,6 +79,10 @@ pub enum Excuse {
     NeverWorked,
     /// The workload program ended with an unlisted code while a fault was in effect.
     UnderFault,
+    /// The cluster has not kept up with the run's load.
+    Overloaded,
+    /// A service that the nodes need did not answer.
+    SilentService,
 }
 
 /// What an excuse holds responsible. That decides what a hunt does with the run.
@@ -90,37 +102,112 @@ pub enum Blame {
     Test,
 }
 
+/// What a symptom looks like, as far as that decides which causes it can have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Sign {
+    /// A node ended with an exit code, also after a panic.
+    Exit,
+    /// A node ended by a signal that another process or a limit sends, such as SIGKILL.
+    Killed,
+    /// A node ended by a signal with which programs give up, such as SIGABRT, or by SIGBUS, which
+    /// is how a mapped file reports an error of its disk.
+    Abort,
+    /// A node ended by SIGSEGV or SIGFPE.
+    Segfault,
+    Panic,
+    ForbiddenLine,
+    /// Something that the run waited for did not come.
+    Silence,
+    Divergence,
+    TwoLeaders,
+    WrongAnswer,
+    /// The user's workload or check did not end well.
+    Program,
+    /// An invariant or an assertion failed.
+    Assertion,
+}
+
+/// What an excuse holds responsible, and which symptoms that can cause.
+struct ExcuseRow {
+    blame: Blame,
+    explains: &'static [Sign],
+}
+
 impl Excuse {
-    /// The party that this excuse holds responsible for the symptom.
-    pub fn blame(self) -> Blame {
+    /// The table of excuses.
+    fn row(self) -> ExcuseRow {
+        use Blame::{Declared, Lab, Machine, Test, Unknown};
+        use Sign::{
+            Abort, Divergence, Exit, ForbiddenLine, Killed, Panic, Program, Segfault, Silence,
+            TwoLeaders, WrongAnswer,
+        };
+        let row = |blame, explains| ExcuseRow { blame, explains };
         match self {
-            Excuse::ExpectedExit
-            | Excuse::ExitingFault
-            | Excuse::DamagedData
-            | Excuse::FailedDisk
-            | Excuse::Removed
-            | Excuse::ExcusingFault => Blame::Declared,
-            Excuse::OutOfMemory | Excuse::DiskFull | Excuse::Starved => Blame::Machine,
-            Excuse::LabDiffered => Blame::Lab,
-            Excuse::EndedFromOutside
-            | Excuse::CutOff
-            | Excuse::NeverServed
-            | Excuse::NotAwaited
-            | Excuse::Restless
-            | Excuse::Unread
-            | Excuse::UnlistedExit
-            | Excuse::Timeout => Blame::Unknown,
-            Excuse::SwitchedOff
-            | Excuse::Interrupted
-            | Excuse::FailedKill
-            | Excuse::Unhealed
+            Excuse::ExpectedExit | Excuse::RunOver => {
+                row(Declared, &[Exit, Killed, Abort, Segfault])
+            }
+            Excuse::ExitingFault | Excuse::DamagedData => {
+                row(Declared, &[Exit, Killed, Abort, Segfault, Panic])
+            }
+            Excuse::FailedDisk => row(Declared, &[Exit, Killed, Abort, Panic]),
+            Excuse::RestartedWithDisk => row(Declared, &[Silence]),
+            Excuse::ForgottenVote => row(Declared, &[TwoLeaders]),
+            Excuse::Removed => row(Declared, &[Exit, Killed]),
+            Excuse::ExcusingFault => row(
+                Declared,
+                &[
+                    Exit,
+                    Killed,
+                    Abort,
+                    Segfault,
+                    Panic,
+                    ForbiddenLine,
+                    Silence,
+                    Divergence,
+                    TwoLeaders,
+                    WrongAnswer,
+                ],
+            ),
+
+            Excuse::OutOfMemory => row(Machine, &[Exit, Killed, Abort]),
+            Excuse::DiskFull => row(Machine, &[Exit, Abort]),
+            Excuse::Starved => row(Machine, &[Silence, Divergence, Program]),
+
+            Excuse::LabDiffered => row(Lab, &[Exit, Killed, Abort, Segfault, Panic, Silence]),
+
+            Excuse::EndedFromOutside => row(Unknown, &[Exit, Killed]),
+            Excuse::CutOff => row(Unknown, &[Exit]),
+            Excuse::NeverServed | Excuse::NotAwaited | Excuse::LowerLoad => {
+                row(Unknown, &[Silence])
+            }
+            Excuse::Restless | Excuse::Unread => row(Unknown, &[Divergence]),
+            Excuse::UnlistedExit | Excuse::Timeout => row(Unknown, &[Program]),
+
+            Excuse::SwitchedOff => row(Test, &[Exit, Killed, Abort, Segfault, Silence]),
+            Excuse::Interrupted => row(Test, &[Exit, Silence]),
+            // Two processes that share their data can do anything to each other.
+            Excuse::FailedKill => row(Test, &[Exit, Killed, Abort, Segfault]),
+            Excuse::Unhealed
             | Excuse::NoProcess
             | Excuse::OutOfReach
             | Excuse::AfterDamage
-            | Excuse::NoMember
-            | Excuse::NeverWorked
-            | Excuse::UnderFault => Blame::Test,
+            | Excuse::Overloaded
+            | Excuse::SilentService => row(Test, &[Silence]),
+            Excuse::NoMember => row(Test, &[Silence, Divergence]),
+            Excuse::NeverWorked | Excuse::UnderFault => row(Test, &[Program]),
         }
+    }
+
+    /// The party that this excuse holds responsible for the symptom.
+    pub fn blame(self) -> Blame {
+        self.row().blame
+    }
+
+    /// Whether this can be the cause of such a symptom.
+    #[doc(hidden)]
+    pub fn explains(self, sign: Sign) -> bool {
+        self.row().explains.contains(&sign)
     }
 
     /// Whether the excused symptom is a wait that timed out, which a starved machine can cause.
@@ -133,6 +220,7 @@ impl Excuse {
                 | Excuse::Restless
                 | Excuse::Unread
                 | Excuse::Timeout
+                | Excuse::LowerLoad
         )
     }
 }
@@ -190,7 +278,7 @@ impl fmt::Display for Excuse {
             Excuse::Timeout => "If it needs longer, increase its `timeout`.",
             Excuse::SwitchedOff => "The scenario does not count that as a finding.",
             Excuse::Interrupted => {
-                "The run was interrupted at that time, perhaps by the same signal."
+                "The run was interrupted at that time, so the system may not be at fault."
             }
             Excuse::FailedKill => {
                 "The lab's kill had failed, so its earlier process may be in the way."
@@ -213,6 +301,17 @@ impl fmt::Display for Excuse {
             Excuse::UnderFault => {
                 "A fault was in effect, so let it go on after a call that fails. If that code means \
                  that the system is wrong, add it to its `finding_codes`."
+            }
+            Excuse::RestartedWithDisk => "The heal of that fault restarts such a node.",
+            Excuse::ForgottenVote => "A fault had damaged data, so a node may have voted twice.",
+            Excuse::RunOver => "That is no crash, because the run was over and had sent SIGTERM.",
+            Excuse::LowerLoad => "If it needs longer to recover, raise `findings.patience`.",
+            Excuse::Overloaded => {
+                "The cluster had not kept up with this load: lower `rate`, or raise `call_timeout`."
+            }
+            Excuse::SilentService => {
+                "A service did not answer either, so the nodes may not be at fault: check its \
+                 output."
             }
             Excuse::NeverWorked => {
                 "No line of its output matches `completed`, so it may never have worked."

@@ -2,13 +2,15 @@
 //! reasons why a symptom may be no violation.
 
 mod excuse;
+mod observations;
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::node::NodeName;
-pub use excuse::{Blame, Excuse};
+pub use excuse::{Blame, Excuse, Sign};
+pub use observations::{CalmCalls, LoweredLoad, Observations};
 
 /// One thing that a run has to show before it passes. Later releases may add more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -67,6 +69,10 @@ pub struct EndRecord {
     /// The first command of the user's that its shell could not start, with the shell's words.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unstarted: Option<String>,
+    /// What else the run has seen and adjusted.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Observations::is_empty")]
+    pub observations: Observations,
 }
 
 impl EndRecord {

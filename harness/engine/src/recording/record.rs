@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::fault::FaultKind;
 use crate::fault::action::Action;
+use crate::finding::FaultTime;
+use crate::plan::Plan;
+use crate::proof::EndRecord;
 use crate::units::nanos::Nanos;
 
 /// One injection as it happened. Written by the lab, read by reports.
@@ -34,6 +37,25 @@ pub struct InjectionRecord {
 }
 
 impl InjectionRecord {
+    /// When the fault was asked for, and when it was healed or given up.
+    #[doc(hidden)]
+    pub fn time(&self, plan: &Plan, ending: Option<&EndRecord>) -> FaultTime {
+        let mut until = self.ended_at;
+        if let Some(ending) = ending {
+            let ended = &ending.observations.excusing_faults_ended;
+            until = until.max(ended.get(&self.injection).copied());
+        }
+        // Without that record, a fault that never took effect was given up at its time limit.
+        if until.is_none() && !self.verified && (self.healed || self.action.is_instant()) {
+            until = Some(self.requested_at + plan.verify_timeout);
+        }
+        FaultTime {
+            kind: self.kind,
+            from: self.requested_at,
+            until,
+        }
+    }
+
     /// The name of its kind, or the user's name for a fault of their own.
     pub fn name(&self) -> &str {
         match &self.action {

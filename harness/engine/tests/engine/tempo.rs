@@ -67,9 +67,13 @@ fn a_fault_on_the_leader_lasts_until_another_leads_and_later_faults_follow() {
 fn a_system_that_never_fails_over_is_waited_for_once_unless_the_plan_insists() {
     let faults = [(0.0, KILL_LEADER), (2.0, KILL_LEADER)];
     let seconds = |tempo| {
-        // The election comes only after the first heal, so it is no failover.
+        // The election comes only after the first heal, so it is no failover. The second kill
+        // comes at once, since this plan does not wait for nodes that have stopped serving.
         let outcome = run(
-            &listed(&format!("recovery = '9s'\n{tempo}"), &faults),
+            &listed(
+                &format!("recovery = '9s'\nfindings.stall = false\n{tempo}"),
+                &faults,
+            ),
             12,
             0,
         );

@@ -4,7 +4,6 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use testimony_engine::NodeName;
 use testimony_engine::finding::{in_sentences, printable};
@@ -66,18 +65,19 @@ fn end_of(stream: &str, output: &str) -> Option<String> {
     Some(format!("the end of its {stream}:{said}"))
 }
 
-/// Reports the end of a process that the lab did not ask to end.
+/// Reports the end of a process that the lab did not ask to end, unless a fault that is at work
+/// `takes` the exit and reports it.
 pub(crate) async fn watch(
     node: NodeName,
     child: Arc<Child>,
-    may_end: Arc<AtomicBool>,
+    takes: impl FnOnce(Exit) -> bool,
     stderr: PathBuf,
     deaths: mpsc::UnboundedSender<Death>,
 ) {
     let Ok(exit) = child.ended().await else {
         return;
     };
-    if may_end.load(Ordering::SeqCst) {
+    if takes(exit) {
         tracing::info!(%node, %exit, "exited, which the fault allows");
     } else if !child.expected_to_end() {
         let stderr = tail(&stderr).unwrap_or_else(|error| format!("(cannot be read: {error})"));

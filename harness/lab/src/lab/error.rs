@@ -105,6 +105,18 @@ pub enum LabError {
         /// Why the attempt to store the value failed.
         failure: Box<LabError>,
     },
+    /// The system acknowledged a value of the scenario's `value_size` before the run began, and
+    /// then returned another.
+    #[error(
+        "the system acknowledged a text of {bytes} bytes, but the read returned {read}. If it only \
+         promises to store numbers or shorter texts, set `value_size` to 0 or to its limit"
+    )]
+    ValueChanged {
+        /// The size of the value.
+        bytes: usize,
+        /// What the read returned.
+        read: String,
+    },
     /// A service of `[system.services]` did not become ready, or ended by itself.
     #[error("{0}")]
     Service(String),

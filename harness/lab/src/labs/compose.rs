@@ -32,6 +32,7 @@ use crate::lab::Lab;
 use crate::lab::error::LabError;
 use crate::lab::events::EventSink;
 use crate::lab::injection::Prepared;
+use crate::lab::sightings::Sighting;
 use crate::os::process::Spawner;
 use crate::run::host::LabHost;
 use crate::run::{BuildLab, BuiltLab, Ended, LabOptions, perform};
@@ -194,6 +195,14 @@ impl Lab for ComposeLab {
             }
             (prepared, _) => prepared,
         })
+    }
+
+    fn are_services_ready(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { self.containers.trouble_of_a_service().is_none() })
+    }
+
+    fn take_sightings(&self) -> Vec<Sighting> {
+        self.containers.sightings.take()
     }
 
     fn processes(&self, node: &NodeName) -> Option<Vec<u32>> {

@@ -20,6 +20,7 @@ use crate::lab::Lab;
 use crate::lab::error::LabError;
 use crate::lab::events::EventSink;
 use crate::lab::injection::Prepared;
+use crate::lab::sightings::Sighting;
 use crate::link::LinkFault;
 use crate::namespaces::netns::ClientThread;
 use crate::os::clock::Clock;
@@ -214,6 +215,29 @@ impl Lab for LocalLab {
 
     fn processes(&self, node: &NodeName) -> Option<Vec<u32>> {
         Some(self.local.nodes.processes(node))
+    }
+
+    fn service_processes(&self) -> Vec<u32> {
+        let Some(services) = &self.local.services else {
+            return Vec::new();
+        };
+        let names = services.processes.names();
+        names
+            .flat_map(|name| services.processes.processes(name))
+            .collect()
+    }
+
+    fn are_services_ready(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async {
+            match (&self.local.services, &self.host) {
+                (Some(services), Some(host)) => services.are_ready(&host.shell).await,
+                _ => true,
+            }
+        })
+    }
+
+    fn take_sightings(&self) -> Vec<Sighting> {
+        self.local.nodes.sightings.take()
     }
 
     fn restart<'a>(&'a self, node: &'a NodeName) -> BoxFuture<'a, Result<(), String>> {

@@ -1,10 +1,12 @@
 //! The table of the injections that are not healed yet, and their time limit.
 
+mod restarts;
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use testimony_engine::{Action, BoxFuture};
+use testimony_engine::{Action, BoxFuture, NodeName};
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::{Instant, sleep};
 
@@ -13,6 +15,7 @@ use super::own_test::faults;
 use crate::lab::Lab;
 use crate::lab::injection::{Injection, Prepared};
 use crate::lab::verification::{Seen, too_late};
+use restarts::WithRestarts;
 
 type Table = BTreeMap<u64, Arc<AsyncMutex<Box<dyn Injection>>>>;
 
@@ -42,8 +45,18 @@ impl Injections {
         Injections { declared, ..self }
     }
 
-    /// Carries out the action, and verifies that it took effect.
+    #[cfg(test)]
     pub(crate) async fn inject(&self, id: u64, action: &Action) -> Seen {
+        self.inject_restarting(id, action, Vec::new()).await
+    }
+
+    /// Carries out the action, and verifies that it took effect. Its heal also restarts `nodes`.
+    pub(crate) async fn inject_restarting(
+        &self,
+        id: u64,
+        action: &Action,
+        nodes: Vec<NodeName>,
+    ) -> Seen {
         let declared = self
             .declared
             .as_ref()
@@ -54,8 +67,13 @@ impl Injections {
                     return self.limited("fault", work).await;
                 }
                 Prepared::Instant(_) => return Err(format!("this lab cannot heal `{action}`")),
-                Prepared::Lasting(injection) => Arc::new(AsyncMutex::new(injection)),
+                Prepared::Lasting(fault) if nodes.is_empty() => fault,
+                Prepared::Lasting(fault) => {
+                    Box::new(WithRestarts::new(fault, Arc::clone(&self.lab), id, nodes))
+                }
             };
+        let injection = Arc::new(AsyncMutex::new(injection));
+
         // An injection that fails halfway must be healed too, so it is registered first.
         self.active().insert(id, Arc::clone(&injection));
         let mut injection = injection.lock().await;

@@ -3,6 +3,7 @@
 mod machine;
 mod members;
 mod scheduling;
+mod services;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -19,10 +20,12 @@ use super::replicas::{ReplicaReader, StatePart};
 use crate::lab::Lab;
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
+use crate::lab::sightings::Sighting;
 use crate::recording::folder::Folder;
 use machine::MachineWatch;
 use members::MemberRequests;
 use scheduling::SchedulingWatch;
+use services::ServiceWatch;
 
 /// Watches the nodes' logs, status and processes for the monitor, and records its findings.
 pub(super) struct NodeWatch {
@@ -41,12 +44,16 @@ pub(super) struct NodeWatch {
     machine: Option<MachineWatch>,
     members: MemberRequests,
     scheduling: SchedulingWatch,
+    /// `None` if the system has no services.
+    services: Option<ServiceWatch>,
+    records_sightings: bool,
     /// The process of the workload program or the check, while the run waits for its end.
     pub(super) program: Option<u32>,
     /// The nodes whose replicas are compared, each with the convergence that it promises.
     replicas: BTreeMap<NodeName, Convergence>,
     reader: Option<ReplicaReader>,
     is_settling: bool,
+    is_finished: bool,
     restarts: JoinSet<()>,
     path: PathBuf,
     written: Vec<Finding>,
@@ -93,9 +100,12 @@ impl NodeWatch {
             sees_processes: nodes.iter().all(|node| lab.processes(node).is_some()),
             scheduling: SchedulingWatch::default(),
             replicas: nodes.iter().filter_map(promise).collect(),
+            services: (!plan.service_names().is_empty()).then(ServiceWatch::default),
+            records_sightings: plan.behaviours().records_everything,
             program: None,
             reader: None,
             is_settling: false,
+            is_finished: false,
             restarts: JoinSet::new(),
             path: folder.file(Finding::FILE),
             written: Vec::new(),
@@ -172,7 +182,11 @@ impl NodeWatch {
     ) -> Result<(), LabError> {
         conductor.monitor().tick(now);
         self.read_logs(now, conductor, None);
+        self.collect_sightings(now, conductor);
         self.look_at_scheduling(now, conductor);
+        if let Some(services) = &mut self.services {
+            services.look(now, conductor.monitor(), &self.lab);
+        }
         let is_running = conductor.phase() != Phase::Starting;
         if let Some(stretch) = conductor.stretch() {
             let limit = stretch.verify_timeout;
@@ -215,16 +229,49 @@ impl NodeWatch {
     pub(super) fn died(&mut self, now: Nanos, conductor: &mut Conductor, death: &Death) -> bool {
         self.read_logs(now, conductor, Some(&death.node));
         let monitor = conductor.monitor();
-        let machine = self.machine.as_ref();
-        let shortage = machine.map_or(Shortage::default(), MachineWatch::measure);
-        let is_explained = monitor.exited_with(now, &death.node, Some(death.exit), shortage);
+        let is_explained = monitor.exited_with(now, &death.node, Some(death.exit), self.shortage());
         self.restart_nodes(now, conductor);
         is_explained
+    }
+
+    /// Tells the monitor what the lab has seen while it worked on the nodes.
+    pub(super) fn collect_sightings(&mut self, now: Nanos, conductor: &mut Conductor) {
+        if !self.records_sightings {
+            return;
+        }
+        for sighting in self.lab.take_sightings() {
+            self.sighted(now, conductor, sighting);
+        }
+    }
+
+    pub(super) fn sighted(&mut self, now: Nanos, conductor: &mut Conductor, sighting: Sighting) {
+        match sighting {
+            Sighting::Exit {
+                node,
+                exit,
+                occasion,
+            } => {
+                if !self.is_finished {
+                    self.read_logs(now, conductor, Some(&node));
+                }
+                conductor
+                    .monitor()
+                    .exited_on(occasion, now, &node, exit, self.shortage());
+            }
+            Sighting::SilentAfterDisk { node } => conductor.monitor().silent_after_disk(now, node),
+        }
+    }
+
+    fn shortage(&self) -> Shortage {
+        self.machine
+            .as_ref()
+            .map_or(Shortage::default(), MachineWatch::measure)
     }
 
     /// Writes the last findings. What nodes log while the lab stops them does not count.
     pub(super) fn finish(&mut self, now: Nanos, conductor: &mut Conductor) -> Result<(), LabError> {
         self.read_logs(now, conductor, None);
+        self.collect_sightings(now, conductor);
         for node in std::mem::take(&mut self.searched) {
             self.read_logs(now, conductor, Some(&node));
         }
@@ -234,6 +281,8 @@ impl NodeWatch {
         conductor.monitor().saw(Proof::Logs);
         conductor.monitor().finish();
         self.reader = None;
+        self.is_finished = true;
+        self.services = None;
         self.restarts.abort_all();
         self.members = MemberRequests::default();
         self.write(conductor)
@@ -241,6 +290,7 @@ impl NodeWatch {
 
     /// Reads the last assertions, also unfinished lines, once all programs have ended.
     pub(super) fn close(&mut self, now: Nanos, conductor: &mut Conductor) -> Result<(), LabError> {
+        self.collect_sightings(now, conductor);
         self.assertions.finish(now, conductor.monitor())?;
         conductor.monitor().saw(Proof::Assertions);
         self.write(conductor)
@@ -269,7 +319,13 @@ impl NodeWatch {
     /// process, or get too little processor time.
     fn look_at_scheduling(&mut self, now: Nanos, conductor: &mut Conductor) {
         if self.sees_processes && self.scheduling.is_due(now) {
-            let awaited = self.awaited_processes(conductor);
+            let mut awaited = self.awaited_processes(conductor);
+            if conductor.monitor().asks_services(now) {
+                let processes = self.lab.service_processes();
+                if !processes.is_empty() {
+                    awaited.insert(NodeName::new("services"), processes);
+                }
+            }
             self.scheduling.end_window(now, awaited, self.is_virtual);
         }
         self.scheduling.report(conductor);
@@ -303,7 +359,7 @@ impl NodeWatch {
             };
             for panic in findings
                 .iter()
-                .filter(|finding| finding.kind == FindingKind::Panic)
+                .filter(|finding| finding.kind == FindingKind::Panic && finding.excuse.is_none())
                 .filter(is_new)
             {
                 // Print the log lines, and not the finding's text. That says that the node kept

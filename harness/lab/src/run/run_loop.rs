@@ -3,6 +3,7 @@
 mod ending;
 mod held_calls;
 mod hold_switch;
+mod value_trial;
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -35,7 +36,6 @@ use super::own_test::context::TestContext;
 use super::own_test::faults::record_exits;
 use super::own_test::programs::TestPrograms;
 use super::processes::Processes;
-use super::processes::padding::PaddingTrial;
 use super::progress::{Progress, Tally};
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
@@ -48,6 +48,7 @@ use crate::recording::folder::Folder;
 use crate::recording::history::Recording;
 use held_calls::HeldCalls;
 use hold_switch::HoldSwitch;
+use value_trial::PaddingTrial;
 
 /// The run warns if the cluster does not serve after this time, since a mistake in the scenario
 /// looks like a slow start.
@@ -80,8 +81,7 @@ pub(super) struct RunLoop {
     watch: NodeWatch,
     programs: Option<TestPrograms>,
     processes: Processes,
-    /// The test write of a padded value. It is present until the system has shown that it stores
-    /// such values.
+    /// The test write of a padded value. It is taken when it is made.
     trial: Option<PaddingTrial>,
     signals: mpsc::UnboundedReceiver<Signal>,
     death_notes: mpsc::UnboundedReceiver<Death>,
@@ -322,10 +322,9 @@ impl RunLoop {
             .iter()
             .any(|finding| finding.kind.is_own() && finding.is_violation());
         performed.or_else(|error| match error {
-            LabError::Write { .. } => Err(error),
             // A failed test write of a padded value stays an error: the server may only have
             // asserted that its values are numbers.
-            LabError::Form(_) | LabError::ValueSize { .. } if self.trial.is_some() => Err(error),
+            LabError::Write { .. } | LabError::ValueSize { .. } => Err(error),
             _ if !has_failed => Err(error),
             _ => {
                 tracing::warn!("the run broke off after its finding: {error}");
@@ -357,24 +356,13 @@ impl RunLoop {
         }
     }
 
-    async fn try_padding(&mut self) -> Result<(), LabError> {
-        let Some(trial) = self.trial.take() else {
-            return Ok(());
-        };
-        let lab = Arc::clone(&self.lab);
-        let tried = self
-            .await_setup_step(Box::pin(trial.run(&*lab)), LabError::Form)
-            .await;
-        tried.map_err(|error| self.trial.insert(trial).explain(error))
-    }
-
     /// Waits for a step before the first call. A node's death is a better reason than the timeout
     /// of a command that needs the node.
-    async fn await_setup_step(
+    async fn await_setup_step<T>(
         &mut self,
-        step: BoxFuture<'_, Result<(), String>>,
+        step: BoxFuture<'_, Result<T, String>>,
         failed: fn(String) -> LabError,
-    ) -> Result<(), LabError> {
+    ) -> Result<T, LabError> {
         tokio::select! {
             biased;
             Some(death) = self.death_notes.recv() => Err(LabError::DiedAtStart(Box::new(death))),
@@ -518,7 +506,7 @@ impl RunLoop {
         commands
     }
 
-    /// Breaks the run off as soon as the lab cannot make connections, before the nodes look stalled.
+    /// Breaks the run off once the lab cannot make connections, before the nodes look stalled.
     fn check_resources(&self) -> Result<(), LabError> {
         if inside::is_inside() {
             return Ok(());
@@ -581,9 +569,22 @@ impl RunLoop {
         tracing::info!(injection, %kind, %action, "injecting");
         self.journal
             .requested(injection, kind, action.clone(), self.clock.now());
+
+        let mut restarted = Vec::new();
+        if kind.is_among(&self.conductor.monitor().rules().needs_restart) && !action.restarts() {
+            // A fault of a service hits every node, since each may have been using it.
+            let touched = action.touched();
+            let hits_no_node = self.node_names.iter().all(|node| !touched.contains(node));
+            restarted.clone_from(&self.node_names);
+            restarted.retain(|node| hits_no_node || touched.contains(node));
+        }
+
         let injections = self.injections.clone();
         self.works.push(Box::pin(async move {
-            FaultReport::Injected(injection, injections.inject(injection, &action).await)
+            let seen = injections
+                .inject_restarting(injection, &action, restarted)
+                .await;
+            FaultReport::Injected(injection, seen)
         }));
     }
 
@@ -596,6 +597,11 @@ impl RunLoop {
 
     /// Records a finished injection or heal, and reports it to the conductor.
     fn finish_fault_work(&mut self, work: FaultReport) -> Result<Vec<Command>, LabError> {
+        if self.behaviours.records_everything {
+            self.watch
+                .collect_sightings(self.clock.now(), &mut self.conductor);
+        }
+
         let signal = match work {
             FaultReport::Injected(injection, seen) => {
                 let written = self.journal.injected(injection, &seen);

@@ -10,7 +10,8 @@ use crate::blame::power;
 use crate::words::phrase::{count, counted};
 
 /// The rules in their order. A later one sees the work of the earlier ones.
-const RULES: [fn(&Evidence<'_>, &mut Vec<Finding>); 6] = [
+const RULES: [fn(&Evidence<'_>, &mut Vec<Finding>); 7] = [
+    reject_impossible_excuses,
     crash_of_a_spinning_node,
     low_availability,
     excuse_if_lab_differed,
@@ -37,6 +38,19 @@ pub(super) fn in_words(mut finding: Finding) -> Finding {
     finding
 }
 
+/// A watcher only names the circumstance of a symptom. That is no excuse unless it can cause it.
+fn reject_impossible_excuses(_: &Evidence<'_>, findings: &mut Vec<Finding>) {
+    for finding in findings {
+        if finding
+            .excuse
+            .is_some_and(|excuse| !excuse.explains(finding.sign()))
+        {
+            finding.excuse = None;
+            finding.severity = Severity::Violation;
+        }
+    }
+}
+
 /// Turns a node's finding into a crash if the node then spun and served no more calls. A node whose
 /// thread has died may use up the virtual lab's time before the monitor sees that it never serves
 /// again.
@@ -46,6 +60,7 @@ fn crash_of_a_spinning_node(evidence: &Evidence<'_>, findings: &mut Vec<Finding>
     };
     for finding in findings {
         if finding.nodes.contains(node)
+            && finding.excuse.is_none()
             && has_not_served(evidence.events, node, finding.time)
             && let Some(crash) = finding.as_crash()
         {
@@ -89,11 +104,7 @@ fn excuse_if_lab_differed(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) 
         return;
     }
     for finding in findings {
-        let may_be_caused = matches!(
-            finding.kind,
-            FindingKind::Crash | FindingKind::Panic | FindingKind::Stall
-        );
-        if may_be_caused && finding.is_violation() {
+        if Excuse::LabDiffered.explains(finding.sign()) && finding.is_violation() {
             *finding = finding.clone().with_excuse(Excuse::LabDiffered);
         }
     }

@@ -8,20 +8,21 @@ use testimony_engine::finding::{Finding, Severity};
 use testimony_engine::proof::{Blame, BreakOff, Excuse, Proof};
 use testimony_engine::{Action, FaultKind, InjectionRecord, RunSpec, Shortcoming};
 
-use super::{Evidence, Gap, ProofState, Reason, owed};
+use super::{Evidence, Gap, ProofState, Reason, failed_calls, owed, unwatched};
 
 type Rule = fn(&Evidence<'_>, &[Finding]) -> Vec<Gap>;
 
 /// The rules in the order in which a report prints their reasons: causes before effects.
-const RULES: [Rule; 8] = [
+const RULES: [Rule; 9] = [
     broken_off,
     unstarted_command,
     recording_differs,
     uninformative_history,
-    mostly_excused,
+    unwatched::gaps,
     ineffective_faults,
     excused_symptoms,
     shortcomings,
+    failed_calls::gaps,
 ];
 
 /// Applies all rules, and returns each reason why the run did not meet a requirement for a pass.
@@ -49,14 +50,15 @@ pub fn own_fault_name(plan: &RunSpec, action: &Action) -> Option<String> {
 
 /// Rules out a pass if the run broke off, with one reason for each of the lab's remarks.
 fn broken_off(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
-    let blame = match evidence.broke_off {
-        Some(BreakOff::EventLimit) => Blame::Unknown,
-        Some(BreakOff::VirtualLab) => Blame::Lab,
-        _ => Blame::Test,
+    let state = match evidence.broke_off {
+        Some(BreakOff::EventLimit) => ProofState::Open(Blame::Unknown),
+        Some(BreakOff::VirtualLab) => ProofState::Open(Blame::Lab),
+        _ if evidence.was_cut_off() => ProofState::Thin,
+        _ => ProofState::Open(Blame::Test),
     };
     let gap = |remark: &String| Gap {
         proof: Proof::Recording,
-        state: ProofState::Open(blame),
+        state,
         reason: Reason::Remark(remark.clone()),
     };
     evidence.remarks.iter().map(gap).collect()
@@ -104,18 +106,7 @@ fn uninformative_history(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     } else {
         return Vec::new();
     };
-    vec![thin(Proof::Calls, reason)]
-}
-
-/// Rules out a pass if the scenario's excuses leave less than a tenth of the results after the
-/// first fault to judge.
-fn mostly_excused(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
-    match evidence.excused {
-        Some(excused) if excused.judged < excused.results.div_ceil(10) => {
-            vec![thin(Proof::Calls, Reason::MostlyExcused)]
-        }
-        _ => Vec::new(),
-    }
+    vec![Gap::thin(Proof::Calls, reason)]
 }
 
 /// Rules out a pass if a user-defined fault was tried and never took effect, since its commands may
@@ -147,7 +138,10 @@ pub(super) fn ineffective_own_faults(plan: &RunSpec, injections: &[InjectionReco
     for (name, records) in tries {
         if !records.iter().any(|record| record.verified) {
             let note = records[0].note.clone();
-            gaps.push(thin(Proof::Faults, Reason::IneffectiveFault { name, note }));
+            gaps.push(Gap::thin(
+                Proof::Faults,
+                Reason::IneffectiveFault { name, note },
+            ));
         }
     }
     gaps
@@ -170,6 +164,10 @@ fn shortcomings(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     let plan = evidence.plan;
     // The shrinker leaves only the calls that the bug needs, and a correct system may refuse them.
     let needs_no_more_calls = plan.keys().shrunk && evidence.summary.completed() > 0;
+    let is_overloaded = evidence
+        .observations()
+        .is_some_and(|seen| seen.lowered_load.is_some());
+
     let mut gaps = Vec::new();
     for shortcoming in evidence.summary.shortcomings_of(plan) {
         let open = ProofState::Open(Blame::Test);
@@ -189,6 +187,14 @@ fn shortcomings(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
             | Shortcoming::FewFaultsTookEffect { .. }
             | Shortcoming::FaultsOutOfTime { .. } => (Proof::Faults, ProofState::Thin),
             Shortcoming::Interrupted { .. } => (Proof::Recording, ProofState::Thin),
+            Shortcoming::Unfinished | Shortcoming::HealFailed { .. } if evidence.was_cut_off() => {
+                (Proof::Recording, ProofState::Thin)
+            }
+            Shortcoming::FinalReadsMissing { .. }
+                if evidence.was_cut_off() && !is_read_refused(evidence) =>
+            {
+                (Proof::Keys, ProofState::Thin)
+            }
             Shortcoming::Unfinished => (Proof::Recording, open),
             Shortcoming::NothingCompleted { .. } | Shortcoming::Misread { .. } => {
                 (Proof::Calls, open)
@@ -200,32 +206,40 @@ fn shortcomings(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
                 ProofState::Open(blame_for_unread_keys(evidence)),
             ),
         };
+        let reason = match shortcoming {
+            Shortcoming::FewCompleted { completed, needed } if is_overloaded => {
+                Reason::TooSlow { completed, needed }
+            }
+            other => Reason::Shortcoming(other),
+        };
         gaps.push(Gap {
             proof,
             state,
-            reason: Reason::Shortcoming(shortcoming),
+            reason,
         });
     }
     gaps
 }
 
 /// The suspected cause of missing final reads. A node may rightly refuse to read data that a fault
-/// has damaged.
+/// has damaged, and a busy machine does not explain an error that came at once.
 fn blame_for_unread_keys(evidence: &Evidence<'_>) -> Blame {
-    let damages = |record: &InjectionRecord| !record.action.damaged().is_empty();
-    if evidence.was_starved() {
+    let seen = evidence.observations();
+    let has_silent_service = seen.is_some_and(|seen| seen.has_silent_service);
+    if evidence.was_starved() && !is_read_refused(evidence) {
         Blame::Machine
-    } else if !evidence.plan.keys().findings.stall || evidence.injections.iter().any(damages) {
+    } else if !evidence.plan.keys().findings.stall
+        || evidence.has_damaged_data()
+        || has_silent_service
+    {
         Blame::Test
     } else {
         Blame::Unknown
     }
 }
 
-fn thin(proof: Proof, reason: Reason) -> Gap {
-    Gap {
-        proof,
-        state: ProofState::Thin,
-        reason,
-    }
+fn is_read_refused(evidence: &Evidence<'_>) -> bool {
+    evidence
+        .observations()
+        .is_some_and(|seen| seen.is_read_refused)
 }

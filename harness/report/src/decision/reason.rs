@@ -4,9 +4,10 @@ use std::fmt;
 
 use testimony_engine::Shortcoming;
 use testimony_engine::finding::Finding;
-use testimony_engine::proof::Proof;
+use testimony_engine::proof::{CalmCalls, Proof};
 
 use super::findings;
+use crate::words::phrase::counted;
 
 /// The sentence for a history of transactions that is legal only because no write was ever read.
 pub const NO_WRITE_READ: &str = "No read shows any write, so nothing was tested.";
@@ -25,6 +26,17 @@ pub(crate) enum Reason {
     NoUpdate,
     NothingTold,
     MostlyExcused,
+    MostlyUnwatched,
+    /// Too few calls completed in a run that had to lower its load.
+    TooSlow {
+        completed: u64,
+        needed: u64,
+    },
+    ProgressUnwatched,
+    FailedCalls {
+        function: String,
+        calls: CalmCalls,
+    },
     IneffectiveFault {
         name: String,
         /// Why the first try to inject the fault failed.
@@ -60,6 +72,26 @@ impl fmt::Display for Reason {
             Reason::MostlyExcused => f.write_str(
                 "`findings.excuses` left less than a tenth of the results after the first fault \
                  to judge: shorten its `for`, or lengthen `nemesis.gap`.",
+            ),
+            Reason::MostlyUnwatched => f.write_str(
+                "`findings.excuses` covered a symptom, and left less than a tenth of the time \
+                 after the first fault to judge: shorten its `for`, or lengthen `nemesis.gap`.",
+            ),
+            Reason::TooSlow { completed, needed } => write!(
+                f,
+                "the cluster completed only {}, and this `rate` needs {needed}: set it to what the \
+                 cluster completes in a second",
+                counted(*completed, "operation")
+            ),
+            Reason::ProgressUnwatched => f.write_str(
+                "Excuses and exits left less than a tenth of the time to judge \
+                 `require_progress`: lengthen `nemesis.gap`.",
+            ),
+            Reason::FailedCalls { function, calls } => write!(
+                f,
+                "{} of `{function}` failed under no fault, the last with: {}",
+                counted(calls.unsuccessful(), "call"),
+                calls.last_error
             ),
             Reason::IneffectiveFault { name, note } => {
                 let why = note.as_deref().unwrap_or("the run ended first");

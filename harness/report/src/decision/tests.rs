@@ -1,5 +1,7 @@
 //! Reads the evidence of each case in `cases.txt`, and compares its decision.
 
+mod crossings;
+
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, from_value, json};
 use testimony_core::Model;
@@ -96,6 +98,10 @@ impl Case {
             }
             ("finding", _) => self.findings.push(finding(rest)),
             ("broke-off", _) => self.broke_off = Some(named(rest)),
+            ("showing", _) => {
+                let finding = self.findings.pop().unwrap();
+                self.findings.push(finding.showing(named(rest)));
+            }
             ("at", _) => {
                 let finding = self.findings.last_mut().unwrap();
                 finding.time = Nanos::from_secs(rest.parse().unwrap());
@@ -148,7 +154,10 @@ impl Case {
     }
 
     fn decide(&self) -> Decision {
-        let plan = self.plan();
+        self.decide_with(&self.plan())
+    }
+
+    fn decide_with(&self, plan: &RunSpec) -> Decision {
         let summary: RunSummary = from_value(self.summary.clone()).unwrap();
         let ending: Option<EndRecord> = from_value(self.ending.clone()).unwrap();
         let remarks = Vec::from_iter(self.broke_off.map(name_of));
@@ -166,7 +175,7 @@ impl Case {
             warnings: &self.warnings,
             has_transactions: self.has_transactions,
             excused: self.excused.as_ref(),
-            ..Evidence::new(&plan, self.history.unwrap_or(Standing::Holds), &summary)
+            ..Evidence::new(plan, self.history.unwrap_or(Standing::Holds), &summary)
         })
     }
 }

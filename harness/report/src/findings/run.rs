@@ -1,5 +1,6 @@
 //! The facts about the run that recorded a history, and the sentences that all formats share.
 
+mod adjustments;
 pub(crate) mod finding;
 mod holds;
 pub(crate) mod logs;
@@ -131,7 +132,12 @@ impl Report<'_> {
     /// The reasons why a run tested too little, in sentences. Causes, such as a node that exited,
     /// come before their effects, such as missing final reads.
     pub(super) fn shortcomings_of_run(&self, run: &RunFacts<'_>) -> Vec<String> {
-        let follows = |gap: &Gap| matches!(gap.reason, Reason::Shortcoming(_) | Reason::Unseen(_));
+        let follows = |gap: &Gap| {
+            matches!(
+                gap.reason,
+                Reason::Shortcoming(_) | Reason::TooSlow { .. } | Reason::Unseen(_)
+            )
+        };
         let (effects, causes): (Vec<Gap>, Vec<Gap>) = run.gaps().into_iter().partition(follows);
         let mut said = Vec::from_iter(causes.iter().map(|gap| gap.reason.to_string()));
         // A crash, a stall or a failure of the user's own test explains skipped faults and missing
@@ -173,13 +179,26 @@ impl Report<'_> {
         Errors::of(&self.figures().errors)
     }
 
-    /// The remarks on a run in the virtual lab, each with a one-word label.
+    /// The remarks on what a run has adjusted and on its virtual lab, each with a one-word label.
     pub(crate) fn remarks(&self) -> Vec<(&'static str, String)> {
-        let repetition = self.run.as_ref().and_then(|run| Repetition::of(&run.spec));
-        repetition.map_or_else(Vec::new, |repetition| repetition.remarks(self.outcome()))
+        let Some(run) = &self.run else {
+            return Vec::new();
+        };
+
+        let mut remarks = Vec::new();
+        // An adjustment limits what a run proves, but takes nothing from a violation.
+        if let Some(ending) = run.ending
+            && self.outcome() != RunOutcome::Violation
+        {
+            remarks.extend(adjustments::remarks(&ending.observations));
+        }
+        if let Some(repetition) = Repetition::of(&run.spec) {
+            remarks.extend(repetition.remarks(self.outcome()));
+        }
+        remarks
     }
 
-    /// The remarks on a run in the virtual lab, as sentences without labels.
+    /// The remarks, as sentences without labels.
     pub(crate) fn remarks_in_sentences(&self) -> impl Iterator<Item = String> {
         let sentence = |(_, text): (_, String)| phrase::printable(&phrase::sentence(&(text + ".")));
         self.remarks().into_iter().map(sentence)
@@ -412,6 +431,15 @@ impl<'a> RunFacts<'a> {
         })
     }
 
+    fn answer_at_end(&self, nodes: &[&str]) -> bool {
+        let mut last = self
+            .status
+            .last()
+            .into_iter()
+            .flat_map(|sample| &sample.nodes);
+        last.any(|(name, node)| node.alive && nodes.contains(&name.as_str()))
+    }
+
     /// How the run ended, in one line: recovery and final reads.
     pub(crate) fn end_in_words(&self) -> String {
         let summary = self.summary;
@@ -424,6 +452,10 @@ impl<'a> RunFacts<'a> {
                 let after = phrase::duration(Nanos::from(*after).0);
                 match &self.left_down()[..] {
                     [] => format!("every node {served} {after} after the last heal"),
+                    down if self.answer_at_end(down) => format!(
+                        "the run did not wait for {} to serve again",
+                        down.join(", ")
+                    ),
                     down if down.len() == self.plan.node_names().len() => {
                         format!("{} did not come back", down.join(", "))
                     }

@@ -22,7 +22,7 @@ pub(crate) struct Activity {
     pub(crate) runs_with_faults: u64,
     /// How many runs of a hunt in virtual time were in real time.
     pub(crate) real_time_runs: u64,
-    /// How many runs had a wrong answer or a crash that `findings.excuses` covers.
+    /// How many runs had a symptom that `findings.excuses` covers.
     pub(crate) excused_runs: u64,
     pub(crate) strikes: u64,
     pub(crate) failovers: u64,

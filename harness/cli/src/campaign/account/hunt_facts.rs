@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::trials::Trials;
+
 /// The facts about a hunt, from one shard or summed over all.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -36,6 +38,11 @@ pub(crate) struct HuntFacts {
     pub(crate) known_entries: BTreeSet<String>,
     /// Whether `--for` has ended a run, or left no time for one.
     pub(crate) is_out_of_time: bool,
+    #[serde(skip_serializing_if = "Trials::is_empty")]
+    pub(crate) trials: Trials,
+    /// Whether first runs were left out, because their share of `--for` was used up.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lacks_first_runs: bool,
 }
 
 /// The run in which a hunt has waited for a failover in vain.
@@ -97,6 +104,8 @@ impl HuntFacts {
         self.dropped.extend(other.dropped.iter().cloned());
         self.left_out.extend(other.left_out.iter().cloned());
         self.is_out_of_time |= other.is_out_of_time;
+        self.trials.add(&other.trials);
+        self.lacks_first_runs |= other.lacks_first_runs;
     }
 
     pub(crate) fn commit(&self) -> Option<String> {

@@ -8,6 +8,7 @@ use testimony_report::{RunOutcome, counted};
 use crate::campaign::account::cause::Found;
 use crate::campaign::account::counts::total;
 use crate::campaign::account::hunt_facts::NoFailover;
+use crate::campaign::account::trials::TrialKind;
 use crate::campaign::decision::{FORGIVEN_SHARE, Ruling};
 use crate::campaign::review::reach::Reach;
 use crate::campaign::review::trend::short_commit;
@@ -172,7 +173,17 @@ impl Review<'_> {
         rows.push(row("runs", counts));
         let first_runs = results.first_runs().into_iter();
         let first_runs = first_runs.map(|(name, outcome)| format!("{name}: {outcome}"));
-        rows.extend(list_row("first runs", first_runs, "; "));
+        let facts = self.reach.as_ref().map(|reach| &reach.facts);
+        let left_out = facts.is_some_and(|facts| facts.lacks_first_runs).then(|| {
+            format!(
+                "the others need a longer {}",
+                self.caller().duration_option()
+            )
+        });
+        rows.extend(list_row("first runs", first_runs.chain(left_out), "; "));
+        if let Some(facts) = facts {
+            rows.extend(list_row("trials", facts.trials.in_words(), "; "));
+        }
         let unfinished = Vec::from_iter(results.unfinished());
         if !self.has_stopped_at_finding()
             && let Some(first) = unfinished.first()
@@ -330,7 +341,7 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
         let runs = counted(activity.excused_runs, "run");
         rows.push(row(
             "excused",
-            format!("{runs} had a wrong answer or a crash that the scenario excuses"),
+            format!("{runs} had a symptom that the scenario excuses"),
         ));
     }
     if activity.backlog > 0 {
@@ -387,6 +398,10 @@ fn never_rows(reach: &Reach, caller: Caller) -> Vec<SummaryRow> {
             "never paired",
             format!("{unmet} of {all} pairs of a workload and a fault"),
         ));
+    }
+    let mut fixed = fixed.clone();
+    if reach.facts.trials.has(TrialKind::RefusedValue) {
+        fixed.remove("value_size");
     }
     if let Some(mut unvaried) = list_row("never varied", fixed.keys(), ", ") {
         unvaried.text += &format!("; {}", caller.how_to_vary());

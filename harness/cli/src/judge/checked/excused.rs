@@ -9,7 +9,8 @@ use std::ops::Range;
 
 use testimony_checker::beginning::check_from_any;
 use testimony_checker::{Exhausted, Reason, Standing, Verdict, Witness};
-use testimony_engine::finding::{Excusable, FaultExcuse};
+use testimony_engine::finding::{Excusable, FaultTime, excused_times};
+use testimony_engine::proof::EndRecord;
 use testimony_engine::workload::steps::only_reads;
 use testimony_engine::{InjectionRecord, RunSpec};
 use testimony_history::{Answer, Call, Operation, Outcome, Property, RecordedHistory};
@@ -39,11 +40,15 @@ impl Checked {
         self,
         plan: &RunSpec,
         faults: &[InjectionRecord],
+        ending: Option<&EndRecord>,
         limits: &Limits,
     ) -> Result<Self, Failure> {
-        let excuses = &plan.keys().findings.excuses;
-        let losses = excused_times(Excusable::LostWrites, excuses, faults);
-        let stale = excused_times(Excusable::StaleReads, excuses, faults);
+        let times: Vec<FaultTime> = faults
+            .iter()
+            .map(|fault| fault.time(plan, ending))
+            .collect();
+        let losses = excused_nanos(Excusable::LostWrites, plan, &times);
+        let stale = excused_nanos(Excusable::StaleReads, plan, &times);
         let has_excuse = !losses.is_empty() || !stale.is_empty();
         let is_plain = self.file.property() == Property::Linearizable;
         if !has_excuse || !is_plain || self.judged.judgement.verdict.holds() {
@@ -127,23 +132,10 @@ fn has_result(operation: &RecordedCall) -> bool {
     only_reads(&operation.input) || *answer != Answer::default()
 }
 
-/// The nanoseconds of a run in which its faults excuse `finding`. The spans may overlap.
-fn excused_times(
-    finding: Excusable,
-    excuses: &[FaultExcuse],
-    faults: &[InjectionRecord],
-) -> Vec<Range<u64>> {
-    let mut times = Vec::new();
-    for excuse in excuses {
-        if !excuse.findings.contains(&finding) {
-            continue;
-        }
-        for fault in faults.iter().filter(|fault| excuse.applies_to(fault.kind)) {
-            let end = fault.ended_at.map(|end| end + excuse.aftermath);
-            times.push(fault.requested_at.0..end.map_or(u64::MAX, |end| end.0));
-        }
-    }
-    times
+/// The nanoseconds of a run in which its faults excuse `finding`.
+fn excused_nanos(finding: Excusable, plan: &RunSpec, faults: &[FaultTime]) -> Vec<Range<u64>> {
+    let times = excused_times(finding, &plan.keys().findings.excuses, faults);
+    times.iter().map(|time| time.start.0..time.end.0).collect()
 }
 
 /// The history of a key that no state at the beginning of the stretch explains. An earlier update
@@ -165,14 +157,13 @@ fn wrong_from_any_state(
     Some(part)
 }
 
-/// The stretches of a run that lie outside these times.
-fn between(mut times: Vec<Range<u64>>) -> Vec<Range<u64>> {
-    times.sort_by_key(|time| time.start);
+/// The stretches of a run that lie outside these times, which are in order and apart.
+fn between(times: Vec<Range<u64>>) -> Vec<Range<u64>> {
     let mut stretches = Vec::new();
     let mut start = 0;
     for time in times {
         stretches.push(start..time.start);
-        start = start.max(time.end);
+        start = time.end;
     }
     stretches.push(start..u64::MAX);
     stretches.retain(|stretch| !stretch.is_empty());
@@ -286,7 +277,7 @@ mod tests {
         let file = HistoryFile::of_lines(String::new(), source, &as_recorded(&plan)).unwrap();
         let limits = Limits::default();
         let checked = Checked::of_run(file, &limits).unwrap();
-        let checked = checked.without_excused(&RunSpec::of(&plan), &faults, &limits);
+        let checked = checked.without_excused(&RunSpec::of(&plan), &faults, None, &limits);
         checked.unwrap().judged.judgement.verdict.standing()
     }
 

@@ -135,6 +135,7 @@ fn broke_off(error: LabError, folder: &Path) -> Failure {
     let context = BrokeOff {
         folder: Some(folder.to_owned()),
         refuses_value_size: matches!(error, LabError::ValueSize { .. }),
+        was_interrupted: matches!(error, LabError::Interrupted),
         died_at_start,
     };
     Failure::Broken(anyhow::Error::new(error).context(context))

@@ -16,6 +16,7 @@ use super::runs::HuntRuns;
 use super::setup::HuntSetup;
 use super::{Hunter, tell};
 use crate::campaign::account::hunt_facts::{NoFailover, RaceFacts};
+use crate::campaign::account::trials::TrialKind;
 use crate::campaign::races::Candidates;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{FirstRun, RunId};
@@ -45,11 +46,11 @@ impl Hunter {
     /// Makes the run without faults. If the system is too slow for it to test enough, a second run
     /// at the system's pace takes its place.
     fn measure_pace(
-        &self,
+        &mut self,
         setup: &mut HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
     ) -> Result<Option<RunResult>, Failure> {
-        let make =
+        let mut make =
             |setup: &HuntSetup<'_>| match setup.hunt.first_run_without_faults(FIRST_RUNS_SEED) {
                 Some(draft) => self.make_first_run(setup, runs, &draft, FirstRun::WithoutFaults),
                 None => Ok(None),
@@ -72,6 +73,7 @@ impl Hunter {
         ));
         let is_thin = run.outcome == RunOutcome::Broken && run.proofs.open.is_none();
         if is_thin && let Some(paced) = make(setup)? {
+            runs.note_trial(TrialKind::TooFast, &run);
             return Ok(Some(paced));
         }
         Ok(Some(run))
@@ -180,10 +182,11 @@ impl Hunter {
             let works = run.has_answered();
             lab.control
                 .get_or_init(|| works.then(|| run.proofs.clone()));
-            if works || run.is_interrupted {
+            if works || run.is_interrupted || run.is_unfinished {
                 self.count(setup, run);
                 return Ok(());
             }
+            runs.note_trial(TrialKind::UnusableLab, &run);
             let why = run.cause.map(|(_, why)| why).unwrap_or_default();
             let name = lab.setup.lab;
             console::tell(&format!("the system does not run in the {name} lab: {why}"));
@@ -193,7 +196,7 @@ impl Hunter {
 
     /// Makes one of the first runs. `None` if the hunt is already decided, or its time is over.
     fn make_first_run(
-        &self,
+        &mut self,
         setup: &HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
         draft: &Draft,
@@ -202,6 +205,17 @@ impl Hunter {
         if self.is_decided(setup.options) || runs.is_too_late() {
             return Ok(None);
         }
+
+        // The runs that measure a failover end as soon as they have seen one.
+        let length = match name {
+            FirstRun::RealTime => draft.time.unwrap_or_default(),
+            _ => Duration::ZERO,
+        };
+        if name != FirstRun::WithoutFaults && runs.is_time_for_seeds(length) {
+            self.note(|facts| facts.lacks_first_runs = true);
+            return Ok(None);
+        }
+
         let what = match name {
             FirstRun::WithoutFaults if setup.hunt.pace().is_some() => {
                 "trying that rate without faults".to_owned()
@@ -228,7 +242,7 @@ impl Hunter {
         made.into_inner().expect("the job has set it").map(Some)
     }
 
-    fn count(&mut self, setup: &HuntSetup<'_>, run: RunResult) {
+    pub(super) fn count(&mut self, setup: &HuntSetup<'_>, run: RunResult) {
         self.sweep.count(&run);
         tell(setup, self.sweep.results(), &run);
         self.examples.offer(self.sweep.results(), run);

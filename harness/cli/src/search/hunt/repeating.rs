@@ -5,9 +5,11 @@ use testimony_engine::proof::Proof;
 use testimony_engine::{Draft, RunSpec};
 use testimony_report::RunOutcome;
 
+use super::evidence;
 use super::real_time::RealTimeLab;
 use super::runs::HuntRuns;
 use super::setup::HuntSetup;
+use crate::campaign::account::trials::TrialKind;
 use crate::campaign::decision::repeats::{self, Next, Repeat, Settlement};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{FirstRun, RunId};
@@ -51,8 +53,10 @@ impl HuntRuns<'_, '_> {
                 break Settlement::Unsettled;
             };
             if run.outcome == RunOutcome::Violation {
+                self.note_trial(TrialKind::Repeat, &first);
                 return Ok(run);
             }
+            self.note_trial(TrialKind::Repeat, &run);
             if run.is_interrupted || self.is_too_late() {
                 break Settlement::Unsettled;
             }
@@ -102,10 +106,8 @@ impl HuntRuns<'_, '_> {
     /// Which conditions for a pass (proofs) the scenario meets without faults. That control run is
     /// made now if the hunt has none.
     fn control(&self, setup: &HuntSetup<'_>) -> &Proofs {
-        self.control.get_or_init(|| {
-            let run = self.run_without_faults(setup);
-            run.map(|run| run.proofs).unwrap_or_default()
-        })
+        self.control
+            .get_or_init(|| self.run_without_faults(setup).unwrap_or_default())
     }
 
     /// Whether the system answers calls in this real-time lab. A run without faults finds that out
@@ -113,16 +115,24 @@ impl HuntRuns<'_, '_> {
     fn works_in(&self, lab: &RealTimeLab<'_>) -> bool {
         let control = lab.control.get_or_init(|| {
             let _turn = lab.take_turn();
-            let run = self.run_without_faults(&lab.setup)?;
-            run.has_answered().then_some(run.proofs)
+            self.run_without_faults(&lab.setup)
         });
         control.is_some()
     }
 
-    fn run_without_faults(&self, setup: &HuntSetup<'_>) -> Option<RunResult> {
+    /// Makes a control run. `None` if the system answers no call in it.
+    fn run_without_faults(&self, setup: &HuntSetup<'_>) -> Option<Proofs> {
         let plan = setup.plan(setup.hunt.control_run(FIRST_RUNS_SEED)?).ok()?;
         let id = RunId::of_first(FirstRun::WithoutFaults, FIRST_RUNS_SEED);
-        self.run(setup, id, plan).ok()
+        let mut run = self.run(setup, id, plan).ok()?;
+        let proofs = run.has_answered().then(|| run.proofs.clone());
+
+        self.note_trial(TrialKind::Control, &run);
+        evidence::look_past_known(setup, &mut run);
+        if run.counts_as() == RunOutcome::Violation {
+            self.failed_control.get_or_init(|| run);
+        }
+        proofs
     }
 }
 

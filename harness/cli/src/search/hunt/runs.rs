@@ -16,6 +16,7 @@ use testimony_report::RunOutcome;
 
 use super::evidence;
 use super::setup::{HuntOptions, HuntSetup};
+use crate::campaign::account::trials::{TrialKind, Trials};
 use crate::campaign::races::{self, Candidates};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{FirstRun, RunId};
@@ -28,6 +29,8 @@ use crate::shell::stopwatch::Stopwatch;
 /// How long the other runs may go on after the finding that stops a hunt. One of them may be about
 /// to show another cause, but a long one would keep the report waiting for minutes.
 const AFTER_FINDING: Duration = Duration::from_secs(30);
+/// The first runs get half of the time of a hunt, and at least this.
+const FIRST_RUNS_MIN: Duration = Duration::from_secs(30);
 
 pub(super) struct HuntRuns<'a, 'b> {
     workers: Workers<'a>,
@@ -45,8 +48,11 @@ pub(super) struct HuntRuns<'a, 'b> {
     stopped_at: OnceLock<Duration>,
     /// Whether each kind of fault that depends on the server has ever taken effect.
     effects: Mutex<BTreeMap<FaultKind, bool>>,
-    /// Whether the server has refused a drawn `value_size`.
-    refuses_large_values: AtomicBool,
+    /// When the first runs have used up their share of the hunt's time.
+    first_runs_end: Option<Duration>,
+    trials: Mutex<Trials>,
+    /// The first violation of a run that was only made as a control.
+    pub(super) failed_control: OnceLock<RunResult>,
 }
 
 impl<'a, 'b> HuntRuns<'a, 'b> {
@@ -61,7 +67,12 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             time_limit: sweep.stop.duration.map(|limit| limit.saturating_add(GRACE)),
             stopped_at: OnceLock::new(),
             effects: Mutex::default(),
-            refuses_large_values: AtomicBool::new(false),
+            first_runs_end: sweep
+                .stop
+                .duration
+                .map(|limit| (limit / 2).max(FIRST_RUNS_MIN)),
+            trials: Mutex::default(),
+            failed_control: OnceLock::new(),
         }
     }
 
@@ -73,8 +84,36 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
 
     /// Whether a run that began now would be ended at once.
     pub(super) fn is_too_late(&self) -> bool {
-        self.end()
-            .is_some_and(|end| self.watch.left_of(end).is_zero())
+        self.is_past(self.end())
+    }
+
+    /// Whether a further first run, which takes at least `length`, would take time from the seeds.
+    pub(super) fn is_time_for_seeds(&self, length: Duration) -> bool {
+        self.first_runs_end
+            .is_some_and(|end| self.watch.left_of(end) <= length)
+    }
+
+    /// When this run has to end. Another first run that is late may be waiting for a stalled node,
+    /// but the sample is only slow.
+    fn end_of(&self, id: RunId) -> Option<Duration> {
+        if id.first_run != Some(FirstRun::Sample) {
+            return self.end();
+        }
+        self.first_runs_end.into_iter().chain(self.end()).min()
+    }
+
+    fn is_past(&self, time: Option<Duration>) -> bool {
+        time.is_some_and(|time| self.watch.left_of(time).is_zero())
+    }
+
+    pub(super) fn trials(&self) -> MutexGuard<'_, Trials> {
+        self.trials.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records a run in whose place another is counted.
+    pub(super) fn note_trial(&self, kind: TrialKind, run: &RunResult) {
+        self.trials()
+            .count(kind, 1, format!("{}: {}", run.id, run.in_brief()));
     }
 
     /// The kinds of faults that the hunt no longer injects, because they never took effect on this
@@ -117,7 +156,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             Err(failure) if id.first_run.is_some() => return Err(failure),
             Err(failure) => return Ok(RunResult::without_plan(id, failure.to_string())),
         };
-        if self.is_too_late() && interrupts::count() == 0 {
+        if self.is_past(self.end_of(id)) && interrupts::count() == 0 {
             self.note_end_of_time(&mut run);
         }
         if self.needs_repeat(setup, &run) {
@@ -154,6 +193,9 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             run.settlement = Some(Settlement::CutShort);
         } else {
             run.is_unfinished = true;
+            if run.id.first_run.is_some() {
+                self.note_trial(TrialKind::Unfinished, run);
+            }
         }
     }
 
@@ -203,7 +245,9 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             return Ok(RunResult::simulated(simulator, id, plan, limits, measures));
         }
         let run = self.on_servers(setup, id, plan)?;
-        self.note_effects(&run);
+        if !run.is_interrupted {
+            self.note_effects(&run);
+        }
         Ok(run)
     }
 
@@ -215,21 +259,19 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         id: RunId,
         mut plan: RunSpec,
     ) -> Result<RunResult, Failure> {
-        let stop_request = || StopRequest::at(self.watch, self.end(), setup.lab);
+        let stop_request = || StopRequest::at(self.watch, self.end_of(id), setup.lab);
         let own_size = setup.usual.keys().value_size;
-        if plan.keys().value_size != own_size && !self.refuses_large_values.load(Ordering::Relaxed)
-        {
+        if plan.keys().value_size != own_size && !self.trials().has(TrialKind::RefusedValue) {
             let run = self
                 .workers
                 .perform_until(id, plan.clone(), &stop_request)?;
             if !run.refuses_value_size {
                 return Ok(run);
             }
-            if !self.refuses_large_values.swap(true, Ordering::Relaxed) {
-                console::tell(
-                    "a test with a large text as a value has failed, so the hunt keeps values small",
-                );
+            if !self.trials().has(TrialKind::RefusedValue) {
+                console::tell("the system has refused a long text, so the hunt keeps values small");
             }
+            self.note_trial(TrialKind::RefusedValue, &run);
         }
         plan.change_keys(|keys| keys.value_size = own_size);
         self.workers.perform_until(id, plan, &stop_request)

@@ -19,6 +19,8 @@ pub(crate) struct BrokeOff {
     pub(crate) folder: Option<PathBuf>,
     /// Whether the system did not store a value of the plan's `value_size`.
     pub(crate) refuses_value_size: bool,
+    /// Whether the run was interrupted before its first call.
+    pub(crate) was_interrupted: bool,
     /// The node that ended before the first call.
     pub(crate) died_at_start: Option<NodeName>,
 }
@@ -117,6 +119,7 @@ mod tests {
         let broke_off = BrokeOff {
             folder: Some("runs/a".into()),
             refuses_value_size: true,
+            was_interrupted: false,
             died_at_start: Some("n2".into()),
         };
         let error = anyhow!("no room\nerror: none at all").context("n2 ended");

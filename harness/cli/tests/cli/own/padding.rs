@@ -8,7 +8,8 @@ use crate::program::{Answer, text_of, typed};
 fn storing(expression: &str) -> Option<(Answer, String)> {
     let folder = example("your-system")?;
     let folder = folder.path();
-    let keys = "nodes = 1\nvalue_size = 5000\nwarm_up = '100ms'\nverify_timeout = '1s'";
+    let keys = "nodes = 1\nvalue_size = 5000\nwarm_up = '100ms'\nverify_timeout = '1s'\n\
+                recovery = '2s'\nfinal_reads = '2s'\nfindings.patience = '5s'";
     change(folder, SCENARIO, "nodes = 3", keys);
     let stored = format!("(lambda v: {expression})(body['value'])");
     change(folder, "server.py", r#"body["value"]"#, &stored);
@@ -21,7 +22,7 @@ fn storing(expression: &str) -> Option<(Answer, String)> {
 
 #[test]
 fn the_server_gets_large_values_and_the_history_small_ones() {
-    if let Some((answer, history)) = storing("v if len(v) == 5000 else 0") {
+    if let Some((answer, history)) = storing("v if len(str(v)) == 5000 else 0") {
         answer.exits_with(0);
         assert!(history.lines().all(|line| line.len() < 1_000));
     }
@@ -29,14 +30,23 @@ fn the_server_gets_large_values_and_the_history_small_ones() {
 
 #[test]
 fn a_damaged_padding_is_a_violation() {
-    if let Some((answer, _)) = storing("v[:4096] if len(self.values) > 1 else v") {
+    if let Some((answer, _)) = storing("v[:4096] if len(self.values) > 2 else v") {
         answer.exits_with(1).says(&["padding damaged at byte 4096"]);
     }
 }
 
 #[test]
+fn a_server_that_ends_or_hangs_on_a_large_value_is_accused() {
+    for mistake in ["os.abort()", "__import__('time').sleep(999)"] {
+        if let Some((answer, _)) = storing(&format!("{mistake} if isinstance(v, str) else v")) {
+            answer.exits_with(1).says(&["`value_size`"]);
+        }
+    }
+}
+
+#[test]
 fn a_server_that_stores_only_numbers_or_short_texts_is_not_accused() {
-    for expression in ["int(v)", "0", "v[:255]", "os.abort()"] {
+    for expression in ["int(v)", "0", "str(v)[:255]"] {
         if let Some((answer, _)) = storing(expression) {
             answer.exits_with(4).complains(&["`value_size`"]);
         }

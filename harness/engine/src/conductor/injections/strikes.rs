@@ -13,6 +13,7 @@ use crate::cluster::status::{ClusterStatus, Role};
 use crate::conductor::signal::Command;
 use crate::fault::action::Action;
 use crate::fault::{Fault, FaultKind, PlannedInjection, Selector, Turn};
+use crate::finding::Restarts;
 use crate::labs::Capability;
 use crate::plan::RunSpec;
 use crate::recording::summary::{InjectionTrouble, Trouble};
@@ -285,6 +286,14 @@ impl Injections {
     /// Requests a triggered fault that is due, or drops it if something is in its way. It waits
     /// only for another triggered fault that is being ended early.
     pub(super) fn begin_strike(&mut self, index: usize, now: Nanos) -> Option<Command> {
+        if self.leave_out_if_too_soon(index) {
+            return None;
+        }
+        if self.allowed_restarts == Restarts::None && self.may_restart(&self.list[index].planned) {
+            self.list[index].state = State::Over;
+            return None;
+        }
+
         // A fault that holds a system call back must not wait for a heal, which may need that very
         // call.
         let may_wait = self.list[index]

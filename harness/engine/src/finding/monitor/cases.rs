@@ -43,7 +43,7 @@ fn apply_event(monitor: &mut Monitor, second: u64, event: &str) {
             Action::Kill { .. } => FaultKind::KillOne,
             _ => FaultKind::Halves,
         };
-        monitor.excusing(now, injection, kind, &action);
+        monitor.excusing(now, injection, kind);
         monitor.injecting(now, injection, &action);
         if word != "ask" {
             monitor.injected(now, injection);

@@ -8,7 +8,7 @@ use crate::cluster::node::NodeName;
 use crate::finding::record::{Finding, FindingKind, Symptom, listed, rounded};
 use crate::finding::replicas::{Convergence, ReplicaState, Settling};
 use crate::finding::stalls::Silence;
-use crate::proof::{EndRecord, Excuse, Proof};
+use crate::proof::{EndRecord, Excuse, Observations, Proof};
 use crate::units::nanos::Nanos;
 use crate::units::span;
 
@@ -163,7 +163,8 @@ impl Monitor {
     }
 
     /// How long a real cluster gets to recover, and its replicas to become equal.
-    pub(super) fn limit(&self) -> Duration {
+    #[doc(hidden)]
+    pub fn limit(&self) -> Duration {
         self.patience.limit(self.rules.patience)
     }
 
@@ -199,6 +200,16 @@ impl Monitor {
     #[doc(hidden)]
     pub fn end_record(&self, now: Nanos) -> EndRecord {
         let mut record = self.end.clone();
+        record
+            .observations
+            .calm_calls
+            .retain(|_, calls| calls.unsuccessful() > 0);
+        if !record.observations.excusing_faults_ended.is_empty() {
+            record.observations.ended_at = Some(now);
+        }
+        if !self.records_everything {
+            record.observations = Observations::default();
+        }
         if let Some(wait) = self.recovery {
             let passed = now.since(wait.since);
             let lost = passed - self.patience.waited(wait, now);
@@ -240,6 +251,7 @@ impl Monitor {
         let wait = self.recovery.unwrap_or_default();
         let after = now.since(wait.since);
         self.patience.measure(after);
+        self.has_recovered = true;
         self.notice = None;
         let Some(limit) = self.required.recovery else {
             return;
@@ -258,6 +270,23 @@ impl Monitor {
             finding = finding.with_excuse(Excuse::Starved);
         }
         self.report(finding);
+    }
+
+    /// Reports that an update still takes this long at best, where it took `before` without faults.
+    pub(crate) fn stayed_slow(&mut self, now: Nanos, takes: Duration, before: Duration) {
+        let text = format!(
+            "The cluster had kept up before the faults, but then served only under less load: an \
+             update took {} or more, where it had taken {}.",
+            rounded(takes),
+            rounded(before.max(Duration::from_millis(1)))
+        );
+        let excuse = if self.rules.stall {
+            Excuse::LowerLoad
+        } else {
+            Excuse::SwitchedOff
+        };
+        let finding = Finding::new(FindingKind::Stall, now, Vec::new(), text);
+        self.report(finding.showing(Symptom::Slowdown).with_excuse(excuse));
     }
 
     /// The plan's time for recovery is over. Returns how much longer to wait for the silent nodes;
@@ -361,9 +390,6 @@ impl Monitor {
         let lines = nodes.iter().map(symptom).collect();
         let mut finding = Finding::of_silence(now, nodes, limit);
         finding.lines = lines;
-        self.report(match excuse {
-            Some(excuse) => finding.with_excuse(excuse),
-            None => finding,
-        });
+        self.report(finding.with_any(excuse));
     }
 }

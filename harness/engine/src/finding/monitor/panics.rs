@@ -7,6 +7,7 @@ use crate::cluster::status::ClusterStatus;
 use crate::finding::output::{gist, reason};
 use crate::finding::record::{Finding, FindingKind, Severity, Symptom, listed};
 use crate::finding::rules::PanicRule;
+use crate::proof::Excuse;
 use crate::units::nanos::Nanos;
 
 /// How many different panics are kept.
@@ -32,6 +33,7 @@ impl Panics {
         node: &NodeName,
         lines: &[String],
         rule: PanicRule,
+        excuse: Option<Excuse>,
     ) {
         let text = format!(
             "{node} logged a panic and kept running: {}.",
@@ -43,8 +45,14 @@ impl Panics {
         if rule == PanicRule::Warning {
             panic.severity = Severity::Warning;
         }
-        self.unserved.entry(node.clone()).or_insert(panic.clone());
-        if self.all.len() < PANICS_MAX && self.all.iter().all(|known| known.cause != panic.cause) {
+        let panic = panic.with_any(excuse);
+        if excuse.is_none() {
+            self.unserved.entry(node.clone()).or_insert(panic.clone());
+        }
+
+        // Excused panics must not take the place of others.
+        let mut alike = self.all.iter().filter(|known| known.excuse == excuse);
+        if alike.clone().count() < PANICS_MAX && alike.all(|known| known.cause != panic.cause) {
             self.all.push(panic);
         }
     }

@@ -10,6 +10,7 @@ use crate::fault::action::Action;
 use crate::fault::declared::DeclaredFaults;
 use crate::finding::Severity::{Broken, Violation, Warning};
 use crate::finding::*;
+use crate::proof::Excuse;
 use crate::units::nanos::Nanos;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -114,7 +115,7 @@ fn the_scenario_decides_what_a_survived_panic_is() {
 fn a_declared_fault_explains_no_panic_long_after_its_heal() {
     let test = "faults.trap = { exits = true, exit_log = 'trap', inject = 'true', heal = 'true' }";
     let test = toml::from_str(test).unwrap();
-    for (time, expected) in [(3, &[][..]), (600, &[Warning])] {
+    for (time, expected) in [(3, Some(Excuse::ExitingFault)), (600, None)] {
         let mut monitor = usual().with_faults(DeclaredFaults::new(&test, None));
         let name = "trap".to_owned();
         inject(&mut monitor, &Action::Command { name, node: n(1) });
@@ -123,7 +124,8 @@ fn a_declared_fault_explains_no_panic_long_after_its_heal() {
         for line in ["thread 'a' panicked at a.rs:1:1:", "trap", "serving"] {
             monitor.logged(at(time), &n(1), Stream::Stdout, line);
         }
-        assert_eq!(severities(&monitor), expected);
+        assert_eq!(severities(&monitor), [Warning]);
+        assert_eq!(monitor.findings()[0].excuse, expected);
     }
 }
 

@@ -14,7 +14,7 @@ use crate::units::span;
 
 /// The planned faults wait for a cluster that has not served for so long under no fault. A shorter
 /// outage is mostly an election, and a fault in the middle of one is a good test.
-const HOLD_AFTER: Duration = Duration::from_secs(2);
+pub(super) const HOLD_AFTER: Duration = Duration::from_secs(2);
 /// How long a majority may answer nothing at all, unless the scenario sets a patience. The fault
 /// with which a hunt measures the failover lasts 30 s.
 pub(in crate::finding) const FROZEN_FOR: Duration = Duration::from_secs(20);

@@ -53,6 +53,18 @@ pub(super) const FINDINGS: &[KeyRow] = keys! {
         default "none" {
         overlay: replace!(findings.excuses),
     }
+    /// the kinds of faults whose heal [restarts the nodes](../appendix/findings.md#stall) that they
+    /// hit
+    "findings.needs_restart" = r#"["disk-failure"]"#, default "none" {
+        overlay: replace!(findings.needs_restart),
+        ignored_by_lab: |spec, _| {
+            !spec.starts_programs() && !spec.keys.findings.needs_restart.is_empty()
+        },
+    }
+    /// whether a fault with an excuse is left out if it would come too soon after another
+    "findings.spaced" = "true", default "false; true in a hunt" {
+        overlay: replace!(findings.spaced),
+    }
     /// whether programs get a file for [their assertions](../test/your-test.md). The compose lab
     /// mounts it, which needs an engine on this machine
     "findings.assertions" = "false", default "true" {
@@ -328,7 +340,7 @@ pub(super) const VIRTUAL: &[KeyRow] = keys! {
     /// runtime is stopped and woken less often
     "virtual.lean" = "false", default "true, unless the file has a `version`" {}
     /// which [answers](../appendix/virtual-rules.md#differences-from-linux) system calls get
-    "virtual.revision" = "2", default "3, or 1 if the file has a `version`" {}
+    "virtual.revision" = "3", default "3, or 1 if the file has a `version`" {}
     /// the instructions at which [threads are held](../appendix/virtual-rules.md#breakpoints);
     /// `[]` keeps a hunt from drawing any
     "virtual.breakpoints" = r#"["/box/work/server+0x1a2b"]"#, default "none" {}

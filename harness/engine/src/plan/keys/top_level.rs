@@ -128,15 +128,15 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     }
     /// the bytes, 32 to 60000, to which `write` and `cas` pad a value of a map or register on real
     /// servers. The history keeps the number. A run is broken if your server does not store such a
-    /// text
+    /// text. With 0, a hunt pads no value either
     "value_size" = "1000", default "none" {
         limit: Limit::Count {
-            value: |spec| spec.keys.value_size,
+            value: |spec| spec.keys.value_size.filter(|bytes| *bytes > 0),
             range: 32..=VALUE_SIZE_MAX,
             advice: "a padded value has 32 to 60000 bytes",
         },
         overlay: replace!(value_size),
-        ignored_by_lab: |spec, _| spec.keys.value_size.is_some() && !spec.calls_servers(),
+        ignored_by_lab: |spec, _| spec.keys.value_size > Some(0) && !spec.calls_servers(),
         ignored_by_workload: unused::value_size,
         drawn: Some(drawn::VALUE_SIZE),
     }

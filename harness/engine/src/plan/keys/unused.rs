@@ -29,7 +29,7 @@ pub(super) fn workload(spec: &RunSpec) -> String {
 
 pub(super) fn value_size(spec: &RunSpec) -> Option<String> {
     let place = "without `write` or `cas` of a map or register, or with [system.check]";
-    (spec.keys.value_size.is_some() && !spec.writes_plain_values()).then(|| place.to_owned())
+    (spec.keys.value_size > Some(0) && !spec.writes_plain_values()).then(|| place.to_owned())
 }
 
 fn sentence(row: &KeyRow, place: &str) -> String {

@@ -23,7 +23,8 @@ pub enum Revision {
     /// Sockets, timers and signal descriptors give the answers of Linux, and threads can be held at
     /// breakpoints.
     Second = 2,
-    /// The lab records more exactly what it has seen.
+    /// The lab records excused symptoms, waits for a silent node before it restarts one, and fits
+    /// its load to a slow cluster.
     Third = 3,
 }
 
@@ -103,6 +104,13 @@ pub struct Behaviours {
     pub hides_jvm_counters: bool,
     /// A call that runs out of time between two nodes is recorded with the one that it asked last.
     pub names_asked_node: bool,
+
+    /// The lab records the symptoms that are excused, the exits that its faults provoke, and all
+    /// that it has adjusted.
+    pub records_everything: bool,
+    /// Before a restart, the lab waits for a node that has stopped serving. Before it reports a
+    /// stall, it fits its load to the cluster and asks the services.
+    pub examines_stalls: bool,
 }
 
 impl Behaviours {
@@ -130,6 +138,7 @@ impl Behaviours {
     /// The behaviours of a box, which runs programs without a plan.
     pub fn of_box(revision: Revision, is_lean: bool) -> Self {
         let since_second = revision >= Revision::Second;
+        let since_third = revision >= Revision::Third;
         Behaviours {
             reads_assertions: true,
             records_exits: true,
@@ -150,7 +159,9 @@ impl Behaviours {
             follows_itimer: since_second,
             seeds_random_device: since_second,
             hides_jvm_counters: since_second,
-            names_asked_node: revision >= Revision::Third,
+            names_asked_node: since_third,
+            records_everything: since_third,
+            examines_stalls: since_third,
         }
     }
 }

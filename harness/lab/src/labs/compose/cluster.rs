@@ -19,6 +19,7 @@ use super::project::Project;
 use super::project::model::{escaped, sidecar_of};
 use super::sidecars::Sidecars;
 use crate::lab::packet_faults::PacketLinks;
+use crate::lab::sightings::Sightings;
 use crate::lab::verification::{at, text};
 use crate::recording::folder::Folder;
 
@@ -37,6 +38,7 @@ pub(super) struct ContainerCluster {
     /// The nodes whose next start is with the upgrade's image.
     upgrading: Mutex<BTreeSet<NodeName>>,
     seed: u64,
+    pub(super) sightings: Sightings,
 }
 
 impl ContainerCluster {
@@ -90,6 +92,7 @@ impl ContainerCluster {
             upgrade: None,
             upgrading: Mutex::default(),
             seed: plan.seed,
+            sightings: Sightings::default(),
         })
     }
 
@@ -156,24 +159,31 @@ impl ContainerCluster {
     /// Waits until the services other than nodes pass their health checks. Then sets `has_served`,
     /// which ends the start-up phase.
     pub(super) async fn await_services(&self, deadline: Duration) -> Result<(), String> {
-        let problem_of = |container: &Arc<Container>| {
-            let life = container.life();
-            if life.process.is_none() || container.node.is_some() {
-                return None;
-            }
-            let name = &container.service.name;
-            let trouble = life.trouble?;
-            Some(format!("the service `{name}` {trouble}"))
-        };
-        let first_problem = || self.containers.iter().find_map(problem_of);
         let healthy = async {
-            while first_problem().is_some() {
+            while self.trouble_of_a_service().is_some() {
                 sleep(POLL_INTERVAL).await;
             }
         };
         let _ = timeout(deadline, healthy).await;
         self.context.has_served.store(true, Ordering::SeqCst);
-        first_problem().map_or(Ok(()), Err)
+        self.trouble_of_a_service().map_or(Ok(()), Err)
+    }
+
+    /// Why the first running service that is not healthy is not.
+    pub(super) fn trouble_of_a_service(&self) -> Option<String> {
+        for container in &self.containers {
+            let life = container.life();
+            if life.process.is_some()
+                && container.node.is_none()
+                && let Some(trouble) = life.trouble
+            {
+                return Some(format!(
+                    "the service `{}` {trouble}",
+                    container.service.name
+                ));
+            }
+        }
+        None
     }
 
     pub(super) fn container(&self, node: &NodeName) -> Result<Arc<Container>, String> {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
+use testimony_engine::finding::Occasion;
 use testimony_engine::{Action, BoxFuture, NodeName};
 
 use super::cluster::ContainerCluster;
@@ -94,7 +95,13 @@ impl Injection for ContainerOutage {
         } = &*self;
         let ends = nodes.iter().map(move |node| async move {
             let exit = cluster.container(node)?.end(*how).await;
-            Ok(format!("{node} ended with {}", exit.map_err(at(node))?))
+            let exit = exit.map_err(at(node))?;
+            if *how == Shutdown::Graceful {
+                cluster
+                    .sightings
+                    .add_exit(node, exit, Occasion::GracefulStop);
+            }
+            Ok(format!("{node} ended with {exit}"))
         });
         Box::pin(async {
             let ends: Result<Vec<String>, String> = join_all(ends).await.into_iter().collect();

@@ -46,6 +46,9 @@ pub(crate) struct LocalCluster {
     pub(crate) equipment: Equipment,
     pub(super) seed: u64,
     pub(super) kills_children: bool,
+    /// Whether the heal of a disk restarts a node that no longer answers, which some known targets
+    /// need. A scenario says so with `findings.needs_restart`.
+    pub(super) restarts_silent_nodes: bool,
     /// The clocks that are skewed, also those of nodes that are down at the moment.
     skews: Mutex<BTreeMap<NodeName, Skew>>,
     /// One lock for each node, which a fault holds while it stops or continues the node's
@@ -103,6 +106,7 @@ impl LocalCluster {
             network,
             seed: plan.seed,
             kills_children: plan.keys().kill_children.unwrap_or(true),
+            restarts_silent_nodes: plan.system.is_none() || !plan.behaviours().examines_stalls,
             skews: Mutex::default(),
             turns: names
                 .into_iter()
@@ -203,7 +207,7 @@ async fn wire(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wirin
     let (nodes, network): (_, Arc<dyn Network>) = if row.has_addresses {
         let network = netns::BridgeNetwork::build(&names, equipment::switch_seed(plan)).await?;
         let nodes = place(&|name| network.address(name))?;
-        (nodes, Arc::new(Bridge::new(network)))
+        (nodes, Arc::new(Bridge::new(network, services)))
     } else if row.has_interleavings {
         let messages = Messages::create(folder, clock).map_err(io::Error::other)?;
         let network = Supervised::open(&names, services, messages)?;

@@ -1,5 +1,6 @@
 //! The nodes of a run as processes: started, restarted with the same data, killed, paused, watched.
 
+mod handling;
 mod node;
 
 use std::collections::BTreeMap;
@@ -10,11 +11,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use testimony_engine::finding::Occasion;
 use testimony_engine::{NodeName, NodeSpec, Program};
 use tokio::sync::mpsc;
 
 use crate::lab::death::{Death, watch};
-use crate::os::process::{Exit, Spawner};
+use crate::lab::sightings::Sightings;
+use crate::os::process::{Child, Exit, Spawner};
+pub(crate) use handling::Handling;
 use node::LocalNode;
 pub(crate) use node::Place;
 pub use node::command_line;
@@ -30,6 +34,7 @@ pub(crate) struct Nodes {
     spawner: Spawner,
     nodes: BTreeMap<NodeName, LocalNode>,
     deaths: mpsc::UnboundedSender<Death>,
+    pub(crate) sightings: Sightings,
 }
 
 impl Nodes {
@@ -47,6 +52,7 @@ impl Nodes {
             spawner,
             nodes,
             deaths,
+            sightings: Sightings::default(),
         }
     }
 
@@ -62,12 +68,35 @@ impl Nodes {
         }
         for child in node.start(&self.spawner).await? {
             tracing::info!(node = %name, pid = child.pid(), "started");
-            let name = name.clone();
-            let stderr = node.folder().join("stderr");
-            let may_end = Arc::clone(node.may_end());
-            tokio::spawn(watch(name, child, may_end, stderr, self.deaths.clone()));
+            self.watch(name, node, child);
         }
         Ok(())
+    }
+
+    fn watch(&self, name: &NodeName, node: &LocalNode, child: Arc<Child>) {
+        let handling = node.handling.clone();
+        let at_start = handling.get();
+        let sightings = self.sightings.clone();
+        let process = Arc::clone(&child);
+        let owner = name.clone();
+        let takes = move |exit| {
+            let at_end = handling.get();
+            if let Some(occasion) = at_end.occasion(at_start)
+                && !process.expected_to_end()
+            {
+                sightings.add_exit(&owner, exit, occasion);
+            }
+            at_end != Handling::None
+        };
+
+        let stderr = node.folder().join("stderr");
+        tokio::spawn(watch(
+            name.clone(),
+            child,
+            takes,
+            stderr,
+            self.deaths.clone(),
+        ));
     }
 
     /// Sets the programs of a node's next start.
@@ -121,10 +150,9 @@ impl Nodes {
         self.nodes.get(name).is_some_and(LocalNode::is_running)
     }
 
-    /// Sets whether the node may exit by itself, as under a fault that no program has to survive.
-    pub(crate) fn allow_exit(&self, name: &NodeName, may: bool) {
+    pub(crate) fn set_handling(&self, name: &NodeName, handling: Handling) {
         if let Some(node) = self.nodes.get(name) {
-            node.may_end().store(may, Ordering::SeqCst);
+            node.handling.set(handling);
         }
     }
 
@@ -170,17 +198,26 @@ impl Nodes {
 
     /// SIGTERM, and SIGKILL if the node does not end in time. Returns how each program ended, or an
     /// error for one that had to be killed.
-    pub(crate) async fn terminate(&self, name: &NodeName) -> Vec<io::Result<Exit>> {
-        match self.nodes.get(name) {
-            Some(node) => node.stop(STOP_PATIENCE).await,
-            None => Vec::new(),
+    pub(crate) async fn terminate(
+        &self,
+        name: &NodeName,
+        occasion: Occasion,
+    ) -> Vec<io::Result<Exit>> {
+        let Some(node) = self.nodes.get(name) else {
+            return Vec::new();
+        };
+
+        let ends = node.stop(STOP_PATIENCE).await;
+        for exit in ends.iter().flatten() {
+            self.sightings.add_exit(name, *exit, occasion);
         }
+        ends
     }
 
     /// Terminates every node. Returns a remark for each that ended with an error.
     pub(crate) async fn stop(&self) -> Vec<String> {
         let stops = self.names().map(|name| async move {
-            let ends = self.terminate(name).await.into_iter();
+            let ends = self.terminate(name, Occasion::EndOfRun).await.into_iter();
             ends.filter_map(|ended| match ended {
                 Ok(Exit { code: Some(0), .. }) => None,
                 // Most programs die of the SIGTERM. Java exits with 128 plus the signal's number.

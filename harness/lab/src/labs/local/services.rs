@@ -85,6 +85,15 @@ impl LocalServices {
         self.readiness.contains_key(name)
     }
 
+    pub(super) async fn are_ready(&self, shell: &Shell) -> bool {
+        for readiness in self.readiness.values() {
+            if readiness.check(shell).await.is_err() {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Starts each service, and waits until it is ready. If one ends later, `break_off` is told:
     /// that is no fault of the nodes, and they cannot serve without it.
     pub(super) async fn start(

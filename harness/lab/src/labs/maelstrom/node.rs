@@ -112,7 +112,7 @@ impl MaelstromNode {
             self.name.clone(),
             Arc::clone(&child),
             // No fault of this lab allows a node to exit.
-            Arc::new(AtomicBool::new(false)),
+            |_| false,
             stderr,
             deaths,
         ));

@@ -97,7 +97,7 @@ impl Scene {
 
     fn network(&self) -> &BridgeNetwork {
         let network: &dyn Any = &*self.site.network;
-        &network.downcast_ref::<Bridge>().unwrap().net
+        &network.downcast_ref::<Bridge>().unwrap().links.net
     }
 
     /// Whether a client beside one node is answered by another.

@@ -60,6 +60,11 @@ impl CpuTimes {
             waited += now.waited.saturating_sub(then.waited);
         }
 
+        // The threads of a node that runs this much take their time from each other.
+        if ran >= span / 2 {
+            return false;
+        }
+
         // Without waiting times, assume that each thread which wants the same core has had it for
         // as long as the node.
         if let Some(load) = self.load_per_core {
@@ -95,6 +100,7 @@ mod tests {
     fn a_node_is_starved_if_it_waits_and_not_if_it_sleeps_or_computes() {
         assert!(!is_starved('S', 0, 0, None));
         assert!(!is_starved('R', 990, 10, None));
+        assert!(!is_starved('R', 1_900, 8_000, None));
         assert!(is_starved('S', 100, 400, None));
         assert!(is_starved('R', 0, 0, None));
         assert!(is_starved('D', 10, 0, None));

@@ -1,12 +1,14 @@
 //! Measures whether the machine lacks memory or room when a node ends.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use testimony_engine::finding::Shortage;
 
-/// Memory or disk counts as short below this many bytes, where one segment of a log may not fit.
+/// Memory counts as short below this many bytes. A disk with more room never does.
 const SCARCE: u64 = 64 << 20;
+/// A disk with less room counts as full, however small the nodes' files are.
+const ROOM_MIN: u64 = 1 << 20;
 
 pub(super) struct MachineWatch {
     folder: PathBuf,
@@ -29,9 +31,26 @@ impl MachineWatch {
         shortage.has_oom_kill = oom_kills() > self.oom_kills;
         shortage.lacks_memory = available.is_some_and(|bytes| bytes < SCARCE);
         shortage.lacks_disk =
-            disk.is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < SCARCE);
+            disk.is_ok_and(|disk| self.is_too_little(disk.f_bavail.saturating_mul(disk.f_frsize)));
         shortage
     }
+
+    /// Whether another file such as the nodes write, a segment of a log for one, may not fit.
+    fn is_too_little(&self, room: u64) -> bool {
+        room < SCARCE && room < largest_file(&self.folder).max(ROOM_MIN)
+    }
+}
+
+fn largest_file(folder: &Path) -> u64 {
+    let mut largest = 0;
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        largest = match entry.metadata() {
+            Ok(found) if found.is_dir() => largest.max(largest_file(&entry.path())),
+            Ok(found) => largest.max(found.len()),
+            Err(_) => largest,
+        };
+    }
+    largest
 }
 
 /// How many processes Linux has killed for lack of memory, also within control groups; see

@@ -3,33 +3,27 @@
 //! The history keeps the small numbers. Only the exact text that was sent turns back into its
 //! number, so the checker sees a damaged value as one that no client wrote.
 
-use std::time::Duration;
-
-use testimony_engine::{BoxFuture, Client, ClientOptions, NodeName, ProcessId, RunSpec};
+use testimony_engine::{BoxFuture, Client, NodeName, RunSpec};
 use testimony_history::{Call, Ending, Function, Reply, Value};
-use tokio::time::{Instant, sleep};
-
-use crate::lab::Lab;
-use crate::lab::error::LabError;
 
 /// Begins every padded value, so that no server takes it for a number.
 const MARK: &str = "padded-";
-/// The number used as process, key and value in the test write of a padded value. No workload
-/// counts this high.
-const TRIAL: u32 = 999_999_999;
-const TRIAL_PAUSE: Duration = Duration::from_millis(100);
 
 /// Pads numbers to texts of this many bytes.
 #[derive(Clone, Copy)]
-pub(super) struct Padding(usize);
+pub(in crate::run) struct Padding(usize);
 
 impl Padding {
-    pub(super) fn of(plan: &RunSpec) -> Option<Self> {
-        let bytes = plan.keys().value_size?;
+    pub(in crate::run) fn of(plan: &RunSpec) -> Option<Self> {
+        let bytes = plan.keys().value_size.filter(|bytes| *bytes > 0)?;
         plan.takes_large_values().then_some(Padding(bytes as usize))
     }
 
-    pub(super) fn around(self, inner: Box<dyn Client>) -> Box<dyn Client> {
+    pub(in crate::run) fn bytes(self) -> usize {
+        self.0
+    }
+
+    pub(in crate::run) fn around(self, inner: Box<dyn Client>) -> Box<dyn Client> {
         Box::new(PaddingClient {
             padding: self,
             inner,
@@ -106,84 +100,6 @@ impl Client for PaddingClient {
             }
             reply
         })
-    }
-}
-
-/// Writes one padded value to a user's system before the history begins, and reads it back. A
-/// server that stores only numbers or short texts has promised no more, and must not be accused.
-pub(in crate::run) struct PaddingTrial {
-    padding: Padding,
-    plan: RunSpec,
-}
-
-impl PaddingTrial {
-    pub(in crate::run) fn of(plan: &RunSpec) -> Option<Self> {
-        let padding = Padding::of(plan)?;
-        plan.system.is_some().then(|| PaddingTrial {
-            padding,
-            plan: plan.clone(),
-        })
-    }
-
-    /// Writes a padded value and reads it back. Tries each node in turn until `verify_timeout`,
-    /// since a new cluster may refuse calls.
-    pub(in crate::run) async fn run(&self, lab: &dyn Lab) -> Result<(), String> {
-        let options = ClientOptions {
-            timeout: self.plan.call_timeout,
-            model: self.plan.model(),
-            apart: true,
-        };
-        let value = Value::Int(TRIAL.into());
-        let call = |f, value| Call {
-            f,
-            key: Some(Value::str(&format!("k{TRIAL}"))),
-            value,
-        };
-        let read = call(Function::Read, None);
-        let write = match self.plan.workload.mix.write {
-            0 => call(
-                Function::Cas,
-                Some(Value::list([Value::Null, value.clone()])),
-            ),
-            _ => call(Function::Write, Some(value.clone())),
-        };
-        // A process never calls again after an unknown outcome, so each call uses a new process id.
-        let mut process = ProcessId(TRIAL.into());
-        let mut client = || {
-            process.0 += 1;
-            self.padding.around(lab.client(process, &options))
-        };
-        let deadline = Instant::now() + self.plan.verify_timeout;
-        for node in self.plan.node_names().iter().cycle() {
-            let written = client().invoke(node, &write).await.ending;
-            let problem = match (written, client().invoke(node, &read).await.ending) {
-                (_, Ending::Ok(answer)) if answer.value.as_ref() == Some(&value) => break,
-                (Ending::Fail(why) | Ending::Info(why), _) => {
-                    format!("the write ended with: {why}")
-                }
-                (_, Ending::Fail(why) | Ending::Info(why)) => format!("the read ended with: {why}"),
-                (_, Ending::Ok(answer)) => {
-                    format!("the read returned {}", answer.value.unwrap_or_default())
-                }
-            };
-            if Instant::now() > deadline {
-                return Err(format!("{problem:.300}"));
-            }
-            sleep(TRIAL_PAUSE).await;
-        }
-        Ok(())
-    }
-
-    /// Wraps an error during the test write of a padded value in one that points to `value_size`.
-    /// An interrupt passes unchanged.
-    pub(in crate::run) fn explain(&self, error: LabError) -> LabError {
-        match error {
-            LabError::Interrupted => error,
-            _ => LabError::ValueSize {
-                bytes: self.padding.0,
-                failure: Box::new(error),
-            },
-        }
     }
 }
 

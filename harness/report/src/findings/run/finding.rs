@@ -153,7 +153,7 @@ pub(crate) fn brief(finding: &Finding) -> String {
 /// Advice on a violation: the setting that declares the behaviour as intended, or where to read on.
 pub(crate) fn advice_on(finding: &Finding) -> Option<&'static str> {
     let may_need_longer = match finding.symptom() {
-        Some(Symptom::SilenceAfterPanic) => return None,
+        Some(Symptom::SilenceAfterPanic | Symptom::Segfault) => return None,
         Some(symptom) => matches!(
             symptom,
             Symptom::Outage | Symptom::Frozen | Symptom::IdleWorkload

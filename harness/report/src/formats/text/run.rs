@@ -114,7 +114,12 @@ pub(super) fn where_to_look(page: &mut Screen, report: &Report<'_>, run: &RunFac
     row(Rank::Claim, "folder", Some(folder.clone()));
     row(Rank::Claim, "report", run.page.clone());
     if outcome == RunOutcome::Undecided {
-        let recheck = format!("testimony check {folder}/history.jsonl");
+        // `check` knows only the history, and so nothing of the scenario's excuses.
+        let recheck = if run.spec.keys().findings.excuses.is_empty() {
+            format!("testimony check {folder}/history.jsonl")
+        } else {
+            format!("testimony report {folder}")
+        };
         row(Rank::Claim, "recheck", Some(recheck));
     }
 }

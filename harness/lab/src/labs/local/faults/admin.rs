@@ -5,12 +5,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use testimony_engine::finding::Occasion;
 use testimony_engine::{AdminAction, AdminError, BoxFuture, NodeName, Role};
 use tokio::time::sleep;
 
 use crate::lab::injection::Injection;
 use crate::lab::verification::Seen;
 use crate::labs::local::cluster::LocalCluster;
+use crate::labs::local::nodes::Handling;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long to wait before a request that reached no leader is made again.
@@ -25,7 +27,9 @@ impl Injection for Removal {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         let Removal { local, node } = self;
         if local.target.may_exit_when_removed() {
-            local.nodes.allow_exit(node, true);
+            local
+                .nodes
+                .set_handling(node, Handling::Fault(Occasion::Removal));
         }
         Box::pin(ask(local, AdminAction::RemoveMember(node.clone())))
     }
@@ -44,7 +48,7 @@ impl Injection for Removal {
                 sleep(RETRY_INTERVAL).await;
             }
             if local.target.may_exit_when_removed() {
-                local.nodes.allow_exit(node, false);
+                local.nodes.set_handling(node, Handling::None);
                 if local.nodes.exit(node).is_some() {
                     local.restart(node).await?;
                 }

@@ -9,12 +9,14 @@ mod files;
 use std::io;
 use std::sync::Arc;
 
+use testimony_engine::finding::Occasion;
 use testimony_engine::{BoxFuture, Chance, Damage, NodeName};
 use tokio::task::spawn_blocking;
 
 use crate::lab::injection::{Injection, UNSUPPORTED};
 use crate::lab::verification::{Seen, at};
 use crate::labs::local::cluster::LocalCluster;
+use crate::labs::local::nodes::Handling;
 use files::Change;
 
 pub(super) struct DamagedData {
@@ -59,7 +61,9 @@ impl Injection for DamagedData {
             drop(local.turn(node).await);
             let mut note = format!("{node} started on the damaged data");
             if let Some(change) = &self.change {
-                local.nodes.allow_exit(node, true);
+                local
+                    .nodes
+                    .set_handling(node, Handling::Fault(Occasion::DamagedData));
                 local.restart(node).await?;
                 if let Some(exit) = local.nodes.exit(node) {
                     local.nodes.kill_now(node);
@@ -70,7 +74,7 @@ impl Injection for DamagedData {
                     };
                     local.equipment.settle(node).map_err(at(node))?;
                 }
-                local.nodes.allow_exit(node, false);
+                local.nodes.set_handling(node, Handling::None);
                 self.change = None;
             }
             local.restart(node).await?;

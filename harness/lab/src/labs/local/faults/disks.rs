@@ -4,13 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use testimony_engine::finding::Occasion;
 use testimony_engine::{BoxFuture, NodeName};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::processes::NodeGroup;
 use crate::lab::injection::Injection;
+use crate::lab::sightings::Sighting;
 use crate::lab::verification::{Seen, all, at};
 use crate::labs::local::cluster::LocalCluster;
+use crate::labs::local::nodes::Handling;
 use crate::namespaces::disks::{SaveCounts, Saves, SmallDisk, Supervisor};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -87,7 +90,9 @@ impl Injection for BrokenDisk {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         let NodeGroup { local, nodes } = &self.group;
         for node in nodes {
-            local.nodes.allow_exit(node, true);
+            local
+                .nodes
+                .set_handling(node, Handling::Fault(Occasion::BrokenDisk));
             let before = AffectedNode {
                 logged_before: self.logged_errors(node),
                 fate: OnceLock::new(),
@@ -131,6 +136,8 @@ impl BrokenDisk {
             DiskError::Full => disk(local, node)?.make_room().map_err(at(node))?,
             DiskError::ReadOnly => disk(local, node)?.unlock().map_err(at(node))?,
         }
+
+        let mut is_left_silent = false;
         // Check on the node only in the first heal: a repeated heal must not kill a node that is
         // slow to start.
         if let Some(AffectedNode {
@@ -144,11 +151,25 @@ impl BrokenDisk {
             } else {
                 ""
             };
-            let outcome = kill_if_silent(local, node).await?;
+            let outcome = if !local.nodes.is_running(node) {
+                "ended"
+            } else if let Ok(Ok(())) = timeout(PATIENCE, local.answers(node)).await {
+                "went on"
+            } else {
+                is_left_silent = leave_or_kill(local, node).await?;
+                "stopped answering"
+            };
             fate.get_or_init(|| format!("{node} {logged}{outcome}"));
         }
-        local.restart(node).await?;
-        local.nodes.allow_exit(node, false);
+
+        local
+            .nodes
+            .set_handling(node, Handling::Fault(Occasion::HealedDisk));
+        // The run gives a node that hangs its patience, and so the heal need not wait for it.
+        if !is_left_silent {
+            local.restart(node).await?;
+        }
+        local.nodes.set_handling(node, Handling::None);
         Ok(())
     }
 
@@ -227,19 +248,17 @@ async fn lock(local: &LocalCluster, node: &NodeName) -> Result<(), String> {
     Ok(())
 }
 
-/// Says what became of a node whose disk is healed. One that does not answer is killed, because a
-/// program may wait for ever after such an error.
-async fn kill_if_silent(local: &LocalCluster, node: &NodeName) -> Result<&'static str, String> {
-    if !local.nodes.is_running(node) {
-        return Ok("ended");
+/// Deals with a node that does not answer on its healed disk. Returns whether it still runs.
+async fn leave_or_kill(local: &LocalCluster, node: &NodeName) -> Result<bool, String> {
+    let is_running = local.nodes.is_running(node);
+    if !is_running || !local.restarts_silent_nodes {
+        return Ok(is_running);
     }
-    if let Ok(Ok(())) = timeout(PATIENCE, local.answers(node)).await {
-        return Ok("went on");
-    }
-    if local.nodes.is_running(node) {
-        local.nodes.kill(node).await.map_err(at(node))?;
-    }
-    Ok("stopped answering")
+
+    local.nodes.kill(node).await.map_err(at(node))?;
+    let sighting = Sighting::SilentAfterDisk { node: node.clone() };
+    local.nodes.sightings.add(sighting);
+    Ok(false)
 }
 
 /// Makes the nodes' syncs slow or failing, as `saves` says. Waits until one sync of every node was

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use testimony_engine::finding::Occasion;
 use testimony_engine::{BoxFuture, NodeName};
 use tokio::time::{sleep, timeout};
 
@@ -68,7 +69,11 @@ impl Injection for GracefulStop {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         let NodeGroup { local, nodes } = &self.0;
         let stops = nodes.iter().map(move |node| async move {
-            let ends = local.nodes.terminate(node).await.into_iter();
+            let ends = local
+                .nodes
+                .terminate(node, Occasion::GracefulStop)
+                .await
+                .into_iter();
             let ends = Vec::from_iter(ends.map(|end| match end {
                 Ok(exit) => format!("{node} ended with {exit}"),
                 Err(_) => format!("{node} did not end after SIGTERM and was killed"),

@@ -6,42 +6,117 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use testimony_engine::{Link, NodeName};
+use testimony_engine::{BoxFuture, Link, NodeName};
+use tokio::sync::Mutex;
 
-use super::Network;
+use super::{Network, UsedLinks};
 use crate::lab::events::EventSink;
-use crate::lab::injection::Prepared;
+use crate::lab::injection::{Injection, Prepared};
 use crate::lab::packet_faults::{self, PacketLinks, PacketNetwork};
+use crate::lab::verification::{Seen, text};
 use crate::link::LinkFault;
 use crate::namespaces::netns::{BridgeNetwork, ClientThread, LinkCounts};
 use crate::namespaces::packets::{Counts, Treatment};
 
-pub(crate) type Bridge = PacketLinks<BridgeNetwork>;
+pub(crate) struct Bridge {
+    pub(crate) links: Arc<PacketLinks<BridgeNetwork>>,
+    services: Vec<NodeName>,
+    /// The links that are known to have carried a packet.
+    used: Mutex<BTreeSet<Link>>,
+}
+
+/// Sends no probe until the links are in use, because the kernel counts probes as well.
+struct FaultOfUsedLinks {
+    bridge: Arc<Bridge>,
+    fault: Arc<LinkFault>,
+    injection: Box<dyn Injection>,
+    has_begun: bool,
+}
+
+impl Bridge {
+    pub(crate) fn new(net: BridgeNetwork, services: Vec<NodeName>) -> Self {
+        Bridge {
+            links: Arc::new(PacketLinks::new(net)),
+            services,
+            used: Mutex::default(),
+        }
+    }
+
+    fn if_used(self: Arc<Self>, fault: Arc<LinkFault>, prepared: Prepared) -> Prepared {
+        let Prepared::Lasting(injection) = prepared else {
+            return prepared;
+        };
+        Prepared::lasting(FaultOfUsedLinks {
+            bridge: self,
+            fault,
+            injection,
+            has_begun: false,
+        })
+    }
+
+    async fn check_used(&self, fault: &LinkFault) -> Result<(), String> {
+        let needed = UsedLinks::of(fault, &self.services);
+        let mut used = self.used.lock().await;
+        if !used.iter().any(|link| needed.contains(link)) {
+            let mut passed = self.links.net.counts().await.map_err(text)?.passed;
+            passed.retain(|_, packets| *packets > 0);
+            used.extend(passed.into_keys());
+        }
+
+        if used.iter().any(|link| needed.contains(link)) {
+            Ok(())
+        } else if needed.hit.is_some() {
+            Err(needed.complaint())
+        } else {
+            Err("no node has sent a packet to another, so the fault has no effect".to_owned())
+        }
+    }
+}
+
+impl Injection for FaultOfUsedLinks {
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            self.bridge.check_used(&self.fault).await?;
+            self.has_begun = true;
+            self.injection.inject().await
+        })
+    }
+
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        if !self.has_begun {
+            return Box::pin(async { Ok(None) });
+        }
+        self.injection.heal()
+    }
+}
 
 impl Network for Bridge {
     fn cut(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
-        packet_faults::cut(self, fault)
+        let prepared = packet_faults::cut(Arc::clone(&self.links), Arc::clone(&fault));
+        self.if_used(fault, prepared)
     }
 
     fn report_sends(&self, sink: EventSink) {
-        self.net
+        self.links
+            .net
             .watch_sends(move |link, bytes| sink.report_send(link, bytes));
     }
 
     fn shape(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
-        packet_faults::shape(self, fault)
+        let prepared = packet_faults::shape(Arc::clone(&self.links), Arc::clone(&fault));
+        self.if_used(fault, prepared)
     }
 
     fn reset(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
-        packet_faults::reset(self, fault)
+        packet_faults::reset(Arc::clone(&self.links), fault)
     }
 
     fn space(&self, node: &NodeName) -> Option<PathBuf> {
-        self.net.space(node)
+        self.links.net.space(node)
     }
 
     fn client_thread(&self, node: &NodeName) -> Option<io::Result<ClientThread>> {
-        Some(self.net.client_thread(node))
+        Some(self.links.net.client_thread(node))
     }
 }
 

@@ -12,6 +12,7 @@ use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{NodeFile, NodeName, NodeSpec, Program, quoted};
 use tokio::time::Instant;
 
+use super::handling::SharedHandling;
 use crate::lab::death::tail;
 use crate::namespaces::disks::Supervisor;
 use crate::os::process::{Child, Exit, Orphans, Spawner, Start};
@@ -32,8 +33,7 @@ pub(super) struct LocalNode {
     pub(super) damaged: AtomicBool,
     children: Mutex<Vec<Arc<Child>>>,
     orphans: Mutex<Vec<Orphans>>,
-    /// Whether the node is expected to end by itself.
-    may_end: Arc<AtomicBool>,
+    pub(super) handling: SharedHandling,
 }
 
 /// A node's folders, network namespace and sync supervisor.
@@ -60,14 +60,8 @@ impl LocalNode {
             damaged: AtomicBool::new(false),
             children: Mutex::new(Vec::new()),
             orphans: Mutex::default(),
-            may_end: Arc::default(),
+            handling: SharedHandling::default(),
         }
-    }
-
-    /// The flag which says that a fault allows the node to exit. It is read when the node has
-    /// ended.
-    pub(super) fn may_end(&self) -> &Arc<AtomicBool> {
-        &self.may_end
     }
 
     /// The ids of the node's running processes.

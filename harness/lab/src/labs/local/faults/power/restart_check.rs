@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{LatestLoss, Power, PowerStage};
 use crate::lab::death::last_lines;
+use crate::labs::local::nodes::Handling;
 use crate::namespaces::disks::{Image, Loss};
 use crate::os::process::{Exit, family};
 
@@ -121,7 +122,7 @@ impl Power {
         image: fn(&Loss) -> &Image,
     ) -> io::Result<Vec<RestartTrial>> {
         for (node, latest) in suspects {
-            self.local.nodes.allow_exit(node, true);
+            self.local.nodes.set_handling(node, Handling::RestartCheck);
             self.kill(node).await.map_err(io::Error::other)?;
             image(&latest.loss).write_to(&self.folder.data(node))?;
         }

@@ -1,9 +1,5 @@
-//! Lowers the load on a real cluster that is overdue after the last heal, and lets all calls time
-//! out.
-//!
-//! A slow server may still work on the calls that their clients have given up. Each time-out then
-//! adds another call to its queue, and it would never serve again although nothing is wrong with
-//! it. A server that hangs stays silent under any load.
+//! How a stored virtual plan of revision 2 lowers its load: only after the last heal, and by its
+//! rate. All other runs use [`super::load`].
 
 use std::time::Duration;
 
@@ -16,7 +12,7 @@ use crate::plan::RunSpec;
 const LOW_RATE: u32 = 1;
 
 #[derive(Clone, Debug)]
-pub(in crate::conductor) struct Overload {
+pub(in crate::conductor) struct LowerRate {
     /// Whether the rate of this plan may be lowered.
     may_lower: bool,
     has_faults: bool,
@@ -30,12 +26,14 @@ pub(in crate::conductor) struct Overload {
     lowered_rate: Option<u32>,
 }
 
-impl Overload {
+impl LowerRate {
     pub(in crate::conductor) fn new(spec: &RunSpec) -> Self {
         // `require_recovery` is a demand under the scenario's own load. An older virtual plan has
         // to replay as it was recorded.
-        let may_lower = spec.keys().require_recovery.is_none() && spec.has_whole_ending();
-        Overload {
+        let may_lower = spec.keys().require_recovery.is_none()
+            && spec.has_whole_ending()
+            && !spec.behaviours().examines_stalls;
+        LowerRate {
             may_lower,
             has_faults: spec.fault_kinds().next().is_some(),
             call_timeout: spec.call_timeout,
@@ -89,8 +87,8 @@ mod tests {
     const PLANNED_RATE: u32 = 4;
     const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 
-    fn under_faults() -> Overload {
-        Overload {
+    fn under_faults() -> LowerRate {
+        LowerRate {
             may_lower: true,
             has_faults: true,
             call_timeout: CALL_TIMEOUT,
@@ -102,13 +100,13 @@ mod tests {
         }
     }
 
-    fn time_out(overload: &mut Overload, calls: u32) {
+    fn time_out(overload: &mut LowerRate, calls: u32) {
         for _ in 0..calls {
             overload.note_call(&Ending::Info("no answer".into()), CALL_TIMEOUT);
         }
     }
 
-    fn complete(overload: &mut Overload) {
+    fn complete(overload: &mut LowerRate) {
         overload.note_call(&Ending::Ok(Answer::default()), Duration::ZERO);
     }
 

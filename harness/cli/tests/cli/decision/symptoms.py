@@ -1,0 +1,92 @@
+"""A store of one node. It shows SYMPTOM two seconds after its first write, or on the occasion that
+the symptom names. A restart after that cures it."""
+
+import os
+import signal
+import socket
+import sys
+import time
+
+host, port, data = sys.argv[1:4]
+symptom = os.environ["SYMPTOM"]
+began = f"{data}/began"
+started_at = time.time()
+is_restart = os.path.exists(began)
+has_disk_error = False
+
+
+def save(path, text):
+    with open(f"{data}/new", "w") as file:
+        file.write(text)
+        file.flush()
+        os.fsync(file.fileno())
+    os.rename(f"{data}/new", path)
+
+
+def load(path):
+    with open(path) as file:
+        return file.read()
+
+
+def is_due():
+    return os.path.exists(began) and started_at < float(load(began)) + 2 < time.time()
+
+
+def show():
+    global symptom
+    if symptom == "exit":
+        os._exit(3)
+    elif symptom.startswith("SIG"):
+        os.kill(os.getpid(), getattr(signal, symptom))
+    elif symptom == "hang":
+        time.sleep(9999)
+    elif symptom == "line":
+        print("bad checksum", flush=True)
+        symptom = "none"
+
+
+def write(key, value):
+    global has_disk_error
+    if has_disk_error and symptom == "read-only":
+        return 503
+    try:
+        if not os.path.exists(began):
+            save(began, str(time.time()))
+        save(f"{data}/{key}", value)
+    except OSError:
+        has_disk_error = True
+        if symptom == "no-start":
+            os._exit(3)
+        return 503
+    return 200
+
+
+def answer(route, *words):
+    if route == "status":
+        return 200, ""
+    if is_due():
+        show()
+    if symptom == "slow" or (symptom == "slowdown" and is_restart):
+        time.sleep(0.3)
+    if route == "write":
+        return write(*words), ""
+    if route == "cas":
+        return 500, "no cas today"
+    if not os.path.exists(f"{data}/{words[0]}") or (symptom == "forget" and is_due()):
+        return 404, ""
+    return 200, load(f"{data}/{words[0]}")
+
+
+if symptom == "no-start" and is_restart:
+    sys.exit("a record is torn")
+if symptom == "bad-stop":
+    signal.signal(signal.SIGTERM, lambda *_: os.abort())
+listener = socket.create_server((host, int(port)))
+while True:
+    connection, _ = listener.accept()
+    with connection:
+        try:
+            status, body = answer(*connection.recv(4096).decode().split()[1].split("/")[1:])
+            connection.sendall(f"HTTP/1.0 {status} X\r\n\r\n{body}".encode())
+        except (OSError, IndexError):
+            pass

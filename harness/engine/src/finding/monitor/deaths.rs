@@ -1,0 +1,181 @@
+//! Records the nodes that end by themselves, with their circumstances.
+
+use std::time::Duration;
+
+use super::Monitor;
+use crate::cluster::node::NodeName;
+use crate::finding::excuses::Excusable;
+use crate::finding::exits::{Circumstances, Ended, Exit, Occasion, STOP_SIGNALS, Shortage};
+use crate::finding::faults::restarted;
+use crate::finding::output::{LINE_MAX, Tail, shortened, without_numbers};
+use crate::proof::Sign;
+use crate::units::nanos::Nanos;
+
+/// How long the lab waits before it restarts a node that exits again and again.
+const RESTART_DELAY: Duration = Duration::from_millis(200);
+/// The monitor keeps at most this many different lines from the nodes' start-up.
+const STARTUP_LINES_MAX: usize = 1_000;
+
+impl Monitor {
+    /// A node has ended by itself after its last [`logged`](Self::logged) line. A simulated node
+    /// has no `exit`. Returns whether the scenario or a fault explains it.
+    pub fn exited(&mut self, now: Nanos, node: &NodeName, exit: Option<Exit>) -> bool {
+        self.exited_with(now, node, exit, Shortage::default())
+    }
+
+    /// Like [`exited`](Self::exited), with the lab's measurement of memory and disk space.
+    #[doc(hidden)]
+    pub fn exited_with(
+        &mut self,
+        now: Nanos,
+        node: &NodeName,
+        exit: Option<Exit>,
+        shortage: Shortage,
+    ) -> bool {
+        let tail = self.tails.remove(node).unwrap_or_default();
+        let ended = Ended {
+            time: now,
+            node: node.clone(),
+            exit,
+            lines: Vec::new(),
+            excuse: None,
+            occasion: None,
+        };
+        let ended = self.with_circumstances(ended, &tail, shortage);
+
+        let is_expected = ended.is_expected();
+        if is_expected && !self.faults.damaged.contains(node) {
+            let since = now - self.patience.aftermath();
+            let earlier = self.ended.iter().rfind(|earlier| earlier.node == *node);
+            let is_retry = earlier.is_some_and(|earlier| earlier.time >= since);
+            let delay = if is_retry {
+                RESTART_DELAY
+            } else {
+                Duration::ZERO
+            };
+            self.restarts.insert(node.clone(), now + delay);
+        }
+
+        self.ended.push(ended);
+        self.forget_process(node);
+        self.await_return(now, node);
+        is_expected
+    }
+
+    /// A node has ended on an occasion at which the lab restarts it by itself, or no longer needs
+    /// it.
+    #[doc(hidden)]
+    pub fn exited_on(
+        &mut self,
+        occasion: Occasion,
+        now: Nanos,
+        node: &NodeName,
+        exit: Exit,
+        shortage: Shortage,
+    ) {
+        // A node that was asked to end may do so with any code.
+        let was_asked = matches!(occasion, Occasion::GracefulStop | Occasion::EndOfRun);
+        if was_asked && matches!(exit.sign(), Sign::Exit | Sign::Killed) {
+            return;
+        }
+
+        if occasion == Occasion::EndOfRun {
+            self.tails.remove(node);
+        }
+        // The log stays, because the node's next process may be writing to it already.
+        let tail = self.tails.get(node).cloned().unwrap_or_default();
+        let ended = Ended {
+            time: now,
+            node: node.clone(),
+            exit: Some(exit),
+            lines: Vec::new(),
+            excuse: None,
+            occasion: Some(occasion),
+        };
+        let ended = self.with_circumstances(ended, &tail, shortage);
+        self.ended.push(ended);
+    }
+
+    /// Adds to an exit the node's last lines, and its excuse if it has one.
+    fn with_circumstances(&mut self, mut ended: Ended, tail: &Tail, shortage: Shortage) -> Ended {
+        let now = ended.time;
+        let node = &ended.node;
+        let since = now - self.patience.aftermath();
+        ended.lines = tail.last_lines(since);
+
+        let logged_texts = tail.exit_texts_since(since);
+        let is_declared = self
+            .faults
+            .explains_exit(node, &ended.cause(), &logged_texts, since);
+        ended.excuse = ended.excuse_in(&Circumstances {
+            is_declared,
+            is_excused: self.excuses.cover(Excusable::Crash, now),
+            has_met_broken_disk: self.has_met_broken_disk(&ended, since),
+            rules: &self.rules,
+            nodes: &self.nodes,
+            leader: self.leader.as_ref(),
+            faults: &self.faults,
+            since,
+            logged_texts: &logged_texts,
+            shortage,
+        });
+        if let Some(interrupt) = self.interrupted_at {
+            ended.excuse_if_near(interrupt);
+        }
+        ended
+    }
+
+    /// Whether the process that has ended had run on a broken disk, at some time from `since` on.
+    fn has_met_broken_disk(&self, ended: &Ended, since: Nanos) -> bool {
+        if let Some(occasion) = ended.occasion {
+            return occasion == Occasion::BrokenDisk;
+        }
+        let Some(broken_at) = self.faults.disks_broken_at.get(&ended.node) else {
+            return false;
+        };
+
+        // After an earlier exit, this is a new process. The programs of one node may end together.
+        let before = *broken_at..ended.time - RESTART_DELAY;
+        let is_new = self
+            .ended
+            .iter()
+            .any(|earlier| earlier.node == ended.node && before.contains(&earlier.time));
+        self.faults
+            .has_failed_disk(&ended.node, if is_new { ended.time } else { since })
+    }
+
+    /// Notes which of the texts that can explain an exit a line has.
+    pub(super) fn note_exit_texts(&mut self, now: Nanos, node: &NodeName, line: &str) {
+        let expected = self.rules.expected_exits.iter();
+        let expected = expected.filter_map(|exit| exit.log.as_deref());
+        let declared = self.faults.declared.iter();
+        let declared = declared.filter_map(|(_, fault)| fault.exit_log.as_deref());
+        for text in expected.chain(declared).chain(STOP_SIGNALS) {
+            if !line.contains(text) {
+                continue;
+            }
+            let shape = without_numbers(&shortened(line, LINE_MAX));
+            if self.is_real && self.startup_lines.contains(&shape) {
+                return;
+            }
+            if !self.is_real && self.startup_lines.len() < STARTUP_LINES_MAX {
+                self.startup_lines.insert(shape);
+            }
+            let tail = self.tails.entry(node.clone()).or_default();
+            tail.note_exit_text(now, text);
+        }
+    }
+
+    /// The nodes that the lab has to start now, as a supervisor would after an explained exit.
+    pub fn take_restarts(&mut self, now: Nanos) -> Vec<NodeName> {
+        let faults = &self.faults;
+        let is_due = |node: &NodeName, at: &mut Nanos| {
+            *at <= now
+                && !faults
+                    .in_effect()
+                    .any(|action| restarted(action).contains(node))
+        };
+        let due = self.restarts.extract_if(.., is_due);
+        due.map(|(node, _)| node).collect()
+    }
+}

@@ -1,0 +1,399 @@
+//! Watches whether the cluster serves in the time of faults.
+
+use std::time::Duration;
+
+use super::Monitor;
+use crate::cluster::node::NodeName;
+use crate::cluster::status::ClusterStatus;
+use crate::finding::excuses::Excusable;
+use crate::finding::record::{Finding, FindingKind, Symptom, listed};
+use crate::finding::stalls::lapses::Threshold;
+use crate::finding::stalls::outages::{Downtime, FROZEN_FOR};
+use crate::finding::stalls::{ATTEMPTS_MIN, Progress};
+use crate::proof::Excuse;
+use crate::units::nanos::Nanos;
+use crate::units::span;
+
+/// A status may be this old, and so come from a process that has ended since.
+const STATUS_AGE_MAX: Duration = Duration::from_millis(700);
+
+/// Which faults may restart a node now. A restart would cure a node that hangs, and so hide that.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Restarts {
+    #[default]
+    Any,
+    OnlyStrikes,
+    None,
+}
+
+/// The nodes that have stopped serving.
+impl Monitor {
+    /// Notes any call that the workload has drawn.
+    pub(crate) fn call_began(&mut self, node: &NodeName) {
+        if self.is_real && self.examines_stalls && self.rules.stall {
+            self.lapses.call_began(node);
+        }
+    }
+
+    pub(crate) fn call_ended(&mut self, node: &NodeName, has_completed: bool) {
+        self.lapses.call_ended(node, has_completed);
+    }
+
+    /// Counts the time since the last tick for the watchers that were running, or were off.
+    pub(super) fn pass_time(&mut self, now: Nanos) {
+        let time = now.since(self.ticked_at);
+        self.ticked_at = self.ticked_at.max(now);
+
+        let is_off = self.excuses.cover(Excusable::Stall, now) || !self.exited.is_empty();
+        if is_off && self.required.progress.is_some() && self.recovery.is_none() {
+            let unwatched = &mut self.end.observations.progress_unwatched;
+            *unwatched = *unwatched + time;
+        }
+        if !is_off && self.faults.are_mild() && self.service.has_any_served() {
+            self.lapses.pass(time);
+        }
+    }
+
+    /// The nodes that have to serve, and have not done so for longer than the threshold.
+    fn lapsed(&self, threshold: Threshold) -> Vec<NodeName> {
+        if !self.faults.damaged.is_empty() || !self.faults.lasting.is_empty() {
+            return Vec::new();
+        }
+        let mut nodes = self.lapses.longer_than(threshold);
+        nodes.retain(|node| !self.members.may_be_outside(node));
+        nodes
+    }
+
+    /// The nodes that a planned restart has to wait for.
+    pub(crate) fn suspects(&self) -> Vec<NodeName> {
+        self.lapsed(Threshold::FOR_PLANNED)
+    }
+
+    pub(crate) fn allowed_restarts(&self, now: Nanos) -> Restarts {
+        // Under a fault whose heal has failed, the wait would never end.
+        let last_change = self.faults.last_change.unwrap_or(now);
+        let is_stuck = self.is_under_fault() && now.since(last_change) > self.limit();
+        if self.suspects().is_empty() || is_stuck || self.is_decided() {
+            Restarts::Any
+        } else if self.lapsed(Threshold::FOR_STRIKES).is_empty() {
+            Restarts::OnlyStrikes
+        } else {
+            Restarts::None
+        }
+    }
+
+    /// Reports a node that has used up its patience under no fault, while others may still serve.
+    pub(super) fn judge_lapses(&mut self, now: Nanos, status: &ClusterStatus) {
+        let mut suspects = self.suspects();
+        if self.is_under_fault()
+            || self.recovery.is_some()
+            || self.excuses.cover(Excusable::Stall, now)
+        {
+            suspects.clear();
+        }
+        self.lapse_waits.retain(|node, _| suspects.contains(node));
+
+        let limit = self.limit();
+        for node in suspects {
+            let wait = *self
+                .lapse_waits
+                .entry(node.clone())
+                .or_insert(self.patience.begin(now));
+            let is_used_up = self.patience.waited(wait, now) >= limit
+                && self.lapses.failed_updates(&node) >= ATTEMPTS_MIN;
+            // The silence of the whole cluster has a finding of its own.
+            let is_over = (is_used_up && self.long_outage(now).is_none()) || now >= wait.end(limit);
+            if !is_over || self.is_decided() {
+                continue;
+            }
+
+            let text = format!(
+                "No fault was in effect from {} on, but {node} completed no update within {}.",
+                wait.since,
+                span::format(limit)
+            );
+            let are_all_mute = status.nodes.values().all(|node| !node.alive);
+            let excuse = if is_used_up {
+                self.service.lab_excuse(are_all_mute)
+            } else {
+                Some(Excuse::Starved)
+            };
+            let finding = Finding::new(FindingKind::Stall, now, vec![node], text);
+            self.report(finding.showing(Symptom::Outage).with_any(excuse));
+        }
+    }
+
+    /// The symptom of an interrupted run that is waiting for a node. The run may be ended before it
+    /// can judge that.
+    pub(super) fn interrupted_lapse(&self) -> Option<Finding> {
+        let time = self.interrupted_at?;
+        let nodes = self.lapsed(Threshold::FOR_STRIKES);
+        if nodes.is_empty() || self.has_recovered || self.has_any_died() {
+            return None;
+        }
+        let text = format!("{} had stopped serving under no fault.", listed(&nodes));
+        let finding = Finding::new(FindingKind::Stall, time, nodes, text);
+        Some(
+            finding
+                .showing(Symptom::Outage)
+                .with_excuse(Excuse::Interrupted),
+        )
+    }
+
+    /// Stops the watchers of service until a node that has ended is back.
+    pub(super) fn await_return(&mut self, now: Nanos, node: &NodeName) {
+        self.exited.insert(node.clone(), now);
+        self.progress = None;
+        self.outage = None;
+    }
+
+    pub(super) fn note_returns(&mut self, now: Nanos, status: &ClusterStatus) {
+        if self.exited.is_empty() || !self.examines_stalls || self.has_any_died() {
+            return;
+        }
+        self.exited.retain(|node, exited_at| {
+            let answers = status.nodes.get(node).is_some_and(|answer| answer.alive);
+            !answers || now.since(*exited_at) < STATUS_AGE_MAX
+        });
+        if self.exited.is_empty() {
+            self.expect_election();
+            self.expect_progress(now);
+        }
+    }
+
+    fn expect_election(&mut self) {
+        self.lapse_waits.clear();
+        if self.nodes.len() > 1 {
+            self.lapses.expect_election();
+        }
+    }
+
+    /// Records that the cluster has not served while the scenario excuses that.
+    fn note_excused_outage(&mut self, now: Nanos) {
+        let is_long = self
+            .outage
+            .as_ref()
+            .is_some_and(|outage| outage.is_long(now));
+        if is_long
+            && self.excuses.cover(Excusable::Stall, now)
+            && self.faults.connected_majority(&self.nodes).is_some()
+        {
+            let text = format!("A connected majority had stopped serving at {now}.");
+            let finding = Finding::new(FindingKind::Stall, now, Vec::new(), text);
+            self.report(
+                finding
+                    .showing(Symptom::Outage)
+                    .with_excuse(Excuse::ExcusingFault),
+            );
+        }
+    }
+}
+
+/// The service of the cluster as a whole.
+impl Monitor {
+    /// Notes that a client has called an update, and starts timing an outage. Only randomly
+    /// generated calls (`is_drawn`) go on for as long as an outage lasts, and so can show a stall.
+    pub(crate) fn called(&mut self, now: Nanos, is_drawn: bool) {
+        if !std::mem::replace(&mut self.has_called, true) {
+            self.expect_progress(now);
+        }
+        let is_watched = is_drawn && self.is_real && self.rules.stall && self.recovery.is_none();
+        if is_watched && self.outage.is_none() && self.service.has_any_served() {
+            self.outage = Some(Downtime::new(self.patience.begin(now)));
+        }
+    }
+
+    /// An update through this node has completed.
+    pub(crate) fn served(&mut self, now: Nanos, node: &NodeName) {
+        self.outage = None;
+        self.service.served(node, self.nodes.len());
+        self.lapses
+            .served(node, self.nodes.len() == 1 || self.faults.are_mild());
+        self.lapse_waits.remove(node);
+        // Until followers are known to serve, one node does so for all.
+        if !self.service.have_all_served() {
+            for other in &self.nodes {
+                self.lapses.forget(other);
+            }
+        }
+        self.panics.served(node);
+        if let Some(last) = self.last_event.take() {
+            self.patience.measure(now.since(last));
+        }
+        if let Some(Progress { majority, .. }) = self.progress.take() {
+            self.progress = Some(self.await_progress(majority, now));
+        }
+    }
+
+    /// An update of a client at `home` through `node` has failed, or its outcome is unknown.
+    pub(crate) fn refused(
+        &mut self,
+        called: Nanos,
+        now: Nanos,
+        home: &NodeName,
+        node: &NodeName,
+        error: &str,
+    ) {
+        self.lapses.update_failed(node);
+        if self.recovery.is_some() {
+            self.service.refused(node, error);
+        }
+        if let Some(outage) = &mut self.outage {
+            outage.note_failure();
+        }
+        let (Some(progress), Some(limit)) = (&mut self.progress, self.required.progress) else {
+            return;
+        };
+        progress.failed(called, home, node);
+        if let Some(finding) = progress.judge(now, limit, &self.patience) {
+            let is_milder = |known: &Finding| known.cause == finding.cause && !known.is_violation();
+            self.found.retain(|known| !is_milder(known));
+            self.report(finding);
+        }
+    }
+
+    /// The nodes that have to serve now, in the time of faults.
+    pub(crate) fn majority(&self, now: Nanos) -> Vec<NodeName> {
+        if let Some(progress) = &self.progress {
+            return progress.majority.clone();
+        }
+        match self.long_outage(now) {
+            Some(_) => self.obliged_majority().unwrap_or_default(),
+            None => self.suspects(),
+        }
+    }
+
+    /// Whether planned faults have to wait. They do while the cluster has stopped serving under no
+    /// fault, because a fault could cure that stall and hide it.
+    pub(crate) fn holds_faults(&self, now: Nanos) -> bool {
+        self.long_outage(now).is_some() && !self.is_under_fault()
+    }
+
+    /// The current outage, if it is long enough to become a stall. `None` once the run cannot pass,
+    /// after damage to data, which allows a cluster to refuse service, and under an excuse.
+    fn long_outage(&self, now: Nanos) -> Option<&Downtime> {
+        let outage = self.outage.as_ref().filter(|outage| outage.is_long(now))?;
+        let is_excused =
+            !self.faults.damaged.is_empty() || self.excuses.cover(Excusable::Stall, now);
+        (!is_excused && !self.is_decided()).then_some(outage)
+    }
+
+    /// Reports a stall if the cluster has completed no update for too long under no fault, or if a
+    /// connected majority has stopped answering during a fault.
+    pub(super) fn judge_outage(&mut self, now: Nanos, status: &ClusterStatus) {
+        self.note_excused_outage(now);
+        let Some(outage) = self.long_outage(now) else {
+            return;
+        };
+        let finding = if self.holds_faults(now) {
+            let finding = outage.judge_without_fault(now, self.limit(), &self.patience);
+            let are_all_mute = status.nodes.values().all(|node| !node.alive);
+            match self.service.lab_excuse(are_all_mute) {
+                Some(excuse) => finding.map(|finding| finding.with_excuse(excuse)),
+                None => finding,
+            }
+        } else {
+            let majority = self.obliged_majority();
+            let limit = self.rules.patience.unwrap_or(FROZEN_FOR);
+            let outage = self.outage.as_mut().zip(majority);
+            outage.and_then(|(outage, majority)| {
+                outage.judge_majority(now, &majority, status, limit, &self.patience)
+            })
+        };
+        if let Some(finding) = finding {
+            self.report(finding);
+        }
+    }
+
+    /// Since when the connected majority has completed no update. Returns `None` once a longer wait
+    /// cannot show a stall.
+    pub(crate) fn stalled_since(&self, now: Nanos) -> Option<Nanos> {
+        let (progress, limit) = self.progress.as_ref().zip(self.required.progress)?;
+        let is_stall =
+            |finding: &Finding| finding.kind == FindingKind::Stall && finding.is_violation();
+        let is_judged = self.found.iter().any(is_stall);
+        if is_judged {
+            return None;
+        }
+        progress.since(now, limit)
+    }
+
+    /// Whether a real cluster has used up half of the time that `require_progress` allows.
+    pub(crate) fn is_progress_due(&self, now: Nanos) -> bool {
+        if !self.is_real || !self.examines_stalls {
+            return false;
+        }
+        let wait = self.stalled_since(now).zip(self.required.progress);
+        wait.is_some_and(|(since, limit)| now.since(since) >= limit / 2)
+    }
+
+    /// The clients only read from now on, so no update can be required.
+    pub(crate) fn end_updates(&mut self) {
+        self.required.progress = None;
+        self.progress = None;
+    }
+
+    /// A fault begins or ends, so the cluster may need a new leader.
+    pub(super) fn disturb(&mut self, now: Nanos) {
+        self.last_event = Some(now);
+        self.faults.last_change = Some(now);
+        self.service.disturb();
+        self.expect_election();
+        self.outage = None;
+        self.expect_progress(now);
+    }
+
+    /// Restarts the clock of `require_progress`. It runs only for a connected majority, before the
+    /// last heal, and while no node is down that has ended by itself.
+    pub(super) fn expect_progress(&mut self, now: Nanos) {
+        let is_whole = self.exited.is_empty() && self.recovery.is_none();
+        self.progress = None;
+        if self.required.progress.is_some() && is_whole {
+            let majority = self.obliged_majority();
+            self.progress = majority.map(|nodes| self.await_progress(nodes, now));
+        }
+    }
+
+    /// The connected majority, unless a fault that is in effect excuses a stall.
+    fn obliged_majority(&self) -> Option<Vec<NodeName>> {
+        if self.excuses.is_open(Excusable::Stall) {
+            return None;
+        }
+        self.faults.connected_majority(&self.nodes)
+    }
+
+    fn await_progress(&self, majority: Vec<NodeName>, now: Nanos) -> Progress {
+        let undisturbed_from = now
+            .max(self.faults.delayed_until)
+            .max(self.excuses.until(Excusable::Stall));
+        Progress::new(majority, self.patience.begin(now), undisturbed_from)
+    }
+}
+
+/// The silences that only the lab sees.
+impl Monitor {
+    /// A node did not answer once its disk was healed, so the lab has restarted it.
+    #[doc(hidden)]
+    pub fn silent_after_disk(&mut self, now: Nanos, node: NodeName) {
+        let text = format!("{node} did not answer after its disk had failed.");
+        let finding = Finding::new(FindingKind::Stall, now, vec![node], text);
+        self.report(
+            finding
+                .because("disk")
+                .with_excuse(Excuse::RestartedWithDisk),
+        );
+    }
+
+    /// The cluster had stored a small value, and has been silent since the write of a padded one.
+    #[doc(hidden)]
+    pub fn hung_on_value(&mut self, now: Nanos, bytes: usize) {
+        let text = format!(
+            "The cluster stored a number, but hung for {} after the write of a text of {bytes} \
+             bytes (`value_size`).",
+            span::format(self.limit())
+        );
+        let finding = Finding::new(FindingKind::Stall, now, Vec::new(), text);
+        let excuse = (!self.rules.stall).then_some(Excuse::SwitchedOff);
+        self.report(finding.showing(Symptom::Outage).with_any(excuse));
+    }
+}

@@ -1,0 +1,131 @@
+//! Notices a node that has stopped serving although no fault keeps it from that.
+//!
+//! The gaps between faults are short, so the time of such a *lapse* adds up from one gap to the
+//! next, until the node serves or is restarted.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::outages::HOLD_AFTER;
+use crate::cluster::node::NodeName;
+
+/// How long a lapse has to last before it counts.
+#[derive(Clone, Copy)]
+pub(in crate::finding) struct Threshold {
+    /// For a node that had served since the last fault, or is the only one.
+    sudden: Duration,
+    /// For any other node, which may be waiting for an election.
+    after_fault: Duration,
+}
+
+impl Threshold {
+    /// A planned restart loses nothing if it waits for the next answer.
+    pub(in crate::finding) const FOR_PLANNED: Threshold = Threshold {
+        sudden: Duration::from_millis(50),
+        after_fault: HOLD_AFTER,
+    };
+    /// A strike cannot wait, and is aimed at the very moments in which a node is busy.
+    pub(in crate::finding) const FOR_STRIKES: Threshold = Threshold {
+        sudden: Duration::from_secs(1),
+        after_fault: Duration::from_secs(10),
+    };
+}
+
+/// The lapses of all nodes that clients have called.
+#[derive(Clone, Debug, Default)]
+pub(in crate::finding) struct Lapses(BTreeMap<NodeName, Lapse>);
+
+#[derive(Clone, Debug, Default)]
+struct Lapse {
+    open_calls: u32,
+    /// How many updates have failed since the node last served.
+    failed_updates: u64,
+    /// For how long it has owed an answer under no fault.
+    length: Duration,
+    is_sudden: bool,
+    /// How long the node has lately taken from one update to the next.
+    usual: Duration,
+}
+
+impl Lapse {
+    fn exceeds(&self, threshold: Threshold) -> bool {
+        let least = if self.is_sudden {
+            threshold.sudden
+        } else {
+            threshold.after_fault
+        };
+        // Otherwise some node of a slow cluster would always seem to have stopped.
+        self.length >= least.max(self.usual * 2)
+    }
+
+    fn end(&mut self) {
+        self.failed_updates = 0;
+        self.length = Duration::ZERO;
+    }
+}
+
+impl Lapses {
+    pub(in crate::finding) fn call_began(&mut self, node: &NodeName) {
+        self.0.entry(node.clone()).or_default().open_calls += 1;
+    }
+
+    pub(in crate::finding) fn call_ended(&mut self, node: &NodeName, has_completed: bool) {
+        let Some(lapse) = self.0.get_mut(node) else {
+            return;
+        };
+        lapse.open_calls = lapse.open_calls.saturating_sub(1);
+        if has_completed && lapse.open_calls == 0 && lapse.failed_updates == 0 {
+            lapse.end();
+        }
+    }
+
+    pub(in crate::finding) fn update_failed(&mut self, node: &NodeName) {
+        if let Some(lapse) = self.0.get_mut(node) {
+            lapse.failed_updates += 1;
+        }
+    }
+
+    /// `is_calm` says that no fault is in effect which could keep the node from serving again.
+    pub(in crate::finding) fn served(&mut self, node: &NodeName, is_calm: bool) {
+        if let Some(lapse) = self.0.get_mut(node) {
+            lapse.usual = lapse.length.max(lapse.usual * 3 / 4);
+            lapse.is_sudden = is_calm;
+            lapse.end();
+        }
+    }
+
+    /// Ends the lapse of a node that has a new process, or that need not serve.
+    pub(in crate::finding) fn forget(&mut self, node: &NodeName) {
+        if let Some(lapse) = self.0.get_mut(node) {
+            lapse.end();
+        }
+    }
+
+    /// A fault begins or ends, and may cause an election. It does not explain an earlier lapse.
+    pub(in crate::finding) fn expect_election(&mut self) {
+        for lapse in self.0.values_mut() {
+            lapse.is_sudden &= lapse.exceeds(Threshold::FOR_PLANNED);
+        }
+    }
+
+    /// This much time has passed under no fault.
+    pub(in crate::finding) fn pass(&mut self, time: Duration) {
+        for lapse in self.0.values_mut() {
+            if lapse.open_calls > 0 || lapse.failed_updates > 0 {
+                lapse.length += time;
+            }
+        }
+    }
+
+    pub(in crate::finding) fn longer_than(&self, threshold: Threshold) -> Vec<NodeName> {
+        self.0
+            .iter()
+            .filter(|(_, lapse)| lapse.exceeds(threshold))
+            .map(|(node, _)| node.clone())
+            .collect()
+    }
+
+    pub(in crate::finding) fn failed_updates(&self, node: &NodeName) -> u64 {
+        self.0.get(node).map_or(0, |lapse| lapse.failed_updates)
+    }
+}

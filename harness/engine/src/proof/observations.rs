@@ -1,0 +1,69 @@
+//! What a run has seen and adjusted that is no finding by itself, and that its decision needs.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::units::nanos::Nanos;
+
+/// A part of `ending.json`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub struct Observations {
+    /// The calls that no fault disturbed, for each function of which such a call has failed.
+    pub calm_calls: BTreeMap<String, CalmCalls>,
+    /// Whether the last final read that failed was answered with an error, and did not time out.
+    pub is_read_refused: bool,
+    /// How far the run lowered its load, if it did.
+    pub lowered_load: Option<LoweredLoad>,
+    /// When each fault with an excuse was healed or given up, by its injection.
+    pub excusing_faults_ended: BTreeMap<u64, Nanos>,
+    /// When the run ended, if it had such a fault.
+    pub ended_at: Option<Nanos>,
+    /// How many faults were left out because they came too soon after an excuse.
+    pub spaced_out: u64,
+    /// For how long an excuse or a node's exit stopped the timer of `require_progress`.
+    pub progress_unwatched: Nanos,
+    /// Whether a service failed to answer while the run waited for its nodes.
+    pub has_silent_service: bool,
+}
+
+/// The calls of one function to nodes that had served since the last fault.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub struct CalmCalls {
+    pub completed: u64,
+    /// The calls that failed in a way which is an answer, as the acquire of a held lock may.
+    pub refused: u64,
+    /// All other calls that failed, or whose outcome is unknown.
+    pub failed: u64,
+    /// How many of the `failed` calls came after the function's last completion.
+    pub failed_at_end: u64,
+    pub last_error: String,
+}
+
+/// Says that calls timed out under no fault, so that the run made fewer at once.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub struct LoweredLoad {
+    pub since: Nanos,
+    /// How many calls could be under way at the end of the run.
+    pub calls_at_once: u32,
+}
+
+impl Observations {
+    pub(super) fn is_empty(&self) -> bool {
+        *self == Observations::default()
+    }
+}
+
+impl CalmCalls {
+    pub fn unsuccessful(&self) -> u64 {
+        self.failed.saturating_add(self.refused)
+    }
+}

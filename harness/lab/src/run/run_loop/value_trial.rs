@@ -1,0 +1,241 @@
+//! Writes one padded value to a user's system before the history begins, and reads it back.
+//!
+//! A server may refuse a long text: it has promised no more, and is not accused. It may not end,
+//! hang, or acknowledge the text and store another.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use testimony_engine::finding::Occasion;
+use testimony_engine::{ClientOptions, NodeName, ProcessId, RunSpec};
+use testimony_history::{Call, Ending, Function, Value};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::RunLoop;
+use crate::lab::Lab;
+use crate::lab::error::LabError;
+use crate::lab::sightings::Sighting;
+use crate::run::processes::padding::Padding;
+
+/// The number used as process, key and value in the test write. No workload counts this high.
+const TRIAL: u32 = 999_999_999;
+/// The key and the value of the small writes, which show that the cluster serves.
+const CONTROL: u32 = TRIAL - 1;
+const PAUSE: Duration = Duration::from_millis(100);
+
+pub(super) struct PaddingTrial {
+    padding: Padding,
+    plan: RunSpec,
+    /// A process never calls again after an unknown outcome, so each call has a new one.
+    process: ProcessId,
+}
+
+/// What became of the padded value.
+enum ValueFate {
+    Stored,
+    /// The write or the read failed for this reason.
+    Refused(String),
+    /// The write was acknowledged, and the read returned this.
+    Changed(String),
+    Hung,
+}
+
+impl RunLoop {
+    /// After a finding the run goes on, and ends as any run with a finding does.
+    pub(super) async fn try_padding(&mut self) -> Result<(), LabError> {
+        let Some(mut trial) = self.trial.take() else {
+            return Ok(());
+        };
+        let lab = Arc::clone(&self.lab);
+        let bytes = trial.padding.bytes();
+        let patience = self.conductor.monitor().limit();
+        let is_examined = self.behaviours.records_everything;
+        if is_examined {
+            self.await_setup_step(Box::pin(trial.write_small(&*lab, patience)), LabError::Form)
+                .await?;
+        }
+
+        let step = async {
+            Ok(match trial.repeat(&*lab).await {
+                ValueFate::Refused(_) if is_examined => {
+                    trial.examine_refusal(&*lab, patience).await
+                }
+                fate => fate,
+            })
+        };
+        let failure = match self.await_setup_step(Box::pin(step), LabError::Form).await {
+            Ok(ValueFate::Stored) => return Ok(()),
+            Ok(ValueFate::Changed(read)) => return Err(LabError::ValueChanged { bytes, read }),
+            Ok(ValueFate::Refused(why)) => LabError::Form(why),
+            Ok(ValueFate::Hung) => {
+                self.conductor
+                    .monitor()
+                    .hung_on_value(self.clock.now(), bytes);
+                return Ok(());
+            }
+            Err(LabError::DiedAtStart(death)) if is_examined => {
+                let sighting = Sighting::Exit {
+                    node: death.node.clone(),
+                    exit: death.exit,
+                    occasion: Occasion::PaddedValue,
+                };
+                self.watch
+                    .sighted(self.clock.now(), &mut self.conductor, sighting);
+                if self.conductor.monitor().is_decided() {
+                    self.deaths.push(*death);
+                    return Ok(());
+                }
+                LabError::DiedAtStart(death)
+            }
+            // The user's client may take only numbers.
+            Err(error @ (LabError::Client(_) | LabError::DiedAtStart(_))) => error,
+            Err(error) => return Err(error),
+        };
+        Err(LabError::ValueSize {
+            bytes,
+            failure: Box::new(failure),
+        })
+    }
+}
+
+impl PaddingTrial {
+    pub(super) fn of(plan: &RunSpec) -> Option<Self> {
+        let padding = Padding::of(plan)?;
+        plan.system.is_some().then(|| PaddingTrial {
+            padding,
+            plan: plan.clone(),
+            process: ProcessId(TRIAL.into()),
+        })
+    }
+
+    /// Tries each node in turn until `verify_timeout`, since a new cluster may refuse calls.
+    async fn repeat(&mut self, lab: &dyn Lab) -> ValueFate {
+        let deadline = Instant::now() + self.plan.verify_timeout;
+        let mut worst = ValueFate::Stored;
+        for node in self.plan.node_names().iter().cycle() {
+            match self.attempt(lab, node, self.plan.call_timeout).await {
+                ValueFate::Stored => return ValueFate::Stored,
+                ValueFate::Refused(_) if matches!(worst, ValueFate::Changed(_)) => {}
+                fate => worst = fate,
+            }
+            if Instant::now() > deadline {
+                break;
+            }
+            sleep(PAUSE).await;
+        }
+        worst
+    }
+
+    /// A failed call is a refusal if every node answers it when given time, and if the cluster
+    /// still serves afterwards.
+    async fn examine_refusal(&mut self, lab: &dyn Lab, patience: Duration) -> ValueFate {
+        let mut refusal = String::new();
+        for node in self.plan.node_names() {
+            let attempt = self.attempt(lab, &node, patience.saturating_mul(2));
+            match timeout(patience, attempt).await {
+                Ok(ValueFate::Refused(why)) => refusal = why,
+                Ok(fate) => return fate,
+                Err(_) => return ValueFate::Hung,
+            }
+        }
+
+        match self.write_small(lab, patience).await {
+            Ok(()) => ValueFate::Refused(refusal),
+            Err(_) => ValueFate::Hung,
+        }
+    }
+
+    async fn attempt(&mut self, lab: &dyn Lab, node: &NodeName, limit: Duration) -> ValueFate {
+        let write = self.write(TRIAL);
+        let read = Call {
+            f: Function::Read,
+            key: write.key.clone(),
+            value: None,
+        };
+        let written = self
+            .call(lab, node, &write, limit, Some(self.padding))
+            .await;
+        let read = self.call(lab, node, &read, limit, Some(self.padding)).await;
+
+        match (written, read) {
+            (_, Ending::Ok(answer)) if answer.value == Some(Value::Int(TRIAL.into())) => {
+                ValueFate::Stored
+            }
+            (Ending::Fail(why) | Ending::Info(why), _) => {
+                ValueFate::Refused(format!("the write ended with: {why:.300}"))
+            }
+            (_, Ending::Fail(why) | Ending::Info(why)) => {
+                ValueFate::Refused(format!("the read ended with: {why:.300}"))
+            }
+            (_, Ending::Ok(answer)) => {
+                let read = answer.value.unwrap_or_default().to_string();
+                ValueFate::Changed(format!("{read:.300}"))
+            }
+        }
+    }
+
+    /// Tries each node in turn, until one acknowledges a value without padding.
+    async fn write_small(&mut self, lab: &dyn Lab, patience: Duration) -> Result<(), String> {
+        let deadline = Instant::now() + patience;
+        let write = self.write(CONTROL);
+        for node in self.plan.node_names().iter().cycle() {
+            let ending = self
+                .call(
+                    lab,
+                    node,
+                    &write,
+                    self.plan.call_timeout.max(patience / 4),
+                    None,
+                )
+                .await;
+            let (Ending::Fail(why) | Ending::Info(why)) = ending else {
+                break;
+            };
+            if Instant::now() > deadline {
+                return Err(format!(
+                    "a test write before the run ended with: {why:.300}"
+                ));
+            }
+            sleep(PAUSE).await;
+        }
+        Ok(())
+    }
+
+    fn write(&self, number: u32) -> Call {
+        let key = Some(Value::str(&format!("k{number}")));
+        let value = Value::Int(number.into());
+        if self.plan.workload.mix.write == 0 {
+            return Call {
+                f: Function::Cas,
+                key,
+                value: Some(Value::list([Value::Null, value])),
+            };
+        }
+        Call {
+            f: Function::Write,
+            key,
+            value: Some(value),
+        }
+    }
+
+    async fn call(
+        &mut self,
+        lab: &dyn Lab,
+        node: &NodeName,
+        call: &Call,
+        timeout: Duration,
+        padding: Option<Padding>,
+    ) -> Ending {
+        self.process.0 += 1;
+        let options = ClientOptions {
+            timeout,
+            model: self.plan.model(),
+            apart: true,
+        };
+        let mut client = lab.client(self.process, &options);
+        if let Some(padding) = padding {
+            client = padding.around(client);
+        }
+        client.invoke(node, call).await.ending
+    }
+}

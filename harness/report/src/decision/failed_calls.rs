@@ -1,0 +1,61 @@
+//! Tells a run that asked too little from one whose calls failed although no fault was in effect.
+
+use testimony_engine::Shortcoming;
+use testimony_engine::finding::Finding;
+use testimony_engine::proof::{Blame, CalmCalls, Proof};
+
+use super::{Evidence, Gap, ProofState, Reason};
+
+/// A system may fail a few calls at any time, as in an election. This many are a symptom.
+const FAILURES_MIN: u64 = 20;
+/// Fewer are, if the run lacks completed calls because of them.
+const FAILURES_MIN_IF_LACKING: u64 = 5;
+
+/// Leaves the run open if the calls of a function failed on nodes that had served since the last
+/// fault. A wrong request in the scenario looks the same, so the system is not accused.
+pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
+    let Some(seen) = evidence.observations() else {
+        return Vec::new();
+    };
+    // A node may rightly refuse calls after damage to its data, and a violation says more.
+    if evidence.has_damaged_data() || findings.iter().any(Finding::is_violation) {
+        return Vec::new();
+    }
+
+    let shortcomings = evidence.summary.shortcomings_of(evidence.plan);
+    let is_overloaded = seen.lowered_load.is_some();
+    for (function, calls) in &seen.calm_calls {
+        let explains = |shortcoming| explains(function, calls, shortcoming, is_overloaded);
+        if calls.failed_at_end >= FAILURES_MIN || shortcomings.iter().any(explains) {
+            return vec![Gap {
+                proof: Proof::Calls,
+                state: ProofState::Open(Blame::Test),
+                reason: Reason::FailedCalls {
+                    function: function.clone(),
+                    calls: calls.clone(),
+                },
+            }];
+        }
+    }
+    Vec::new()
+}
+
+/// Whether the failures of this function are why the run has the shortcoming.
+fn explains(
+    function: &str,
+    calls: &CalmCalls,
+    shortcoming: &Shortcoming,
+    is_overloaded: bool,
+) -> bool {
+    match shortcoming {
+        Shortcoming::FunctionMissing {
+            function: missing, ..
+        } => missing == function && calls.unsuccessful() >= FAILURES_MIN_IF_LACKING,
+        Shortcoming::FewCompleted { .. }
+        | Shortcoming::FewCommitted { .. }
+        | Shortcoming::NothingDuringFaults => {
+            !is_overloaded && calls.failed >= FAILURES_MIN && calls.failed > calls.completed
+        }
+        _ => false,
+    }
+}
