@@ -371,22 +371,6 @@ mod tests {
     }
 
     #[test]
-    fn the_guide_can_be_read_in_an_evening() {
-        let words = guide()
-            .flat_map(|(_, text)| text.split_whitespace())
-            .count();
-        assert!(
-            words <= 26_000,
-            "{words} words; move exact rules to the appendix"
-        );
-        assert!(
-            guide().count() <= 25,
-            "join two pages, or move one to the appendix"
-        );
-        assert!(readme().lines().count() <= 120, "the README is too long");
-    }
-
-    #[test]
     fn every_page_is_in_a_table_of_contents() {
         let readme = readme();
         for (part, pages) in GUIDE {

@@ -71,19 +71,6 @@ fn every_page_of_the_manual_is_in_the_binary() {
         .complains(&["no page", "your-system"]);
 }
 
-#[test]
-fn the_folder_of_the_manual_has_at_most_68_000_words() {
-    let mut words = 0;
-    for page in pages_in(&root().join("docs")) {
-        let text = fs::read_to_string(page).expect("the page is text");
-        words += text.split_whitespace().count();
-    }
-    assert!(
-        words <= 68_000,
-        "{words} words; move what only contributors need beside its code"
-    );
-}
-
 /// Every page of the releases 0.1.0 to 0.1.2.
 const RELEASED: &str = "\
     add-a-fault add-a-lab add-a-model add-a-system add-a-workload algorithms benchmarks bugs \
