@@ -30,7 +30,7 @@ pub fn read_etcd_report(files: &[(String, String)]) -> Result<Recording, String>
         let mut syntax = JsonSyntax::new(text, &mut strings);
         let mut line = 1;
         let mut start = 0;
-        while syntax.next().is_some() {
+        while syntax.upcoming().is_some() {
             line += memchr::memchr_iter(b'\n', &text.as_bytes()[start..syntax.at]).count();
             start = syntax.at;
             report.place = format!("{name}:{line}");

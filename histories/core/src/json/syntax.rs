@@ -77,13 +77,13 @@ impl<'a, 's> JsonSyntax<'a, 's> {
     #[inline]
     pub fn members(&mut self, mut member: impl FnMut(&mut Self) -> Parsed<()>) -> Parsed<()> {
         self.enter()?;
-        if self.next() == Some(b'}') {
+        if self.upcoming() == Some(b'}') {
             return self.leave();
         }
         loop {
             self.at_next();
             member(self)?;
-            match self.next() {
+            match self.upcoming() {
                 Some(b',') => self.at += 1,
                 Some(b'}') => return self.leave(),
                 _ => return Err(self.unexpected("an object", "a comma or }")),
@@ -93,7 +93,7 @@ impl<'a, 's> JsonSyntax<'a, 's> {
 
     /// Reads any value.
     pub fn value(&mut self) -> Parsed<Value> {
-        match self.next() {
+        match self.upcoming() {
             Some(b'"') => Ok(Value::Str(Arc::from(self.string("a value")?))),
             Some(b'1'..=b'9') if let Some(number) = self.short_number() => Ok(number),
             Some(b'-' | b'0'..=b'9') => self.number(),
@@ -109,7 +109,7 @@ impl<'a, 's> JsonSyntax<'a, 's> {
     /// Reads a value of which the same text is likely to recur.
     #[inline]
     pub fn recurring(&mut self) -> Parsed<Value> {
-        match self.next() {
+        match self.upcoming() {
             Some(b'"') => {}
             Some(b'1'..=b'9') if let Some(number) = self.short_number() => return Ok(number),
             _ => return self.value(),
@@ -125,7 +125,7 @@ impl<'a, 's> JsonSyntax<'a, 's> {
 
     /// Nothing but white space may follow.
     pub fn end(&mut self) -> Parsed<()> {
-        match self.next() {
+        match self.upcoming() {
             None => Ok(()),
             Some(_) => Err(self.error(ReadProblem::Trailing)),
         }
@@ -316,12 +316,12 @@ impl<'a, 's> JsonSyntax<'a, 's> {
     /// Reads a list: calls `item` at the start of each.
     pub(crate) fn items(&mut self, mut item: impl FnMut(&mut Self) -> Parsed<()>) -> Parsed<()> {
         self.enter()?;
-        if self.next() == Some(b']') {
+        if self.upcoming() == Some(b']') {
             return self.leave();
         }
         loop {
             item(self)?;
-            match self.next() {
+            match self.upcoming() {
                 Some(b',') => self.at += 1,
                 Some(b']') => return self.leave(),
                 _ => return Err(self.unexpected("a list", "a comma or ]")),
@@ -378,7 +378,7 @@ impl<'a, 's> JsonSyntax<'a, 's> {
 
     #[inline]
     pub fn expect(&mut self, byte: u8, what: &'static str) -> Parsed<()> {
-        if self.next() != Some(byte) {
+        if self.upcoming() != Some(byte) {
             return Err(self.unexpected("an object", what));
         }
         self.at += 1;
@@ -390,7 +390,7 @@ impl<'a, 's> JsonSyntax<'a, 's> {
     }
 
     /// The next byte that is no white space.
-    pub fn next(&mut self) -> Option<u8> {
+    pub fn upcoming(&mut self) -> Option<u8> {
         while let Some(byte) = self.peek() {
             if !matches!(byte, b' ' | b'\t' | b'\r' | b'\n') {
                 return Some(byte);
@@ -402,7 +402,7 @@ impl<'a, 's> JsonSyntax<'a, 's> {
 
     /// Skips white space, and returns the offset of the next byte.
     pub fn at_next(&mut self) -> usize {
-        self.next();
+        self.upcoming();
         self.at
     }
 

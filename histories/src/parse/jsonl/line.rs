@@ -117,7 +117,7 @@ fn shifted_event(line: &[u8], strings: &mut Strings, shift: u64) -> Parsed<Event
 pub(crate) fn header(line: &[u8], strings: &mut Strings) -> Parsed<Header> {
     let mut syntax = JsonSyntax::new(utf8(line)?, strings);
     let start = syntax.at_next();
-    if syntax.next() != Some(b'{') {
+    if syntax.upcoming() != Some(b'{') {
         return Err(syntax.error(ReadProblem::NoHeader));
     }
     let mut header = Header::default();
@@ -157,7 +157,7 @@ pub(crate) fn header(line: &[u8], strings: &mut Strings) -> Parsed<Header> {
 }
 
 fn object_start(syntax: &mut JsonSyntax<'_, '_>) -> Parsed<usize> {
-    match syntax.next() {
+    match syntax.upcoming() {
         Some(b'{') => Ok(syntax.at),
         _ => {
             let found = syntax.value()?;
@@ -254,7 +254,7 @@ impl JsonParts {
             }
             KnownKey::Actual => self.actual = Some(syntax.value()?),
             KnownKey::Error => self.error = Some(syntax.recurring()?),
-            KnownKey::Type if syntax.next() == Some(b'"') => {
+            KnownKey::Type if syntax.upcoming() == Some(b'"') => {
                 let word = syntax.string("a type")?;
                 self.kind = Kind::from_name(&word);
                 let found = || ReadProblem::WrongType {
@@ -264,7 +264,7 @@ impl JsonParts {
                 };
                 return Ok(self.kind.map(|_| ()).ok_or_else(found));
             }
-            KnownKey::F if syntax.next() == Some(b'"') => {
+            KnownKey::F if syntax.upcoming() == Some(b'"') => {
                 self.f = Some(Function::from_name(&syntax.string("a function")?));
                 self.columns.f = column;
             }

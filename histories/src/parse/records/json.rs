@@ -96,7 +96,7 @@ impl Objects<'_, '_, '_, '_> {
     /// The next byte that is no white space.
     fn next(&mut self) -> Result<Option<u8>, ReadError> {
         self.at = self.text.advance(self.at)?;
-        let next = self.parse(|syntax| Ok(syntax.next()))?;
+        let next = self.parse(|syntax| Ok(syntax.upcoming()))?;
         self.text.confirm(self.at).map(|()| next)
     }
 
@@ -218,7 +218,7 @@ impl Fields {
         if self.is_in_list {
             syntax.expect(b',', "a comma").ok()?;
         }
-        (syntax.next()? == b'{').then_some(syntax.at)
+        (syntax.upcoming()? == b'{').then_some(syntax.at)
     }
 
     /// Reads the object at `start` into a record. Returns where it stopped, and whether that is at
@@ -253,7 +253,7 @@ impl Fields {
                 None => {
                     let key = syntax.key()?;
                     let names_list = || LISTS.iter().any(|list| list.eq_ignore_ascii_case(&key));
-                    if may_list && names_list() && syntax.next() == Some(b'[') {
+                    if may_list && names_list() && syntax.upcoming() == Some(b'[') {
                         has_list = true;
                         return Err(syntax.error(ReadProblem::NoRecord));
                     }

@@ -93,7 +93,7 @@ impl Hunter {
                 if kept.folder.is_empty() {
                     kept.folder.clone_from(&rendered.folder);
                 }
-            })
+            });
         });
         Some(rendered)
     }
