@@ -142,6 +142,10 @@ impl Order {
         }
     }
 
+    #[cfg_attr(
+        not(all(target_os = "linux", target_arch = "x86_64")),
+        expect(dead_code, reason = "only the supervisor asks")
+    )]
     pub(crate) fn behaviours(&self) -> Behaviours {
         Behaviours::of_box(self.revision, self.lean)
     }
