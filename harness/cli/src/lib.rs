@@ -27,10 +27,18 @@ mod shell;
 pub use commands::dispatch::main;
 pub use library::checking::{CheckOptions, check};
 pub use library::options::Options;
-pub use library::report::{Error, Report};
+pub use library::report::{Counts, Error, Report};
 pub use library::simulating::{hunt, shrink, simulate};
 pub use testimony_consensus as consensus;
 pub use testimony_report::RunOutcome as Outcome;
+
+/// All that a protocol needs to show its log, and to say what it promises:
+/// `use testimony::audit::*`.
+pub mod audit {
+    pub use testimony_consensus::audit::*;
+    #[cfg(feature = "async")]
+    pub use testimony_sim::AuditedAsync;
+}
 
 /// All that the adapter of a protocol needs: `use testimony::protocol::*`.
 pub mod protocol {

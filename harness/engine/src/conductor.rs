@@ -207,6 +207,13 @@ impl Conductor {
         }
     }
 
+    /// Says whether a connected majority has yet to serve or to catch up under the present faults.
+    /// While it has, a trigger with `holds` keeps them.
+    #[doc(hidden)]
+    pub fn await_majority(&mut self, is_awaited: bool) {
+        self.injections.hold.is_awaited = is_awaited;
+    }
+
     /// The present phase of the run.
     pub fn phase(&self) -> Phase {
         self.phase
@@ -431,7 +438,8 @@ impl Conductor {
             self.injections.end_early();
             return self.heal();
         }
-        let is_over = self.is_late() && !self.injections.need_more_time();
+        let is_over =
+            self.is_late() && !self.injections.need_more_time() && !self.injections.hold.is_on();
         if is_over || self.injections.run_out_of_time() {
             self.heal()
         } else {
@@ -602,7 +610,8 @@ impl Conductor {
             Phase::FinalReads if idle => [self.wake_to_read(), None],
             Phase::FinalReads => [None, None],
         };
-        let deadline = if self.phase == Phase::Faults && self.injections.is_stopped() {
+        let is_waiting = self.injections.is_stopped() || self.injections.hold.is_on();
+        let deadline = if self.phase == Phase::Faults && is_waiting {
             self.now + self.plan.verify_timeout
         } else {
             self.wake_at_deadline()

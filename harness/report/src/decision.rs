@@ -210,7 +210,7 @@ pub fn decide(evidence: &Evidence<'_>) -> Decision {
     let has_violation = findings.iter().any(Finding::is_violation);
     let mut proofs = BTreeMap::new();
     let mut unseen = Vec::new();
-    for proof in owed::by(evidence.plan) {
+    for proof in owed::by(evidence) {
         match owed::gap_in(proof, evidence) {
             Some(gap) => unseen.push(gap),
             None => drop(proofs.insert(proof, ProofState::Seen)),

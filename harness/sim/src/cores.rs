@@ -4,16 +4,20 @@
 //! The simulation sees the nodes as [`Cores`] and their messages as [`Letter`]s. So the network,
 //! clients and faults are compiled once, and not for each protocol.
 
+mod auditor;
 pub(crate) mod panics;
 pub(crate) mod typed;
 pub(crate) mod watch;
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
 use testimony_consensus::NodeId;
+use testimony_consensus::audit::{Guarantees, MemberChange};
 use testimony_consensus::replica::{Breach, Description, Note, Setup, StartError, View};
 use testimony_engine::Nanos;
+use testimony_engine::proof::Unchecked;
 
 use super::translation::own::OwnCalls;
 use super::translation::{Reply, Request};
@@ -32,11 +36,17 @@ pub(super) enum Input<'a> {
         ticket: u64,
         request: Request,
     },
+    ChangeMembers {
+        ticket: u64,
+        change: MemberChange,
+    },
+    /// No further input waits.
+    Idle,
     /// The next message of an ordered link comes over a new connection.
     Reconnected {
         from: NodeId,
     },
-    /// This many further records of an async node are durable.
+    /// This many further records of a node that saves in the background are durable.
     Saved {
         records: usize,
     },
@@ -59,10 +69,10 @@ pub(super) struct Steps<'a> {
     pub(super) outputs: Vec<Output<'a>>,
     /// How many records the node has asked to save in these steps.
     pub(super) records: usize,
+    /// Whether any of these records has to be synced.
+    pub(super) needs_sync: bool,
     /// The approximate size of the records to save. `None` if no trigger needs it.
     pub(super) bytes: Option<usize>,
-    /// The first invariant that the audit has seen violated.
-    pub(super) breach: Option<Breach>,
     /// The message if the node's protocol code panicked. That instance must not be used again.
     pub(super) panic: Option<String>,
 }
@@ -71,26 +81,35 @@ pub(super) struct Steps<'a> {
 /// plan.
 pub(super) trait Cores {
     fn has_sessions(&self) -> bool;
-    /// Whether the nodes go on while their disks write.
+    /// Whether the nodes run async tasks, whose clocks never jump.
     fn is_async(&self) -> bool;
+    /// Whether the nodes go on while their disks write.
+    fn saves_in_background(&self) -> bool;
     fn own_calls(&self) -> Option<OwnCalls>;
+    fn guarantees(&self, setup: &Setup) -> Guarantees;
     /// Sets the virtual time that is reported to the observer with each activity.
     fn set_time(&self, now: Nanos);
-    /// Starts a node's protocol from its disk. Returns the invariant that its state violates, if
-    /// any.
-    fn start(&self, place: usize, setup: &Setup) -> Result<Option<Breach>, StartError>;
-    /// Gives an input to the node at `steps.place`, and checks the protocol's invariants
-    /// afterwards.
+    /// Starts a node's protocol from its disk.
+    fn start(&self, place: usize, setup: &Setup) -> Result<(), StartError>;
+    /// Gives an input to the node at `steps.place`.
     fn step<'a>(&'a self, input: Input<'a>, steps: &mut Steps<'a>);
     /// Makes this many of a node's unsaved records durable, oldest first.
     fn save(&self, place: usize, records: usize);
+    /// Tells the audit that a node's outputs begin to leave.
+    fn release(&self, place: usize);
     /// Kills a node's protocol instance. Its records that are not yet durable are lost.
     fn kill(&self, place: usize);
     fn wipe(&self, place: usize);
+    /// The first invariant that the audit has seen violated, once. The audit ends with it.
+    fn take_breach(&self) -> Option<Breach>;
+    /// What the audit could not look at.
+    fn unchecked(&self) -> Vec<Unchecked>;
     /// A node's role and progress; `None` while it is down.
     fn view(&self, place: usize) -> Option<View>;
-    /// Finds two nodes that have applied equally many entries, but differ in their state or digest.
-    fn diverged(&self) -> Option<DivergedPair>;
+    /// The sets of which a node needs a majority each. There are none if it is down or shows none.
+    fn quorum_sets(&self, place: usize) -> Vec<BTreeSet<NodeId>>;
+    /// Compares the states or digests of the nodes that have applied equally many entries.
+    fn compare(&self) -> Compared;
     /// A snapshot of a node's state machine, if the protocol exposes it.
     fn snapshot(&self, place: usize) -> Option<Vec<u8>>;
     /// The contents of a node's disk as text, if the protocol supports that.
@@ -103,7 +122,17 @@ pub(super) trait Message<'a> {
     fn describe(&self) -> Description;
     fn contents(&self) -> &dyn fmt::Debug;
     fn copy(&self) -> Letter<'a>;
+    /// Tells the audit that the message leaves the node at `place`.
+    fn leave(&self, place: usize, to: NodeId);
     fn deliver(self: Box<Self>, from: NodeId, steps: &mut Steps<'a>);
+}
+
+/// What a comparison of the replicas has shown.
+pub(super) enum Compared {
+    /// No two nodes show a state at the same position.
+    Nothing,
+    Equal,
+    Diverged(DivergedPair),
 }
 
 /// The indexes of two nodes that have applied equally many entries, but differ in their state.

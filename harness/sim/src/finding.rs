@@ -39,6 +39,9 @@ pub struct SimRun {
     pub ending: EndRecord,
     /// Why the simulator ended the run early, if it did.
     pub broke_off: Option<BreakOff>,
+    /// The time from which the plan counts the times of its faults.
+    #[doc(hidden)]
+    pub faults_began: Option<Nanos>,
 }
 
 /// A simulated run that came to its end.

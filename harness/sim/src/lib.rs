@@ -12,6 +12,7 @@ mod cores;
 mod delay;
 mod finding;
 mod interrupted;
+mod liveness;
 mod network;
 mod node;
 mod recording;
@@ -24,7 +25,7 @@ use testimony_consensus::machine::store::Store;
 use testimony_engine::{Plan, RunSpec};
 
 #[cfg(feature = "async")]
-pub use asynchronous::{Async, AsyncNode, Host, StartResult};
+pub use asynchronous::{Async, AsyncNode, AuditedAsync, Host, StartResult};
 pub use cores::panics::keep_panics_quiet;
 #[doc(hidden)]
 pub use cores::panics::with_panics_printed;

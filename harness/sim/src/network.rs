@@ -214,6 +214,10 @@ impl SimNetwork {
         link.free_at + link.shape.delay + link.shape.jitter
     }
 
+    pub(super) fn is_cut(&self, from: usize, to: usize) -> bool {
+        self.links[from * self.nodes + to].shape.cut
+    }
+
     /// Resets a link, which loses all messages in flight on it.
     pub fn reset(&mut self, from: usize, to: usize) {
         self.links[from * self.nodes + to].breaks += 1;

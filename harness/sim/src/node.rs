@@ -10,6 +10,9 @@ use testimony_engine::{Chance, Nanos, NodeName};
 use super::cores::{Input, Letter, Output};
 use super::interrupted::Interrupted;
 
+/// The percentage of kills that also lose what was written without a sync.
+const POWER_LOSS_PERCENT: u32 = 67;
+
 /// A node, running or not.
 pub(super) struct Node<'a> {
     pub(super) name: NodeName,
@@ -30,9 +33,15 @@ pub(super) struct Node<'a> {
     pub(super) writing: usize,
     /// The approximate size of the records being written. It is computed only if triggers need it.
     pub(super) writing_bytes: usize,
-    /// Records that the disk has not begun to write: those of an async node while it writes
-    /// others, and those that a planted bug has acknowledged.
+    /// Records that the disk has not begun to write: those of a node that goes on while its disk
+    /// writes others, and those that a planted bug has acknowledged.
     pub(super) unsynced: usize,
+    /// Whether any of the `unsynced` records has to be synced.
+    pub(super) needs_sync: bool,
+    /// Records that were written without a sync. They come before all others that are not durable.
+    pub(super) cached: usize,
+    /// Whether the node is about to turn to its inbox; see `sim.busy`.
+    pub(super) is_waking: bool,
     pub(super) unsynced_bytes: usize,
     /// How many more outputs the node releases before a pending kill takes effect.
     pub(super) outputs_until_kill: Option<usize>,
@@ -79,6 +88,9 @@ impl Node<'_> {
             writing: 0,
             writing_bytes: 0,
             unsynced: 0,
+            needs_sync: false,
+            cached: 0,
+            is_waking: false,
             unsynced_bytes: 0,
             outputs_until_kill: None,
             owed: BTreeSet::new(),
@@ -109,6 +121,8 @@ impl Node<'_> {
         self.held.clear();
         self.unsynced_bytes = 0;
         self.is_up = false;
+        self.is_waking = false;
+        self.needs_sync = false;
         self.outputs_until_kill = None;
         self.take_unsaved()
     }
@@ -124,9 +138,11 @@ impl Node<'_> {
         let mut ranks = BTreeMap::new();
         self.inbox.make_contiguous().sort_by_cached_key(|input| {
             let connection = match input {
-                Input::Tick | Input::Saved { .. } => return None,
+                Input::Tick | Input::Idle | Input::Saved { .. } => return None,
                 Input::Message { from, .. } | Input::Reconnected { from } => (Some(*from), 0),
-                Input::Request { ticket, .. } => (None, *ticket),
+                Input::Request { ticket, .. } | Input::ChangeMembers { ticket, .. } => {
+                    (None, *ticket)
+                }
             };
             Some(
                 *ranks
@@ -138,7 +154,21 @@ impl Node<'_> {
 
     /// Returns how many records are not yet durable, and resets that count.
     pub(super) fn take_unsaved(&mut self) -> usize {
-        std::mem::take(&mut self.writing) + std::mem::take(&mut self.unsynced)
+        let cached = std::mem::take(&mut self.cached);
+        cached + std::mem::take(&mut self.writing) + std::mem::take(&mut self.unsynced)
+    }
+
+    /// Draws how many of the records that are not durable survive a crash, oldest first. A
+    /// simulated kill stands for both the death of the process and a loss of power, and only the
+    /// first spares all records that were written without a sync. A node syncs what it finds at its
+    /// start.
+    pub(super) fn survivors(&self, chance: &mut Chance<impl Rng>) -> usize {
+        let interrupted = self.disk_trouble.unwrap_or(Interrupted::ByLoss);
+        let loses_power = self.cached == 0 || chance.percent(POWER_LOSS_PERCENT);
+        if loses_power || self.disk_trouble.is_some() {
+            return interrupted.readable(self.cached + self.writing, chance);
+        }
+        self.cached + interrupted.readable(self.writing, chance)
     }
 
     /// Makes the node's clock jump by `jump` nanoseconds, and drift by `drift` parts per million

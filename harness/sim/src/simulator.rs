@@ -1,6 +1,7 @@
 //! Chooses the protocol that the simulated nodes run.
 
 use testimony_consensus::Replica;
+use testimony_consensus::audit::Guarantees;
 use testimony_consensus::bug::Bug;
 use testimony_consensus::machine::store::Store;
 use testimony_consensus::protocols::{self, Task};
@@ -14,13 +15,14 @@ use crate::finding::standstill::{Breakpoint, Standstill};
 use crate::finding::{SimError, SimOptions, SimRun};
 use crate::translation::own::OwnOperations;
 use crate::translation::vocabulary::Vocabulary;
-use crate::world::{OWN_TARGET, World};
+use crate::world::{OWN_TARGET, World, first_setup};
 
 /// The simulator with a protocol. It hides the protocol's types, so that a hunt and a shrinker are
 /// compiled once for all protocols.
 #[derive(Clone, Copy, Debug)]
 pub struct Simulator {
     run: fn(Simulation<'_>) -> Result<SimRun, SimError>,
+    guarantees: fn(&RunSpec) -> Guarantees,
     watcher: Option<&'static dyn RunWatcher>,
 }
 
@@ -28,6 +30,9 @@ impl Simulator {
     /// Runs the bundled protocol that each plan names.
     pub const BUNDLED: Simulator = Simulator {
         run: run_bundled,
+        guarantees: |plan| {
+            protocols::guarantees(&plan.target, &first_setup(plan)).unwrap_or_default()
+        },
         watcher: None,
     };
 
@@ -37,7 +42,8 @@ impl Simulator {
     /// Runs this protocol, whichever target a plan names.
     pub fn of<R: Replica<Machine = Store>>() -> Self {
         Simulator {
-            run: |simulation| run_replica::<R>(simulation, Vocabulary::OF_STORE, false),
+            run: |simulation| run_replica::<R>(simulation, Vocabulary::OF_STORE),
+            guarantees: |plan| Guarantees::declared_by::<R>(&first_setup(plan)),
             watcher: None,
         }
     }
@@ -46,9 +52,16 @@ impl Simulator {
     #[doc(hidden)]
     pub fn with_operations<R: Replica, O: OwnOperations<Machine = R::Machine>>() -> Self {
         Simulator {
-            run: |simulation| run_replica::<R>(simulation, Vocabulary::of_own::<O>(), false),
+            run: |simulation| run_replica::<R>(simulation, Vocabulary::of_own::<O>()),
+            guarantees: |plan| Guarantees::declared_by::<R>(&first_setup(plan)),
             watcher: None,
         }
+    }
+
+    /// What the protocol promises under the mode and the settings of a plan.
+    #[doc(hidden)]
+    pub fn guarantees(self, plan: &RunSpec) -> Guarantees {
+        (self.guarantees)(plan)
     }
 
     /// Runs a plan only to show it to the observer, and discards the result.
@@ -126,30 +139,23 @@ impl Task for Simulation<'_> {
     type Outcome = Result<SimRun, SimError>;
 
     fn carry_out<R: Servable>(self) -> Self::Outcome {
-        let catches_up = protocols::catches_up(&self.plan.target);
-        run_replica::<R>(self, Vocabulary::OF_STORE, catches_up)
+        run_replica::<R>(self, Vocabulary::OF_STORE)
     }
 }
 
 fn run_replica<R: Replica>(
     simulation: Simulation<'_>,
     vocabulary: Vocabulary<R::Machine>,
-    catches_up: bool,
 ) -> Result<SimRun, SimError> {
     let plan = simulation.plan;
     let mut cores = TypedCores::<R>::new(plan, vocabulary);
     cores.observer = simulation.observer;
-    perform(plan, &cores, simulation.options, catches_up)
+    perform(plan, &cores, simulation.options)
 }
 
-fn perform(
-    plan: &RunSpec,
-    cores: &dyn Cores,
-    options: SimOptions,
-    catches_up: bool,
-) -> Result<SimRun, SimError> {
+fn perform(plan: &RunSpec, cores: &dyn Cores, options: SimOptions) -> Result<SimRun, SimError> {
     let bug = plan.bug.as_deref().map(bug).transpose()?;
-    World::new(plan, cores, bug, options)?.perform(catches_up)
+    World::new(plan, cores, bug, options)?.perform()
 }
 
 /// The bug of this name. An unknown name is an error, since the run would pass with no bug planted.

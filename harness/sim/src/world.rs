@@ -8,6 +8,7 @@ pub(super) mod clients;
 mod crossings;
 pub(super) mod faults;
 pub(super) mod nodes;
+mod progress;
 mod stopping;
 mod storm;
 
@@ -15,23 +16,25 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use testimony_consensus::NodeId;
+use testimony_consensus::audit::Guarantees;
 use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::{Breach, Role, Setup, View};
 use testimony_core::Ending;
 use testimony_engine::finding::{self, FindingKind, Stream};
 use testimony_engine::hunt::Served;
-use testimony_engine::plan::LinkOrder;
-use testimony_engine::proof::{BreakOff, Proof};
+use testimony_engine::plan::{LinkOrder, SimKeys};
+use testimony_engine::proof::BreakOff;
 use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{
     Chance, ClusterStatus, Command, Conductor, Happening, Moments, Nanos, NodeName, NodeStatus,
-    Plan, ProcessId, Recovery, RunSpec, Signal, Site, StatusSample,
+    Phase, Plan, ProcessId, Recovery, RunSpec, Signal, Site, StatusSample,
 };
 
 use super::client::{Client, Heard, Rules};
-use super::cores::{Cores, Letter};
+use super::cores::{Compared, Cores, Letter};
 use super::finding::standstill::{Breakpoint, Standstill};
 use super::finding::{Costs, Finding, SimError, SimOptions, SimRun, Simulated};
+use super::liveness::Liveness;
 use super::network::{Passage, SimNetwork, TrafficCounts};
 use super::node::Node;
 use super::recording::{self, SimRecording};
@@ -81,7 +84,16 @@ pub(super) struct World<'a> {
     pub(super) homes: Vec<usize>,
     /// Whether a planted bug makes the nodes answer before their records are durable.
     pub(super) acks_before_sync: bool,
-    shuffles_after_pause: bool,
+    seed: u64,
+    keys: SimKeys,
+    guarantees: Guarantees,
+    /// Watches whether the cluster gives what it guarantees, if the plan demands that.
+    liveness: Option<Liveness>,
+    /// When the last message arrives that is under way.
+    last_arrival: Nanos,
+    /// Whether any two replicas were ever compared.
+    has_compared: bool,
+    faults_began: Option<Nanos>,
     /// Whether the protocol is a user's. Only then does a run stop at a storm of messages and
     /// report late ones, because the bundled protocols' output for each seed must not change.
     is_own: bool,
@@ -92,8 +104,6 @@ pub(super) struct World<'a> {
     started: bool,
     finished: bool,
     until_breach: bool,
-    /// The number of events after which the run is ended and judged, if the plan sets one.
-    events_max: Option<u64>,
     broke_off: Option<BreakOff>,
     breakpoint: Option<Breakpoint>,
     standstill: Option<Standstill>,
@@ -111,6 +121,8 @@ pub(super) enum Event<'a> {
     },
     /// A tick of a node's clock.
     Tick { node: usize, life: u32 },
+    /// A node that was busy turns to its inbox.
+    Wakes { node: usize, life: u32 },
     /// A node's disk has finished a write.
     Synced { node: usize, life: u32 },
     /// A request reaches a node.
@@ -159,12 +171,18 @@ impl<'a> World<'a> {
         let names = plan.node_names();
         let recording = SimRecording::begin(plan, options.story);
         let recording = recording.map_err(|error| SimError::Recording(error.to_string()))?;
+        let nodes = nodes(plan, bug);
+        let guarantees = cores.guarantees(&nodes[0].setup);
+        let keys = plan.keys().sim;
+        let liveness = keys
+            .patience
+            .map(|patience| Liveness::new(patience, &guarantees, &names));
         let mut world = World {
             now: Nanos::ZERO,
             agenda: Agenda::new(),
             conductor: Conductor::of(plan),
             signals: VecDeque::new(),
-            nodes: nodes(plan, bug),
+            nodes,
             network: network(plan),
             traffic: TrafficCounts::default(),
             faults: Faults::new(plan),
@@ -184,7 +202,13 @@ impl<'a> World<'a> {
             homes: homes(plan),
             client_clocks: Moments::new(plan.seed, "client clocks"),
             acks_before_sync: matches!(bug, Some(Bug::AckBeforeFsync | Bug::WriteWithoutSync)),
-            shuffles_after_pause: plan.keys().sim.shuffle_after_pause,
+            seed: plan.seed,
+            keys,
+            guarantees,
+            liveness,
+            last_arrival: Nanos::ZERO,
+            has_compared: false,
+            faults_began: None,
             is_own: plan.target == OWN_TARGET,
             recent_messages: RecentMessages::default(),
             served: Served::default(),
@@ -193,7 +217,6 @@ impl<'a> World<'a> {
             started: false,
             finished: false,
             until_breach: options.until_breach,
-            events_max: plan.keys().sim.events,
             broke_off: None,
             breakpoint: None,
             standstill: None,
@@ -208,16 +231,12 @@ impl<'a> World<'a> {
         Ok(world)
     }
 
-    /// Runs from the first tick to the conductor's `Finish`. A protocol that `catches_up` promises
-    /// that its replicas then become equal.
-    pub(super) fn perform(mut self, catches_up: bool) -> Result<SimRun, SimError> {
+    /// Runs from the first tick to the conductor's `Finish`, and then compares the replicas.
+    pub(super) fn perform(mut self) -> Result<SimRun, SimError> {
         self.run()?;
         self.compare_states();
-        if catches_up {
-            self.catch_up();
-        } else {
-            self.conductor.monitor().saw(Proof::Replicas);
-        }
+        self.judge_replicas();
+        self.note_unchecked();
         self.close()
     }
 
@@ -268,6 +287,7 @@ impl<'a> World<'a> {
                 message,
             } => self.arrives(from, to, sent, passage, message),
             Event::Tick { node, life } => self.tick(node, life),
+            Event::Wakes { node, life } => self.wakes(node, life),
             Event::Synced { node, life } => self.synced(node, life),
             Event::Requested {
                 node,
@@ -299,6 +319,9 @@ impl<'a> World<'a> {
             }
             for command in self.conductor.step(self.now, signal) {
                 self.carry_out(command);
+            }
+            if self.conductor.phase() == Phase::Faults {
+                self.faults_began.get_or_insert(self.now);
             }
         }
     }
@@ -345,6 +368,7 @@ impl<'a> World<'a> {
         self.measure(&status);
         self.confirm_members();
         if self.started {
+            self.watch_progress();
             self.signals.push_back(Signal::Status(status));
         } else if self.serves(&status) {
             self.started = true;
@@ -418,25 +442,37 @@ impl<'a> World<'a> {
         if !self.conductor.monitor().rules().divergence {
             return;
         }
-        if let Some(diverged) = self.cores.diverged() {
-            let first = &self.names[diverged.first];
-            let second = &self.names[diverged.second];
-            let applied = diverged.applied;
-            let what = format!("{first} and {second} have applied {applied} and differ");
-            let kind = FindingKind::Divergence;
-            let nodes = vec![first.clone(), second.clone()];
-            let finding = finding::Finding::new(kind, self.now, nodes, format!("{what}."));
-            self.conductor
-                .monitor()
-                .report(finding.because("at equal positions"));
-            let invariant = "State Machine Safety";
-            self.note_breach(Breach { invariant, what });
-        }
+        let diverged = match self.cores.compare() {
+            Compared::Nothing => return,
+            Compared::Equal => {
+                self.has_compared = true;
+                return;
+            }
+            Compared::Diverged(pair) => pair,
+        };
+
+        let first = &self.names[diverged.first];
+        let second = &self.names[diverged.second];
+        let applied = diverged.applied;
+        let what = format!("{first} and {second} have applied {applied} and differ");
+        let kind = FindingKind::Divergence;
+        let nodes = vec![first.clone(), second.clone()];
+        let finding = finding::Finding::new(kind, self.now, nodes, format!("{what}."));
+        self.conductor
+            .monitor()
+            .report(finding.because("at equal positions"));
+        self.has_compared = true;
+
+        let invariant = "State Machine Safety";
+        self.note_breach(Breach { invariant, what });
     }
 
-    /// Reports a violated invariant as a finding, if it is the run's first. Later ones mostly
-    /// follow from it.
-    pub(super) fn breached(&mut self, breach: Breach) {
+    /// Reports the invariant that the audit has seen violated as a finding, if it is the run's
+    /// first. Later ones mostly follow from it.
+    pub(super) fn follow_audit(&mut self) {
+        let Some(breach) = self.cores.take_breach() else {
+            return;
+        };
         if self.breach.is_none() {
             let finding = finding::Finding::of_invariant(self.now, breach.invariant, &breach.what);
             self.conductor.monitor().report(finding);
@@ -510,6 +546,7 @@ impl<'a> World<'a> {
             log: self.log,
             ending: self.conductor.monitor().end_record(self.now),
             broke_off: self.broke_off,
+            faults_began: self.faults_began,
         })
     }
 
@@ -539,22 +576,28 @@ impl<'a> World<'a> {
     }
 }
 
-fn nodes<'a>(plan: &RunSpec, bug: Option<Bug>) -> Vec<Node<'a>> {
-    let ids: Vec<NodeId> = (1..=u64::from(plan.nodes)).map(NodeId).collect();
-    let settings = plan.listed_settings();
-    let setup = |id: NodeId| Setup {
-        id,
-        nodes: ids.iter().copied().collect(),
+/// The setup of a plan's first node, without a planted bug.
+pub(super) fn first_setup(plan: &RunSpec) -> Setup {
+    Setup {
         seed: plan.seed,
         mode: plan.mode.clone(),
-        settings: settings.clone(),
-        bug,
-    };
-    let names = plan.node_names().into_iter();
-    let nodes = names.zip(ids.iter());
+        settings: plan.listed_settings(),
+        ..Setup::new(NodeId(1), (1..=u64::from(plan.nodes)).map(NodeId).collect())
+    }
+}
+
+fn nodes<'a>(plan: &RunSpec, bug: Option<Bug>) -> Vec<Node<'a>> {
+    let first = first_setup(plan);
+    let mut nodes = Vec::new();
+    for (name, &id) in plan.node_names().into_iter().zip(&first.nodes) {
+        let setup = Setup {
+            id,
+            bug,
+            ..first.clone()
+        };
+        nodes.push(Node::new(name, setup));
+    }
     nodes
-        .map(|(name, id)| Node::new(name, setup(*id)))
-        .collect()
 }
 
 fn network(plan: &RunSpec) -> SimNetwork {

@@ -5,6 +5,7 @@
 //! that the core, or the node around it, makes when it is told to: a tester of distributed systems
 //! needs systems that are known to be broken.
 
+pub mod audit;
 pub mod bug;
 pub mod machine;
 mod parts;

@@ -27,7 +27,9 @@ mod synod;
 
 pub use action::Action;
 pub use ballot::Ballot;
-pub use log::{Entry, LogAudit, LogDisk, LogMessage, LogRecord, Paxos};
+pub use log::{
+    ChosenBatches, ChosenBatches as LogAudit, Entry, LogDisk, LogMessage, LogRecord, Paxos,
+};
 pub use multi::{MultiAudit, MultiDisk, MultiMessage, MultiPaxos, MultiRecord, Slot};
 pub use register::{
     PaxosRegister, Proposal, RegisterAudit, RegisterDisk, RegisterMessage, RegisterRecord,

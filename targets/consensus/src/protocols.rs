@@ -3,6 +3,8 @@
 use crate::machine::store::Store;
 use crate::paxos::{MultiPaxos, Paxos, PaxosRegister};
 use crate::raft::Raft;
+use crate::replica::guarantees::Guarantees;
+use crate::replica::node_id::NodeId;
 use crate::replica::{Servable, Setup, StartError};
 use crate::simple::broadcast::Broadcast;
 use crate::simple::primary_backup::PrimaryBackup;
@@ -48,9 +50,27 @@ pub fn try_start(name: &str, setup: &Setup) -> Option<Result<bool, StartError>> 
     with(name, Trial(setup))
 }
 
-/// Whether the replicas of the protocol of that name become equal without any further call.
+/// What the protocol of that name promises under a setup. `None` if there is no such protocol.
+#[doc(hidden)]
+pub fn guarantees(name: &str, setup: &Setup) -> Option<Guarantees> {
+    with(name, Declared(setup))
+}
+
+/// Whether the protocol of that name declares that its replicas become equal without any further
+/// call.
 pub fn catches_up(name: &str) -> bool {
-    matches!(name, "raft" | "multi-paxos")
+    let declared = guarantees(name, &Setup::new(NodeId(1), [NodeId(1)].into()));
+    declared.is_some_and(|declared| declared.catching_up() == Some(true))
+}
+
+struct Declared<'a>(&'a Setup);
+
+impl Task for Declared<'_> {
+    type Outcome = Guarantees;
+
+    fn carry_out<R: Servable>(self) -> Guarantees {
+        Guarantees::declared_by::<R>(self.0)
+    }
 }
 
 struct Trial<'a>(&'a Setup);

@@ -25,6 +25,7 @@ mod log;
 mod replica;
 mod requests;
 
+mod shown;
 mod snapshots;
 mod state;
 

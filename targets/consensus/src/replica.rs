@@ -5,11 +5,13 @@
 //! carries the outputs out, on a simulated network and disk or on real ones.
 //!
 //! To bring a protocol of your own, implement [`Replica`] for its node: five types, and
-//! three functions. What must hold across all nodes goes into an [`Audit`].
-//! `examples/own-protocol` does it.
+//! three functions. What must hold across all nodes goes into an [`Audit`], and a protocol with a
+//! log can use [that of the library](crate::audit). `examples/own-protocol` does it.
 
 // Users import this module with `*`, so a new public name in it could collide with one of theirs.
+pub(crate) mod auditing;
 pub(crate) mod digest;
+pub(crate) mod guarantees;
 pub(crate) mod node_id;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,12 +25,14 @@ use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::machine::store::Store;
 use digest::Digest;
+use guarantees::{Guarantees, MemberChange};
 use node_id::NodeId;
 
 mod description;
 mod reply;
 mod request;
 
+pub use auditing::{Audit, Breach, NoAudit};
 pub use description::Description;
 pub use reply::Reply;
 pub use request::Request;
@@ -53,11 +57,19 @@ pub trait Replica: Sized {
     /// once. Clients of a system without sessions never send an update twice.
     const SESSIONS: bool;
 
+    /// Whether the node goes on while its disk writes. No output then waits for a save, so the node
+    /// has to hold back what depends on one until [`saved`](Self::saved) is called.
+    const SAVES_IN_BACKGROUND: bool = false;
+
     /// Whether the node runs async tasks; only the simulator's bridge to tokio sets this. Such a
-    /// node's `now` never jumps, and no output waits for a save, because its tasks wait for
-    /// [`saved`](Self::saved) themselves.
+    /// node's `now` never jumps.
     #[doc(hidden)]
     const IS_ASYNC: bool = false;
+
+    /// What the protocol promises under this setup, and so what a test demands of it.
+    fn guarantees(_setup: &Setup) -> Guarantees {
+        Guarantees::default()
+    }
 
     /// Starts a node from the state on its disk.
     ///
@@ -69,9 +81,32 @@ pub trait Replica: Sized {
     /// clock shows; it may run fast or slow, and jump.
     fn step(&mut self, now: Duration, input: Input<Self>, outputs: &mut Vec<Output<Self>>);
 
-    /// Tells a node that [is async](Self::IS_ASYNC) how many more of its records are durable.
-    #[doc(hidden)]
+    /// No further input waits. A node that collects several inputs does their work now.
+    fn idle(&mut self, _now: Duration, _outputs: &mut Vec<Output<Self>>) {}
+
+    /// Tells a node that [saves in the background](Self::SAVES_IN_BACKGROUND) how many more of its
+    /// records are durable. Records become durable in their order.
     fn saved(&mut self, _now: Duration, _records: usize, _outputs: &mut Vec<Output<Self>>) {}
+
+    /// Whether a record is synced. One that is only written holds back no output, and becomes
+    /// durable with the next one that is synced. Until then it survives the death of the process,
+    /// but not a loss of power.
+    fn needs_sync(_record: &Self::Record) -> bool {
+        true
+    }
+
+    /// Handles an operator's request for a change that the node's [`Guarantees`] offer. It is
+    /// answered as [`Request::AddNode`] is.
+    fn change_members(
+        &mut self,
+        _now: Duration,
+        ticket: u64,
+        _change: MemberChange,
+        outputs: &mut Vec<Output<Self>>,
+    ) {
+        let reply = Reply::Refused("the node does not implement `change_members`".to_owned());
+        outputs.push(Output::Reply { ticket, reply });
+    }
 
     /// With `sim.links = "ordered"`: the next message of this peer comes over a new connection, so
     /// messages before it may be lost.
@@ -136,26 +171,6 @@ pub trait Disk: Clone + Default {
     fn save(&mut self, record: &Self::Record);
 }
 
-/// Checks the invariants that must hold across all nodes at all times, beyond those that clients
-/// can observe.
-pub trait Audit<R: Replica>: Default {
-    /// Looks at a node that has just started with what its disk kept.
-    ///
-    /// # Errors
-    /// The invariant that is broken.
-    fn started(&mut self, id: NodeId, node: &R) -> Result<(), Breach>;
-
-    /// Looks at a node after a step, and at what it is about to do.
-    ///
-    /// # Errors
-    /// The invariant that is broken.
-    fn stepped(&mut self, id: NodeId, node: &R, outputs: &[Output<R>]) -> Result<(), Breach>;
-}
-
-/// An audit that checks nothing, for a system without internal invariants.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct NoAudit;
-
 /// The configuration that a node starts with.
 #[derive(Clone, Debug)]
 pub struct Setup {
@@ -163,7 +178,8 @@ pub struct Setup {
     pub id: NodeId,
     /// The nodes that the system begins with; without this one, if it is added later.
     pub nodes: BTreeSet<NodeId>,
-    /// Seeds the node's random choices, together with its id.
+    /// Seeds the node's random choices, together with its id. In a Rust test, each start of a node
+    /// has another seed.
     pub seed: u64,
     /// The mode of the system, if it has modes and one was chosen.
     pub mode: Option<String>,
@@ -275,26 +291,6 @@ pub struct StartError {
     pub id: NodeId,
     /// Why the node cannot start.
     pub reason: String,
-}
-
-/// A violation of an invariant.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{invariant}: {what}")]
-pub struct Breach {
-    /// The name of the invariant, such as `Election Safety`.
-    pub invariant: &'static str,
-    /// The observation that breaks the invariant.
-    pub what: String,
-}
-
-impl<R: Replica> Audit<R> for NoAudit {
-    fn started(&mut self, _: NodeId, _: &R) -> Result<(), Breach> {
-        Ok(())
-    }
-
-    fn stepped(&mut self, _: NodeId, _: &R, _: &[Output<R>]) -> Result<(), Breach> {
-        Ok(())
-    }
 }
 
 impl Setup {

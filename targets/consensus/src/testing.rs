@@ -8,6 +8,7 @@ use std::time::Duration;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+use crate::audit::{AuditEvent, Member};
 use crate::bug::Bug;
 use crate::replica::node_id::NodeId;
 use crate::replica::{
@@ -23,8 +24,8 @@ const DELIVERIES_MAX: usize = 100_000;
 /// A whole system in one thread.
 pub(crate) struct Net<R: Replica> {
     setup: Setup,
-    pub(crate) nodes: BTreeMap<NodeId, Option<R>>,
-    pub(crate) disks: BTreeMap<NodeId, R::Disk>,
+    /// The nodes that have ever started, in the order of their ids.
+    pub(crate) members: Vec<Member<R>>,
     /// The messages under way, oldest first, each with its sender and receiver.
     pub(crate) wire: Vec<(NodeId, NodeId, R::Message)>,
     /// Messages from the first node to the second are lost when they are due to arrive.
@@ -59,8 +60,7 @@ impl<R: Replica> Net<R> {
     pub(crate) fn of(setup: Setup) -> Self {
         let ids: Vec<u64> = setup.nodes.iter().map(|id| id.0).collect();
         let mut net = Net {
-            nodes: BTreeMap::new(),
-            disks: BTreeMap::new(),
+            members: Vec::new(),
             wire: Vec::new(),
             cut: BTreeSet::new(),
             slow: BTreeSet::new(),
@@ -85,22 +85,55 @@ impl<R: Replica> Net<R> {
             id,
             ..self.setup.clone()
         };
-        let node = R::start(&setup, self.disks.entry(id).or_default()).unwrap();
+        let place = self.members.partition_point(|member| member.id < id);
+        if self.place(id.0).is_none() {
+            self.members.insert(place, Member::new(id));
+        }
+
+        let node = R::start(&setup, &self.members[place].disk).unwrap();
         self.breaches.extend(self.audit.started(id, &node).err());
-        self.nodes.insert(id, Some(node));
+        self.members[place].node = Some(node);
+        self.observe(place, &AuditEvent::Started(&setup));
         self.clocks.entry(id).or_insert(Duration::from_secs(1));
     }
 
+    fn place(&self, id: u64) -> Option<usize> {
+        self.members.iter().position(|member| member.id.0 == id)
+    }
+
+    fn observe(&mut self, place: usize, event: &AuditEvent<'_, R>) {
+        let seen = self
+            .audit
+            .observe(event, &self.members[place], &self.members);
+        self.breaches.extend(seen.err());
+    }
+
+    pub(crate) fn ids(&self) -> Vec<u64> {
+        self.members.iter().map(|member| member.id.0).collect()
+    }
+
+    pub(crate) fn disk(&mut self, id: u64) -> &mut R::Disk {
+        let place = self.place(id).expect("the node has started");
+        &mut self.members[place].disk
+    }
+
     pub(crate) fn crash(&mut self, id: u64) {
-        self.nodes.insert(NodeId(id), None);
+        if let Some(place) = self.place(id) {
+            self.members[place].node = None;
+            self.observe(place, &AuditEvent::Crashed);
+        }
+    }
+
+    fn running(&self, id: u64) -> Option<&R> {
+        self.members[self.place(id)?].node.as_ref()
     }
 
     pub(crate) fn is_up(&self, id: u64) -> bool {
-        self.nodes.get(&NodeId(id)).is_some_and(Option::is_some)
+        self.running(id).is_some()
     }
 
     pub(crate) fn node(&self, id: u64) -> &R {
-        self.nodes[&NodeId(id)].as_ref().expect("the node runs")
+        self.running(id).expect("the node runs")
     }
 
     pub(crate) fn view(&self, id: u64) -> View {
@@ -117,7 +150,7 @@ impl<R: Replica> Net<R> {
 
     /// Cuts a node off, in both directions.
     pub(crate) fn isolate(&mut self, id: u64) {
-        for other in self.nodes.keys().copied() {
+        for other in self.ids().into_iter().map(NodeId) {
             self.cut.insert((NodeId(id), other));
             self.cut.insert((other, NodeId(id)));
         }
@@ -154,21 +187,32 @@ impl<R: Replica> Net<R> {
 
     /// Steps a node. With `survive`, the node crashes after that many outputs.
     pub(crate) fn step(&mut self, id: u64, input: Input<R>, survive: Option<usize>) {
-        let id = NodeId(id);
-        let Some(Some(node)) = self.nodes.get_mut(&id) else {
+        if !self.is_up(id) {
             return;
-        };
+        }
+        let place = self.place(id).expect("the node runs");
+        let id = NodeId(id);
+        self.observe(place, &AuditEvent::Input(&input));
+        let node = self.members[place].node.as_mut().expect("the node runs");
         let mut outputs = Vec::new();
         node.step(self.clocks[&id], input, &mut outputs);
         self.breaches
             .extend(self.audit.stepped(id, node, &outputs).err());
+        self.observe(place, &AuditEvent::Stepped(&outputs));
+
         let done = survive.unwrap_or(usize::MAX);
         for output in outputs.into_iter().take(done) {
             match output {
                 Output::Save(record) => {
-                    self.disks.entry(id).or_default().save(&record);
+                    self.members[place].disk.save(&record);
+                    self.observe(place, &AuditEvent::Saved);
                 }
                 Output::Send { to, message } => {
+                    let sent = AuditEvent::Sent {
+                        to,
+                        message: &message,
+                    };
+                    self.observe(place, &sent);
                     let Description { kind, .. } = R::describe(&message);
                     *self.sent.entry(kind).or_default() += 1;
                     self.wire.push((id, to, message));
@@ -180,8 +224,9 @@ impl<R: Replica> Net<R> {
                 Output::Note(note) => self.notes.push((id, note)),
             }
         }
-        if survive.is_some() {
-            self.nodes.insert(id, None);
+        match survive {
+            Some(_) => self.crash(id.0),
+            None => self.observe(place, &AuditEvent::Released),
         }
     }
 
@@ -213,8 +258,7 @@ impl<R: Replica> Net<R> {
     /// Lets time pass and everything arrive, in order.
     pub(crate) fn pass(&mut self, ticks: u32) {
         for _ in 0..ticks {
-            let ids: Vec<NodeId> = self.nodes.keys().copied().collect();
-            ids.into_iter().for_each(|id| self.tick(id.0));
+            self.ids().into_iter().for_each(|id| self.tick(id));
             for _ in 0..self.wire.len() * 20 {
                 self.deliver_next();
             }
@@ -224,7 +268,7 @@ impl<R: Replica> Net<R> {
     /// One step of a random schedule: mostly deliveries out of order, some lost or doubled; ticks;
     /// crashes in the middle of a step, and restarts.
     pub(crate) fn random_step(&mut self, crashes: bool) {
-        let ids: Vec<u64> = self.nodes.keys().map(|id| id.0).collect();
+        let ids = self.ids();
         let id = ids[self.chance.random_range(0..ids.len())];
         match self.chance.random_range(0..100) {
             0..60 if !self.wire.is_empty() => {
@@ -259,8 +303,7 @@ impl<R: Replica> Net<R> {
     pub(crate) fn heal(&mut self) {
         self.cut.clear();
         self.slow.clear();
-        let down: Vec<u64> = self.nodes.keys().map(|id| id.0).collect();
-        for id in down {
+        for id in self.ids() {
             if !self.is_up(id) {
                 self.start(id);
             }

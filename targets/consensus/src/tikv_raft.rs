@@ -16,6 +16,7 @@ mod message;
 mod ready;
 mod replica;
 mod requests;
+mod shown;
 mod snapshots;
 #[cfg(test)]
 mod tests;

@@ -129,6 +129,7 @@ impl<R: Servable> Runner<R> {
             };
             self.core.step(clock, input, &mut outputs);
         }
+        self.core.idle(clock, &mut outputs);
         outputs
     }
 

@@ -167,12 +167,12 @@ impl Target for BundledTarget {
 
     fn convergence(&self, _node: &NodeName) -> Option<Convergence> {
         match self.info.name.as_str() {
-            name if testimony_consensus::protocols::catches_up(name) => {
-                Some(Convergence::Eventually)
-            }
             // In these protocols a node may learn of a decision only with the next call.
             "paxos" | "two-phase-commit" | openraft::NAME | TIKV_RAFT => {
                 Some(Convergence::AtEqualPositions)
+            }
+            name if testimony_consensus::protocols::catches_up(name) => {
+                Some(Convergence::Eventually)
             }
             _ => None,
         }

@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use testimony_engine::finding::FindingKind;
 use testimony_engine::hunt::{Length, Served, failover_in};
+use testimony_engine::proof::Unchecked;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{CodeSample, RunSpec, RunSummary};
 use testimony_report::{HarmKind, RunOutcome, Violation, counted};
@@ -84,6 +85,9 @@ pub(crate) struct RunResult {
     /// The different lines that the nodes of a run in memory have logged.
     #[serde(skip)]
     pub(crate) log: BTreeSet<String>,
+    /// The checks that a run in memory could not make, if it has passed.
+    #[serde(skip)]
+    pub(crate) unchecked: Option<BTreeSet<Unchecked>>,
     #[serde(skip)]
     pub(crate) drawn: Option<Drawn>,
     /// For a hunt's red regression, the kind of drawn run that comes nearest to it.
@@ -133,6 +137,7 @@ impl RunResult {
             rendered: None,
             plan: None,
             log: BTreeSet::new(),
+            unchecked: None,
             drawn: None,
             kind_of_regression: None,
         }
@@ -199,6 +204,7 @@ impl RunResult {
             excused_runs: self.has_excused_finding.into(),
             failovers: self.summary.leader_changes,
             rare_events: self.strikes.rare.clone(),
+            unchecked: self.unchecked.clone(),
             ..Activity::default()
         };
         for (kind, counts) in &self.summary.injections {
@@ -250,7 +256,9 @@ impl RunResult {
                 result.strikes = run.strikes.take().unwrap_or_default();
                 result.served = run.served;
                 result.log = std::mem::take(&mut run.log);
+                let unchecked = run.ending.observations.unchecked.clone();
                 let assessed = simulation::judge(&plan, run, limits);
+                result.unchecked = (assessed.outcome == RunOutcome::Pass).then_some(unchecked);
                 result.violations = assessed.violations;
                 result.signatures = assessed.signatures;
                 result.proofs = assessed.proofs;

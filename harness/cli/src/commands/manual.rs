@@ -52,6 +52,7 @@ const GUIDE: &[(&str, &[Page])] = &[
             "manual/test/your-test",
             "manual/test/ci",
             "manual/test/your-protocol",
+            "manual/test/audit",
             "manual/test/maelstrom"
         ],
     ),
@@ -142,7 +143,13 @@ const APPENDIX: &[(&str, &[Page])] = &[
             "pages/known-bugs/omnipaxos-delta-snapshot",
             "pages/known-bugs/omnipaxos-withdrawn-promise",
             "pages/known-bugs/omnipaxos-repeated-delta",
+            "pages/known-bugs/openraft-commit-without-quorum",
             "pages/known-bugs/raft-io-stale-read",
+            "pages/known-bugs/raft-io-stalls",
+            "pages/known-bugs/raft-io-changes-of-members",
+            "pages/known-bugs/tikv-raft-batch-append",
+            "pages/known-bugs/tikv-raft-doubled-read",
+            "pages/known-bugs/tikv-raft-ignored-terms",
             "pages/known-bugs/postgres-commit-race",
             "pages/known-bugs/pysyncobj-snapshot-commit",
             "pages/known-bugs/pysyncobj-journal-cleared"

@@ -34,6 +34,7 @@ pub(crate) struct Assessed {
     pub(crate) proofs: Proofs,
     /// See [`testimony_report::Decision::has_excused_finding`].
     pub(crate) has_excused_finding: bool,
+    pub(crate) has_wrong_answer: bool,
 }
 
 impl Assessed {
@@ -48,6 +49,7 @@ impl Assessed {
             signatures: BTreeSet::new(),
             proofs: Proofs::of_lost_run(),
             has_excused_finding: false,
+            has_wrong_answer: false,
         }
     }
 }
@@ -111,6 +113,7 @@ pub(crate) fn judge(
         outcome: decision.outcome,
         proofs: Proofs::of(&decision),
         has_excused_finding: decision.has_excused_finding(),
+        has_wrong_answer: report.counterexample().is_some(),
         cause: report.cause(),
         signature: report.signature(),
         violations: report.separate_violations(),

@@ -78,5 +78,6 @@ fn judge(path: &Path, options: &CheckOptions) -> Result<Report, Failure> {
         outcome: answer.outcome(),
         text: answer.whole_text(),
         folder: None,
+        counts: None,
     })
 }

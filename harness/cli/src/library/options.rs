@@ -13,6 +13,9 @@ pub struct Options {
     pub(super) seeds: Option<Range<u64>>,
     pub(super) runs: Option<u64>,
     pub(super) duration: Option<Duration>,
+    pub(super) keeps_going: bool,
+    pub(super) shrinks: bool,
+    pub(super) records_a_pass: bool,
     out: Option<PathBuf>,
 }
 
@@ -27,6 +30,9 @@ impl Options {
             seeds: None,
             runs: None,
             duration: None,
+            keeps_going: false,
+            shrinks: true,
+            records_a_pass: false,
             out: None,
         }
     }
@@ -68,6 +74,28 @@ impl Options {
     #[must_use]
     pub fn duration(mut self, duration: Duration) -> Self {
         self.duration = Some(duration);
+        self
+    }
+
+    /// Goes on after a finding, so that the report [counts](crate::Report::counts) all findings.
+    #[must_use]
+    pub fn keep_going(mut self) -> Self {
+        self.keeps_going = true;
+        self
+    }
+
+    /// Reports the first finding as its run has shown it, without any further runs for it.
+    #[must_use]
+    pub fn no_shrink(mut self) -> Self {
+        self.shrinks = false;
+        self
+    }
+
+    /// Records the first run of a test that passes, in the [folder](crate::Report::folder) of its
+    /// report.
+    #[must_use]
+    pub fn record_a_pass(mut self) -> Self {
+        self.records_a_pass = true;
         self
     }
 

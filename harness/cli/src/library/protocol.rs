@@ -20,8 +20,9 @@ const NOT_DETERMINISTIC: &str = "the protocol is not deterministic: two runs of 
     no finding can be repeated or shrunk. Look for a `HashMap` or `HashSet` that is iterated, \
     random numbers that do not come from `Setup::seed`, a clock other than `now` or tokio's, a \
     thread or a global variable, also in its dependencies";
-const UNSEEDED_TOKIO: &str = ". First put `build.rustflags = [\"--cfg\", \"tokio_unstable\"]` into \
-    .cargo/config.toml, without which `tokio::select!` and `watch` channels choose at random";
+const UNSEEDED_TOKIO: &str = ". First add `\"--cfg\", \"tokio_unstable\"` to `build.rustflags` in \
+    .cargo/config.toml, and to any `target.*.rustflags` or RUSTFLAGS, which replace that list. \
+    Without it, `tokio::select!` and `watch` channels choose at random";
 const UNSEEDED_FUTURES: &str =
     ". `futures::select!` chooses at random too, unlike `select_biased!`";
 /// The step limit for a test's own model, for which the search knows no shortcuts. At the usual
@@ -135,7 +136,10 @@ impl Protocol {
             ..TargetInfo::default()
         };
         draft.target = Some(info.name.clone());
-        draft.change_keys(|keys| keys.name = Some(options.name.clone()))?;
+        draft.change_keys(|keys| {
+            keys.name = Some(options.name.clone());
+            keys.sim.fresh_seeds = true;
+        })?;
         Ok((draft, info))
     }
 }
@@ -143,6 +147,10 @@ impl Protocol {
 /// The role of a node that has just started with an empty disk.
 fn first_role<R: Replica>(setup: &Setup) -> Option<Role> {
     let mut node = R::start(setup, &R::Disk::default()).ok()?;
+    if !R::IS_ASYNC {
+        return Some(node.view().role);
+    }
+
     let mut outputs = Vec::new();
     for _ in 0..=STARTING_SAVES_MAX {
         let saves = outputs

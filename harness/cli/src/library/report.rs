@@ -1,10 +1,12 @@
 //! The results of the library's functions.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
 use testimony_report::RunOutcome;
 
+use crate::campaign::results::Results;
 use crate::judge::judged_run::JudgedRun;
 use crate::shell::escaping::{Destination, escaped};
 use crate::shell::failure::Failure;
@@ -15,6 +17,41 @@ pub struct Report {
     pub(super) outcome: RunOutcome,
     pub(super) text: String,
     pub(super) folder: Option<PathBuf>,
+    pub(super) counts: Option<Box<Counts>>,
+}
+
+/// What the runs of a test have done and found.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Counts {
+    /// The runs of seeds, however they ended.
+    pub runs: u64,
+    /// The runs of seeds that passed.
+    pub passed: u64,
+    /// The operations that completed.
+    pub operations: u64,
+    /// How many faults of each kind took effect, by the names that a scenario uses.
+    pub faults: BTreeMap<String, u64>,
+    /// How many runs had each finding, by its cause, such as `invariant: Safe Commits`.
+    pub findings: BTreeMap<String, u64>,
+}
+
+impl Counts {
+    pub(super) fn of(results: &Results) -> Self {
+        let mut counts = Counts {
+            runs: results.all_runs(),
+            passed: results.count(RunOutcome::Pass),
+            operations: results.operations(),
+            faults: results.activity().faults,
+            findings: BTreeMap::new(),
+        };
+        for cause in results.causes() {
+            if cause.outcome == RunOutcome::Violation {
+                *counts.findings.entry(cause.signature).or_default() += cause.count;
+            }
+        }
+        counts
+    }
 }
 
 /// Anything but a pass: a violation, an undecided or broken test, or input that cannot be used.
@@ -31,11 +68,18 @@ impl Report {
         self.folder.as_deref()
     }
 
+    /// The counts of a [`hunt`](crate::hunt) or of [`simulate`](crate::simulate). A replay has
+    /// none.
+    pub fn counts(&self) -> Option<&Counts> {
+        self.counts.as_deref()
+    }
+
     pub(super) fn of_run(run: &JudgedRun) -> Self {
         Report {
             outcome: run.outcome(),
             text: run.text(),
             folder: Some(run.folder().to_owned()),
+            counts: None,
         }
     }
 }

@@ -6,18 +6,21 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use testimony_consensus::Replica;
-use testimony_engine::finding::FindingKind;
+use testimony_consensus::audit::Rule;
+use testimony_engine::finding::{FindingKind, Symptom};
+use testimony_engine::hunt::Promises;
 use testimony_engine::plan::Choices;
 use testimony_engine::{Draft, RunSpec, quoted};
-use testimony_report::{RunOutcome, counted};
+use testimony_report::{RunOutcome, counted, not_checked};
 
 use super::operations::Testable;
 use super::options::Options;
 use super::protocol::Protocol;
-use super::report::{Error, Report, passed};
+use super::report::{Counts, Error, Report, passed};
 use super::tracing;
 use super::watchdog::{self, PATIENCE};
 use crate::campaign::regressions;
+use crate::campaign::results::Results;
 use crate::campaign::review::Review;
 use crate::campaign::subject::Variety;
 use crate::campaign::subject::caller::SEED;
@@ -140,10 +143,10 @@ fn test(protocol: Protocol, variety: Variety, options: &Options) -> Result<Repor
             count: seeds.count.unwrap_or(RUNS_MIN).min(RUNS_MIN),
             advice: MORE_RUNS,
         }),
-        keep_going: false,
+        keep_going: options.keeps_going,
         shrinking: match variety {
-            Variety::Drawn => Shrinking::IfNew(SHRINKING),
-            Variety::Seeds => Shrinking::Never,
+            Variety::Drawn if options.shrinks => Shrinking::IfNew(SHRINKING),
+            Variety::Drawn | Variety::Seeds => Shrinking::Never,
         },
         no_regressions: variable(SEED).is_some(),
         no_audit: false,
@@ -157,6 +160,7 @@ fn test(protocol: Protocol, variety: Variety, options: &Options) -> Result<Repor
         simulator: protocol.simulator,
     };
     let mut setup = HuntSetup::new(hunting, None, draft.clone(), info, Choices::default())?;
+    setup.set_promises(Promises::default());
     // `TESTIMONY_REPLAY` applies to every test of the crate. Tests of other protocols ignore it,
     // and run as usual.
     let replayed = variable(REPLAY)
@@ -195,12 +199,13 @@ fn test(protocol: Protocol, variety: Variety, options: &Options) -> Result<Repor
         summary = Some(review.to_summary());
     })?;
     let summary = summary.unwrap_or_else(|| Review::of(&finished.results).to_summary());
-    report_of_hunt(protocol, &setup, summary, finished)
+    report_of_hunt(protocol, options, &setup, summary, finished)
 }
 
 /// The summary of a hunt, followed by the report of the run that tells most about its outcome.
 fn report_of_hunt(
     protocol: Protocol,
+    options: &Options,
     setup: &HuntSetup<'_>,
     summary: String,
     finished: FinishedHunt,
@@ -210,12 +215,20 @@ fn report_of_hunt(
         outcome: results.outcome(),
         text: summary + &finished.files.to_line(),
         folder: None,
+        counts: Some(Box::new(Counts::of(results))),
     };
     if report.outcome == RunOutcome::Pass {
-        let runs = counted(results.count(RunOutcome::Pass), "run");
-        let name = setup.usual.system_name();
-        let seed = results.first_seed();
-        console::tell_past_capture(&format!("testimony: {name} passed {runs} from seed {seed}"));
+        announce_pass(setup, results);
+        if options.records_a_pass {
+            let mut seed = results.first_seed();
+            while results.troubles.contains_key(&seed) {
+                seed = seed.wrapping_add(1);
+            }
+            let plan = setup.plan(setup.draft(seed)?)?;
+            let run = replay(protocol, &plan, &setup.options.storage.out)?;
+            report.text += &format!("\n{}", run.text);
+            report.folder = run.folder;
+        }
         return Ok(report);
     }
 
@@ -253,6 +266,21 @@ fn report_of_hunt(
         report.text += &format!("find it again, on any machine: {SEED}={seed} cargo test\n");
     }
     Ok(report)
+}
+
+/// Prints the one line of a pass. Cargo hides the report of a test that passes.
+fn announce_pass(setup: &HuntSetup<'_>, results: &Results) {
+    let runs = counted(results.count(RunOutcome::Pass), "run");
+    let name = setup.usual.system_name();
+    let seed = results.first_seed();
+    let mut line = format!("testimony: {name} passed {runs} from seed {seed}");
+
+    if let Some(unchecked) = results.activity().unchecked
+        && let Some(words) = not_checked(&unchecked)
+    {
+        line += &format!("; not checked: {words}");
+    }
+    console::tell_past_capture(&line);
 }
 
 /// The seeds that a test runs.
@@ -308,7 +336,8 @@ fn replay(protocol: Protocol, plan: &RunSpec, out: &Path) -> Result<Report, Fail
     Ok(report_of(protocol, &runner.perform(plan)?))
 }
 
-/// The report of a run, with the input on which a node has panicked.
+/// The report of a run, with the input on which a node has panicked, and the way to switch off a
+/// rule that it has broken.
 fn report_of(protocol: Protocol, run: &JudgedRun) -> Report {
     let mut report = Report::of_run(run);
     let facts = run.report().run;
@@ -317,6 +346,17 @@ fn report_of(protocol: Protocol, run: &JudgedRun) -> Report {
         && let Some(input) = tracing::input_of_panic(protocol.simulator, run.plan())
     {
         report.text += &format!("the input of the panic: {input}\n");
+    }
+
+    if run.report().counterexample().is_none()
+        && let Some(finding) = run.report().finding()
+        && let Some(Symptom::Invariant { name, .. }) = finding.symptom()
+        && let Some(rule) = Rule::named(&name)
+        && protocol.simulator.guarantees(run.plan()).shows_log()
+    {
+        report.text += &format!(
+            "if the protocol does not promise this: Guarantees::without(Rule::{rule:?})\n"
+        );
     }
     report
 }
@@ -346,5 +386,6 @@ fn report_of_shrunk(protocol: Protocol, shrunk: Shrunk) -> Result<Report, Failur
         outcome: RunOutcome::Violation,
         text,
         folder: Some(shrunk.folder),
+        counts: None,
     })
 }

@@ -78,6 +78,7 @@ pub(crate) fn run<'a>(
     let first = hunter.keep_findings(&options)?;
     let mut shrunk = None;
     if let Some(first) = &first {
+        hunter.look_for_harm(setup, first);
         show_finding(&Review::of(hunter.sweep.results()), first);
         shrunk = hunter.shrink(&options, first);
     }

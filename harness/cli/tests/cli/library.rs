@@ -1,8 +1,10 @@
 //! The functions that a Rust test calls have the guards of the command line.
 
+mod applications;
 #[cfg(feature = "async")]
 mod async_nodes;
 mod failures;
+mod guarantees;
 mod own_operations;
 
 use std::path::Path;

@@ -1,6 +1,7 @@
 //! The life of every planned injection: waiting, asked for, in effect, being healed, over.
 
 mod backlog;
+mod hold;
 mod lag;
 mod restarts;
 mod strikes;
@@ -18,6 +19,7 @@ use crate::finding::Restarts;
 use crate::plan::{Plan, RunSpec};
 use crate::recording::summary::{InjectionCounts, InjectionTrouble, Trouble};
 use crate::units::nanos::Nanos;
+use hold::Hold;
 use lag::Lag;
 use strikes::{Strikes, Struck};
 
@@ -122,6 +124,7 @@ pub(super) struct Injections {
     /// its planned length.
     pacing: Option<tempo::Pacing>,
     strikes: Strikes,
+    pub(super) hold: Hold,
     declared: DeclaredFaults,
 }
 
@@ -153,6 +156,7 @@ impl Injections {
             spaced_out: 0,
             pacing: None,
             strikes: Strikes::new(plan),
+            hold: Hold::default(),
             declared: plan.declared_faults(),
         }
     }
@@ -222,6 +226,7 @@ impl Injections {
         self.list.retain(|injection| injection.state != State::Over);
         self.admit(Some(now));
         self.keep_tempo(now, status);
+        self.hold_strikes(now);
         self.move_strikes(now);
         let mut commands = Vec::new();
         for index in 0..self.list.len() {

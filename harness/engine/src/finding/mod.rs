@@ -23,6 +23,8 @@ pub use monitor::Monitor;
 pub(crate) use monitor::service::Restarts;
 pub use output::{Stream, printable, without_numbers};
 pub use patience::{PATIENCE, Scheduling};
+#[doc(hidden)]
+pub use record::listed;
 pub use record::{Finding, FindingKind, Severity, Symptom};
 pub use replicas::{Convergence, ReplicaState};
 pub(crate) use rules::Required;

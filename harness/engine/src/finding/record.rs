@@ -74,6 +74,10 @@ pub enum Symptom {
     Segfault,
     /// The cluster stayed far slower after a fault than it was before.
     Slowdown,
+    /// A replica stayed behind, although it reached the leader.
+    Behind,
+    /// The cluster served under no fault, but did not change its members.
+    MembersStuck,
     /// The simulator's audit saw an invariant violated.
     Invariant {
         /// The invariant's name.
@@ -102,6 +106,8 @@ impl Symptom {
             Symptom::MessageLoop => "loop of messages",
             Symptom::Killed | Symptom::Abort | Symptom::Segfault => "signal",
             Symptom::Slowdown => "slowdown",
+            Symptom::Behind => "no catching up",
+            Symptom::MembersStuck => "no change of members",
             Symptom::Invariant { name, .. } => name,
         }
     }
@@ -339,7 +345,8 @@ impl Finding {
 }
 
 /// Lists nodes for a sentence: `n1`, `n1 and n2`, or `n1, n2 and n3`.
-pub(super) fn listed(nodes: &[NodeName]) -> String {
+#[doc(hidden)]
+pub fn listed(nodes: &[NodeName]) -> String {
     match nodes {
         [] => String::new(),
         [node] => node.to_string(),

@@ -35,6 +35,16 @@ const KILL_ALL_PERCENT: u32 = 33;
 const STARTS_WITH_KILL_PERCENT: u32 = 20;
 /// The length of a strike, unless its trigger has another. It is long enough to depose a leader.
 const DURATION: RangeInclusive<u64> = 1_000..=4_000;
+/// The cuts that a run adds if it holds its faults. A heal cures most stalls, and most of those
+/// need a bare majority, or a node that is heard and hears nothing.
+const LASTING_CUTS: [Strike; 5] = [
+    Strike::Split,
+    Strike::Deafen,
+    Strike::Deafen,
+    Strike::CutOneWay,
+    Strike::CutPair,
+];
+const HOLD_PERCENTS: &[u32] = &[15, 30, 60];
 /// The percentage of runs with brief chains, unless the opening has another.
 const BRIEF_PERCENT: u32 = 15;
 
@@ -50,11 +60,13 @@ pub(super) struct DiskCallPercents {
 pub(super) struct Chain<'a> {
     run: &'a Run<'a>,
     pub(super) chance: Chance,
-    cuts: Vec<Strike>,
-    kills: Vec<Strike>,
+    pub(super) cuts: Vec<Strike>,
+    pub(super) kills: Vec<Strike>,
     /// The admin requests and declared faults with which the run strikes.
     pub(super) requests: Vec<Strike>,
     starts_with_kill: bool,
+    /// The percentage of strikes at whose end the faults stay.
+    hold_percent: u32,
     /// The percentage of runs in which only a few faults follow the first of an episode.
     pub(super) brief_percent: u32,
     /// How often to strike before disk calls, if that is not drawn.
@@ -79,6 +91,14 @@ impl<'a> Chain<'a> {
         if run.recipe.moment == StrikeAt::Service {
             cuts.retain(|cut| matches!(cut, Strike::Isolate | Strike::Pause | Strike::Mute));
         }
+
+        // A scenario that limits the lengths of faults rules out that they stay.
+        let mut hold_percent = 0;
+        if run.recipe.holds && run.hunt.bounds.are_open() {
+            hold_percent = chance.one_of(HOLD_PERCENTS);
+            cuts.extend(LASTING_CUTS.into_iter().filter(allows));
+        }
+
         let requests = draw_requests(&mut chance);
         let starts_with_kill =
             cuts.is_empty() || (chance.percent(STARTS_WITH_KILL_PERCENT) && !kills.is_empty());
@@ -89,6 +109,7 @@ impl<'a> Chain<'a> {
             kills,
             requests,
             starts_with_kill,
+            hold_percent,
             brief_percent: BRIEF_PERCENT,
             at_disk_calls: None,
         }
@@ -143,6 +164,7 @@ impl<'a> Chain<'a> {
             },
             duration: self.run.range(DURATION),
             max_down: hunt.repertoire.max_down(),
+            holds: self.hold_percent,
             // `chain` tells the hunt's triggers from the scenario's, so it is set only if the
             // scenario has any.
             chain: !hunt.usual.keys().triggers.is_empty(),
@@ -153,7 +175,7 @@ impl<'a> Chain<'a> {
     /// Draws the trigger that begins an episode of faults after a time without any. On real servers
     /// an episode has a time limit: they have many rare events while they restart, so each kill
     /// would provoke the next and keep them down.
-    fn after_calm(&mut self, strike: Vec<Strike>) -> Trigger {
+    pub(super) fn after_calm(&mut self, strike: Vec<Strike>) -> Trigger {
         const SIMULATED_CALM: RangeInclusive<u64> = 100..=1_200;
         const SIMULATED_EPISODE: RangeInclusive<u64> = 1_000..=16_000;
         const REAL_CALM: RangeInclusive<u64> = 1_000..=3_000;

@@ -7,13 +7,13 @@
 
 mod bounds;
 mod chains;
+mod continuation;
 mod deck;
 mod failover;
 mod first_runs;
 mod load;
 mod openings;
 mod recipe;
-mod repertoire;
 mod run;
 mod schedule;
 mod settings;
@@ -30,9 +30,9 @@ use crate::plan::{
 use crate::units::pattern::LinePattern;
 use crate::workload::WorkloadKind;
 use bounds::Bounds;
+use bounds::repertoire::Repertoire;
 use deck::Dealer;
 use load::Load;
-use repertoire::Repertoire;
 use run::Run;
 
 pub use crate::recording::log_kinds::LogKinds;

@@ -67,6 +67,7 @@ const CALLS: &[(CallMix, Cards)] = &[
 /// Only a simulation gets a high rate of calls, in a short run.
 const IS_DENSE: &[(bool, Cards)] = &[(true, Cards::new(0, 7)), (false, Cards::new(20, 13))];
 const CATCHES_UP: &[(bool, Cards)] = &[(true, Cards::new(10, 7)), (false, Cards::new(10, 13))];
+const HOLDS: &[(bool, Cards)] = &[(true, Cards::new(0, 8)), (false, Cards::new(20, 12))];
 
 /// The choices of one run. It displays as a few words for a list of runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +82,8 @@ pub(super) struct RunRecipe {
     pub(super) catches_up: bool,
     /// Whether the rate is above the usual one, so that calls fall into brief windows.
     pub(super) is_dense: bool,
+    /// Whether triggered faults now and then stay until a connected majority has served.
+    pub(super) holds: bool,
 }
 
 impl RunRecipe {
@@ -101,6 +104,7 @@ impl RunRecipe {
             moment: dealer.deal(MOMENTS, "hunt moments"),
             calls: dealer.deal(CALLS, "hunt calls"),
             catches_up: dealer.deal(CATCHES_UP, "hunt calm"),
+            holds: dealer.deal(HOLDS, "hunt holds"),
             is_dense,
             length: if is_dense {
                 Length::Short

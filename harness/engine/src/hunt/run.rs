@@ -13,6 +13,9 @@ use crate::trigger::Strike;
 use crate::units::span::SpanRange;
 
 const SHORT_WARM_UP: Duration = Duration::from_secs(1);
+/// A simulated majority gets this many failovers to serve. If only one of three nodes can win an
+/// election, that leaves a correct protocol a chance below 1 in 10^8 to lose all of them.
+const PATIENT_FAILOVERS: u32 = 50;
 
 /// The inputs for drawing the parts of one run.
 #[derive(Clone, Copy)]
@@ -139,6 +142,16 @@ impl<'a> Run<'a> {
             draft.nodes = Some(self.nodes);
             let chance = &mut self.chance("hunt load");
             self.hunt.load.draw(draft, self.recipe, chance);
+        }
+        if self.hunt.is_simulated() {
+            let failovers = self.hunt.failover().saturating_mul(PATIENT_FAILOVERS);
+            let patience = failovers.max(self.hunt.usual.recovery);
+            scenario.keys.sim.patience.get_or_insert(patience);
+
+            // A cluster that can no longer change its members shows that only if a request lasts.
+            if self.allows(Strike::Remove) || self.allows(Strike::Replace) {
+                scenario.draft.verify_timeout.get_or_insert(patience);
+            }
         }
         (row.draw)(self, &mut scenario);
         self.hunt.fit_to_pace(&mut scenario.draft);

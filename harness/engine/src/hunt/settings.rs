@@ -25,6 +25,8 @@ pub struct Promises {
     pub settings_that_need_clocks: Vec<String>,
     /// Whether the target's locks are leases, which a fault may take from their holders.
     pub locks_expire: bool,
+    /// Whether the target may be asked to change its members while another change is under way.
+    pub guards_member_changes: bool,
 }
 
 impl Hunt {

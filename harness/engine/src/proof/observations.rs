@@ -1,6 +1,6 @@
 //! What a run has seen and adjusted that is no finding by itself, and that its decision needs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +28,27 @@ pub struct Observations {
     pub progress_unwatched: Nanos,
     /// Whether a service failed to answer while the run waited for its nodes.
     pub has_silent_service: bool,
+    /// What the run could not look at.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unchecked: BTreeSet<Unchecked>,
+}
+
+/// A check that a run did not make, because the system neither shows nor promises what it needs.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum Unchecked {
+    /// No audit looked inside the nodes.
+    Invariants,
+    /// An audit looked, but saw no logs.
+    Logs,
+    /// The rule of this name was switched off, or had nothing to look at.
+    Rule(String),
+    /// No two replicas could be compared.
+    Replicas,
+    CatchingUp,
+    /// The protocol promises no progress under a lasting fault.
+    Progress,
 }
 
 /// The calls of one function to nodes that had served since the last fault.

@@ -44,6 +44,9 @@ pub(crate) struct Decision {
     /// Whether a hunt has added this fault's trigger to the scenario's own; see [`Trigger::chain`].
     pub(crate) chain: bool,
     pub(crate) max_down: Option<u32>,
+    pub(crate) max_removed: Option<u32>,
+    /// Whether the faults stay at this one's end; see [`Trigger::holds`].
+    pub(crate) holds: bool,
     pub(crate) spacing: Spacing,
     /// The node whose connections are reset once the cut is in effect.
     pub(crate) resets: Option<usize>,
@@ -193,7 +196,7 @@ impl ArmedTriggers {
     /// Counts an event towards the statistics of rare events without firing a trigger, as during
     /// the warm-up.
     pub(crate) fn learn(&mut self, now: Nanos, node: usize, event: &NodeEvent) {
-        let counts = node < self.nodes.len() && !matches!(event, NodeEvent::Before { .. });
+        let counts = node < self.nodes.len() && event.is_own_act();
         if counts && let Some(rarity) = &mut self.rarity {
             rarity.count(now, node, event, self.episodes);
         }
@@ -215,6 +218,9 @@ impl ArmedTriggers {
         if let NodeEvent::Before { call, files, .. } = event {
             let index = self.count_call(now, node, *call, files);
             return Vec::from_iter(index.and_then(|index| self.fire(index, now, node, event)));
+        }
+        if let NodeEvent::MemberChange { .. } = event {
+            return self.decide_at_member_change(now, node, event);
         }
         self.note_send(node, event);
         let mut decisions = Vec::from_iter(self.due(now, node, event));
@@ -247,6 +253,28 @@ impl ArmedTriggers {
             && let Some(rare) = rare
         {
             rarity.note(rare.signature, is_struck);
+        }
+        decisions
+    }
+
+    /// Only the triggers that wait for an operator's request see one. To all others it is no event,
+    /// so that it changes none of their draws.
+    fn decide_at_member_change(
+        &mut self,
+        now: Nanos,
+        node: usize,
+        event: &NodeEvent,
+    ) -> Vec<Decision> {
+        let mut decisions = Vec::new();
+        for index in 0..self.triggers.len() {
+            let armed = &mut self.triggers[index];
+            let may_fire = armed.trigger.on == EventPattern::MemberChange
+                && armed.left != Some(0)
+                && armed.episode_end.is_none_or(|end| now <= end)
+                && !armed.yields_to(&self.earlier, now);
+            if may_fire && self.chance.percent(armed.trigger.percent) {
+                decisions.extend(self.fire(index, now, node, event));
+            }
         }
         decisions
     }
@@ -349,10 +377,9 @@ impl ArmedTriggers {
             let end = armed.trigger.episode.map(|length| now + length);
             self.open_episode(chain, end);
         }
-        let receiver = match event {
-            NodeEvent::Send { to, .. } if *to < self.nodes.len() && *to != node => Some(*to),
-            _ => None,
-        };
+        let receiver = event
+            .peer()
+            .filter(|peer| *peer < self.nodes.len() && *peer != node);
         let decision = self.draw(index, node, receiver);
         if let Some(goal) = decision.until {
             for armed in group(&mut self.triggers, chain) {
@@ -473,6 +500,8 @@ impl ArmedTriggers {
             moves: chance.percent(trigger.moves),
             chain: trigger.chain,
             max_down: trigger.max_down,
+            max_removed: trigger.max_removed,
+            holds: trigger.holds > 0 && chance.percent(trigger.holds),
             spacing: trigger.spacing(),
         }
     }

@@ -42,6 +42,11 @@ pub enum NodeEvent {
         /// The paths that the system call names, relative to the data folder.
         files: Vec<String>,
     },
+    /// The node leads, and an operator asks it to change the members.
+    MemberChange {
+        /// The place in the plan of the node that is to be added or removed.
+        of: usize,
+    },
 }
 
 impl NodeEvent {
@@ -55,6 +60,7 @@ impl NodeEvent {
             NodeEvent::Log(_) => "logged a line".to_owned(),
             NodeEvent::Role(role) => format!("became {}", role_name(*role)),
             NodeEvent::Vote => "entered a new term".to_owned(),
+            NodeEvent::MemberChange { .. } => "was asked to change the members".to_owned(),
             NodeEvent::Before { call, files, .. } => {
                 let verb = match call {
                     DiskCall::Sync => "sync",
@@ -65,6 +71,23 @@ impl NodeEvent {
             }
         };
         format!("after {node} {done}")
+    }
+
+    /// The other node that the event is about, such as the receiver of a message.
+    pub(super) fn peer(&self) -> Option<usize> {
+        match *self {
+            NodeEvent::Send { to, .. } => Some(to),
+            NodeEvent::MemberChange { of } => Some(of),
+            _ => None,
+        }
+    }
+
+    /// Whether the node did this by itself, so that it may be among the things that it rarely does.
+    pub(super) fn is_own_act(&self) -> bool {
+        !matches!(
+            self,
+            NodeEvent::Before { .. } | NodeEvent::MemberChange { .. }
+        )
     }
 
     /// The event that two consecutive status answers of a node show, if its role or term has

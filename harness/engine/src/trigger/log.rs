@@ -22,6 +22,10 @@ pub struct StrikeLog {
     /// The most updates that a node missed during a fault of a trigger with `until`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backlog: Option<u64>,
+    /// Whether a trigger with `holds` has made faults stay, perhaps beyond the planned time.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_held: bool,
 }
 
 /// How often one kind of event came while it was rare, and how often a trigger chose it.

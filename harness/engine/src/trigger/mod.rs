@@ -92,6 +92,14 @@ pub struct Trigger {
     /// A strike is left out if more nodes than this would be dead or paused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_down: Option<u32>,
+    /// A removal is left out if more nodes than this would be outside the members. The default is
+    /// one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_removed: Option<u32>,
+    /// The percentage of cuts, kills and pauses at whose end all triggered ones stay, for as long
+    /// as the simulator says that a connected majority has yet to serve or to catch up.
+    #[serde(default, skip_serializing_if = "is_never")]
+    pub holds: u32,
     /// The percentage of the trigger's faults that also hit the receivers of the node's latest
     /// message.
     #[serde(default, skip_serializing_if = "is_never")]
@@ -150,6 +158,8 @@ pub enum EventPattern {
     /// A node is about to make a matching disk call. The lab holds the call back until the kill,
     /// the power loss or the call's failure is injected.
     Before(CallPattern),
+    /// A simulated leader is asked to change the members.
+    MemberChange,
 }
 
 impl Trigger {
@@ -170,6 +180,8 @@ impl Trigger {
             moves: 0,
             resets: 0,
             max_down: None,
+            max_removed: None,
+            holds: 0,
             group: 0,
             awaits: None,
             until: None,
@@ -208,6 +220,7 @@ impl Trigger {
             self.moves,
             self.resets,
             self.group,
+            self.holds,
             self.overlap.unwrap_or(0),
         ];
         let problem = match &self.on {
@@ -216,6 +229,7 @@ impl Trigger {
             _ if [Some(self.percent), self.times, self.max_down].contains(&Some(0)) => {
                 "it would never fire: `percent`, `times` and `max_down` are at least 1"
             }
+            _ if self.max_removed == Some(0) => "`max_removed` is at least 1",
             _ if self.duration.min.is_zero() => "give a duration above zero, for example 1s",
             _ if self
                 .until
@@ -254,6 +268,7 @@ impl fmt::Display for EventPattern {
             EventPattern::Send => f.write_str("send"),
             EventPattern::Answer => f.write_str("answer"),
             EventPattern::Vote => f.write_str("vote"),
+            EventPattern::MemberChange => f.write_str("member-change"),
             EventPattern::Log(text) => write!(f, "log {text:?}"),
             EventPattern::Role(role) => write!(f, "role {}", event::role_name(*role)),
             EventPattern::Before(call) => write!(f, "before {call}"),

@@ -186,8 +186,8 @@ impl Rarity {
             NodeEvent::Log(line) => return Signature::Log(words(line)),
             NodeEvent::Role(role) => return Signature::Role(*role),
             NodeEvent::Vote => return Signature::Vote,
-            NodeEvent::Before { .. } => {
-                unreachable!("only the triggers on `before` see held calls")
+            NodeEvent::Before { .. } | NodeEvent::MemberChange { .. } => {
+                unreachable!("only their own triggers see held calls and requests")
             }
             NodeEvent::Answer => (Output::Answer, None),
             NodeEvent::Sync { bytes } => {

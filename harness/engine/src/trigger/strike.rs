@@ -127,7 +127,7 @@ impl Strike {
 
     /// The fault that hits the nodes with the indexes `victims`. A strike at a single link cuts the
     /// link to `nodes[peer]`. Returns `None` if the fault depends on the leader or on the scenario.
-    pub(super) fn fault(
+    pub(crate) fn fault(
         self,
         nodes: &[NodeName],
         victims: &[usize],

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use testimony_engine::finding::{Convergence, Finding, FindingKind, Shortage};
-use testimony_engine::proof::Proof;
+use testimony_engine::proof::{Proof, Unchecked};
 use testimony_engine::{Conductor, Nanos, NodeName, NodeStatus, Phase, RunSpec};
 use tokio::task::JoinSet;
 
@@ -113,10 +113,10 @@ impl NodeWatch {
     }
 
     /// Starts reading the nodes' replicas to compare them, when the clients begin. If the
-    /// comparison is off or there are fewer than two, it counts as done.
+    /// comparison is off or there are fewer than two, the run does not owe it.
     pub(super) fn begin(&mut self, conductor: &mut Conductor) {
         if !conductor.monitor().rules().divergence || self.replicas.len() < 2 {
-            conductor.monitor().saw(Proof::Replicas);
+            conductor.monitor().cannot_check(Unchecked::Replicas);
             return self.replicas.clear();
         }
         let nodes = self.replicas.keys().cloned().collect();

@@ -1,14 +1,17 @@
 //! Lists the requirements for a pass (*proofs*) that follow from a plan, and says when each is met.
 
 use testimony_engine::finding::{Finding, FindingKind, Symptom};
-use testimony_engine::proof::{Blame, Proof};
-use testimony_engine::{FaultKind, Recovery, RunSpec};
+use testimony_engine::proof::{Blame, Proof, Unchecked};
+use testimony_engine::{FaultKind, Recovery};
 
 use super::{Evidence, Gap, ProofState, Reason};
 
-/// The requirements that a run of this plan must meet to pass, such as verified faults and
-/// recovery.
-pub(super) fn by(plan: &RunSpec) -> Vec<Proof> {
+/// The requirements that a run must meet to pass, such as verified faults and recovery. They follow
+/// from its plan, and from what its nodes show.
+pub(super) fn by(evidence: &Evidence<'_>) -> Vec<Proof> {
+    let plan = evidence.plan;
+    let observations = evidence.observations();
+    let can_check = |check| observations.is_none_or(|seen| !seen.unchecked.contains(&check));
     let keys = plan.keys();
     let rules = &keys.findings;
     let is_simulated = plan.lab_kind().is_simulated();
@@ -24,7 +27,10 @@ pub(super) fn by(plan: &RunSpec) -> Vec<Proof> {
         (Proof::Heals, has_faults),
         (Proof::Uptime, true),
         (Proof::Leaders, rules.two_leaders),
-        (Proof::Invariants, is_simulated && keys.sim.audit),
+        (
+            Proof::Invariants,
+            is_simulated && keys.sim.audit && can_check(Unchecked::Invariants),
+        ),
         // A simulated node that serves and has caught up has shown that it is a member.
         (
             Proof::Members,
@@ -32,7 +38,10 @@ pub(super) fn by(plan: &RunSpec) -> Vec<Proof> {
         ),
         (Proof::Service, has_probes),
         (Proof::Keys, plan.has_final_reads()),
-        (Proof::Replicas, rules.divergence),
+        (
+            Proof::Replicas,
+            rules.divergence && can_check(Unchecked::Replicas),
+        ),
         (Proof::Agreement, !is_simulated && !rules.agree.is_empty()),
         (Proof::Logs, !is_simulated && !rules.log.is_empty()),
         (Proof::Assertions, !is_simulated && plan.reads_assertions()),

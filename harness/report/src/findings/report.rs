@@ -171,7 +171,7 @@ impl<'a> Report<'a> {
         self.verdict()?.counterexample()
     }
 
-    fn verdict(&self) -> Option<&'a Verdict> {
+    pub(crate) fn verdict(&self) -> Option<&'a Verdict> {
         Some(&self.judgement?.verdict)
     }
 

@@ -105,6 +105,13 @@ impl Coverage {
             coverage
                 .lines
                 .extend((!untried.is_empty()).then_some(("not tried", untried)));
+            // Only a simulated protocol can be told to show more.
+            if let Some(ending) = run.ending
+                && run.spec.lab_kind().is_simulated()
+                && let Some(words) = advice::not_checked(&ending.observations.unchecked)
+            {
+                coverage.lines.push(("not checked", words));
+            }
             let no_failover = coverage.leaders.as_ref().and_then(Leaders::warning);
             coverage.warnings.extend(outages.warning(run));
             coverage.warnings.extend(no_failover);

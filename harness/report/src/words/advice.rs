@@ -1,6 +1,9 @@
 //! Advice for broken runs and undecided verdicts.
 
+use std::collections::BTreeSet;
+
 use testimony_checker::{Difficulty, Exhausted, Reason};
+use testimony_engine::proof::Unchecked;
 
 use crate::words::phrase;
 
@@ -22,6 +25,22 @@ pub fn left_out(kinds: impl IntoIterator<Item = impl ToString>) -> Option<String
         "{}, which the machine could not inject; see `testimony doctor`",
         names.join(", ")
     ))
+}
+
+/// Names the checks that a simulated protocol has not allowed. `None` if there are none.
+#[doc(hidden)]
+pub fn not_checked(checks: &BTreeSet<Unchecked>) -> Option<String> {
+    let mut names = Vec::new();
+    for check in checks {
+        names.push(match check {
+            Unchecked::Invariants | Unchecked::Logs => "logs and votes",
+            Unchecked::Rule(name) => name,
+            Unchecked::Replicas => "equal replicas",
+            Unchecked::CatchingUp => "catching up",
+            Unchecked::Progress => "progress under a lasting fault",
+        });
+    }
+    (!names.is_empty()).then(|| format!("{}; see `testimony manual audit`", names.join(", ")))
 }
 
 /// Why the verdict is undecided, in sentences.

@@ -4,6 +4,7 @@
 //! task for its input, and runs all tasks until each of them waits. What they have asked of their
 //! [`Host`] meanwhile are the step's outputs. A kill drops the runtime.
 
+mod audited;
 mod host;
 mod node;
 mod runtime;
@@ -12,12 +13,14 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::time::Duration;
 
+use testimony_consensus::audit::{Guarantees, MemberChange};
 use testimony_consensus::replica::{
     Description, Disk, Input, NoAudit, Note, Output, Replica, Role, Setup, StartError, View,
 };
 use testimony_consensus::{Digest, NodeId};
 use tokio::sync::oneshot;
 
+pub use audited::AuditedAsync;
 pub use host::Host;
 use host::{Packet, Purpose};
 pub use node::{AsyncNode, StartResult};
@@ -37,6 +40,7 @@ pub struct Async<N: AsyncNode> {
 
 enum Arrival<N: AsyncNode> {
     Input(Input<Async<N>>),
+    ChangeMembers(u64, MemberChange),
     Reconnected(NodeId),
 }
 
@@ -103,6 +107,10 @@ impl<N: AsyncNode> Async<N> {
 async fn handle<N: AsyncNode>(node: Arc<N>, host: Host<N>, arrival: Arrival<N>) {
     match arrival {
         Arrival::Reconnected(peer) => node.reconnected(peer),
+        Arrival::ChangeMembers(ticket, change) => {
+            let reply = node.change_members(change).await;
+            host.push(Output::Reply { ticket, reply });
+        }
         Arrival::Input(Input::Tick) => {}
         Arrival::Input(Input::Request { ticket, request }) => {
             let reply = node.serve(request).await;
@@ -135,7 +143,12 @@ impl<N: AsyncNode> Replica for Async<N> {
     type Disk = N::Disk;
     type Audit = NoAudit;
     const SESSIONS: bool = N::SESSIONS;
+    const SAVES_IN_BACKGROUND: bool = true;
     const IS_ASYNC: bool = true;
+
+    fn guarantees(setup: &Setup) -> Guarantees {
+        N::guarantees(setup)
+    }
 
     fn start(setup: &Setup, disk: &N::Disk) -> Result<Self, StartError> {
         let runtime = SteppedRuntime::new(setup);
@@ -167,6 +180,17 @@ impl<N: AsyncNode> Replica for Async<N> {
 
     fn saved(&mut self, now: Duration, records: usize, outputs: &mut Vec<Output<Self>>) {
         self.host.complete_saves(records);
+        self.end_step(now, outputs);
+    }
+
+    fn change_members(
+        &mut self,
+        now: Duration,
+        ticket: u64,
+        change: MemberChange,
+        outputs: &mut Vec<Output<Self>>,
+    ) {
+        self.backlog.push(Arrival::ChangeMembers(ticket, change));
         self.end_step(now, outputs);
     }
 

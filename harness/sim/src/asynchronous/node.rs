@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::fmt::Debug;
 
+use testimony_consensus::audit::{Guarantees, MemberChange};
 use testimony_consensus::machine::StateMachine;
 use testimony_consensus::replica::{Description, Disk, Reply, Request, Setup, View};
 use testimony_consensus::{Digest, NodeId};
@@ -27,6 +28,11 @@ pub trait AsyncNode: Send + Sync + Sized + 'static {
     /// Whether a command that is sent again under its session and number is executed once.
     const SESSIONS: bool = false;
 
+    /// What the protocol promises under this setup, and so what a test demands of it.
+    fn guarantees(_setup: &Setup) -> Guarantees {
+        Guarantees::default()
+    }
+
     /// Starts the node from what the host's disk has kept. Messages and requests wait until this
     /// has returned, so it must not wait for other nodes.
     fn start(setup: Setup, host: Host<Self>) -> impl Future<Output = StartResult<Self>> + Send;
@@ -44,6 +50,15 @@ pub trait AsyncNode: Send + Sync + Sized + 'static {
         &self,
         request: Request<Self::Machine>,
     ) -> impl Future<Output = Reply<Self::Machine>> + Send;
+
+    /// Handles an operator's request for a change that the node's [`Guarantees`] offer, in a task
+    /// of its own.
+    fn change_members(
+        &self,
+        _change: MemberChange,
+    ) -> impl Future<Output = Reply<Self::Machine>> + Send {
+        async { Reply::Refused("the node does not implement `change_members`".to_owned()) }
+    }
 
     /// The node's role and progress. It is called while every task waits, and must not block.
     fn view(&self) -> View;

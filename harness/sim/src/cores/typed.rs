@@ -1,18 +1,22 @@
 //! The [`Cores`] of one protocol. Every call of the protocol's code is made here.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::fmt;
 
+use testimony_consensus::audit::{AuditEvent, Guarantees, Member, MemberChange};
 use testimony_consensus::machine::StateMachine;
 use testimony_consensus::replica::{
     self, Audit, Breach, Description, Disk, Replica, Setup, StartError, View,
 };
 use testimony_consensus::{Digest, NodeId};
+use testimony_engine::proof::Unchecked;
 use testimony_engine::{Nanos, RunSpec};
 
+use super::auditor::Auditor;
 use super::panics::caught;
 use super::watch::{Activity, NodeActivity, Observer};
-use super::{Cores, DivergedPair, Input, Letter, Message, Output, Steps};
+use super::{Compared, Cores, DivergedPair, Input, Letter, Message, Output, Steps};
 use crate::translation::own::OwnCalls;
 use crate::translation::vocabulary::Vocabulary;
 
@@ -28,17 +32,11 @@ pub(crate) struct TypedCores<R: Replica> {
 
 struct Inside<R: Replica> {
     members: Vec<Member<R>>,
-    /// The checker of the protocol's internal invariants. `None` if the plan turns it off.
-    audit: Option<R::Audit>,
+    /// Each member's records that are not durable, oldest first.
+    unsaved: Vec<Vec<R::Record>>,
+    auditor: Auditor<R>,
     /// The outputs of the present step. The buffer is reused to avoid allocations.
     outputs: Vec<replica::Output<R>>,
-}
-
-struct Member<R: Replica> {
-    id: NodeId,
-    core: Option<R>,
-    disk: R::Disk,
-    unsaved: Vec<R::Record>,
 }
 
 struct Envelope<'a, R: Replica> {
@@ -49,6 +47,8 @@ struct Envelope<'a, R: Replica> {
 /// An [`Input`] with the types of the protocol.
 enum TypedInput<R: Replica> {
     Step(replica::Input<R>),
+    ChangeMembers(u64, MemberChange),
+    Idle,
     Reconnected(NodeId),
     Saved(usize),
 }
@@ -64,16 +64,12 @@ struct ShownState<'a, M> {
 impl<R: Replica> TypedCores<R> {
     /// The nodes of a plan with empty disks. None of them runs.
     pub(crate) fn new(plan: &RunSpec, vocabulary: Vocabulary<R::Machine>) -> Self {
-        let member = |number: u32| Member {
-            id: NodeId(number.into()),
-            core: None,
-            disk: R::Disk::default(),
-            unsaved: Vec::new(),
-        };
+        let ids = (1..=u64::from(plan.nodes)).map(NodeId);
         TypedCores {
             inside: RefCell::new(Inside {
-                members: (1..=plan.nodes).map(member).collect(),
-                audit: plan.keys().sim.audit.then(R::Audit::default),
+                members: ids.map(Member::new).collect(),
+                unsaved: vec![Vec::new(); plan.nodes as usize],
+                auditor: Auditor::new(plan.keys().sim.audit),
                 outputs: Vec::new(),
             }),
             vocabulary,
@@ -104,6 +100,13 @@ impl<R: Replica> TypedCores<R> {
                 announce(format_args!("gets from {from}: {message:?}"));
             }
             TypedInput::Step(request) => announce(format_args!("gets request {request:?}")),
+            TypedInput::ChangeMembers(ticket, change) => {
+                announce(format_args!("gets request #{ticket}: {change:?}"));
+            }
+            TypedInput::Idle => {
+                let words = format_args!("has no further input");
+                self.announce(node, Activity::Routine, words);
+            }
             TypedInput::Reconnected(peer) => announce(format_args!("is reconnected to {peer}")),
             TypedInput::Saved(_) => announce(format_args!("learns that its saves are durable")),
         }
@@ -112,16 +115,26 @@ impl<R: Replica> TypedCores<R> {
     fn run_step<'a>(&'a self, input: TypedInput<R>, steps: &mut Steps<'a>) {
         let Inside {
             members,
-            audit,
+            unsaved,
+            auditor,
             outputs,
         } = &mut *self.inside.borrow_mut();
-        let member = &mut members[steps.place];
-        let Some(core) = &mut member.core else {
+        let place = steps.place;
+        self.announce_input(steps.id, &input);
+        if let TypedInput::Step(input) = &input {
+            auditor.observe(&AuditEvent::Input(input), place, members);
+        }
+
+        let Some(core) = &mut members[place].node else {
             return;
         };
-        self.announce_input(steps.id, &input);
+        let is_idle = matches!(input, TypedInput::Idle);
         let stepped = caught(|| match input {
             TypedInput::Step(input) => core.step(steps.clock, input, outputs),
+            TypedInput::ChangeMembers(ticket, change) => {
+                core.change_members(steps.clock, ticket, change, outputs);
+            }
+            TypedInput::Idle => core.idle(steps.clock, outputs),
             TypedInput::Reconnected(peer) => core.reconnected(peer),
             TypedInput::Saved(records) => core.saved(steps.clock, records, outputs),
         });
@@ -130,9 +143,14 @@ impl<R: Replica> TypedCores<R> {
             steps.panic = Some(cause);
             return outputs.clear();
         }
-        if let (None, Some(audit)) = (&steps.breach, audit) {
-            steps.breach = audit.stepped(steps.id, core, outputs).err();
+
+        // Most nodes do nothing when they are idle, and their audits expect one call for each
+        // input.
+        if is_idle && outputs.is_empty() {
+            return;
         }
+        auditor.stepped(outputs, place, members);
+
         for output in outputs.drain(..) {
             self.announce(steps.id, Activity::Output, format_args!("-> {output:?}"));
             steps.outputs.push(match output {
@@ -141,7 +159,8 @@ impl<R: Replica> TypedCores<R> {
                     steps.bytes = steps
                         .bytes
                         .map(|bytes| bytes + Description::size_of(&record));
-                    member.unsaved.push(record);
+                    steps.needs_sync |= R::needs_sync(&record);
+                    unsaved[place].push(record);
                     steps.records += 1;
                     continue;
                 }
@@ -158,6 +177,11 @@ impl<R: Replica> TypedCores<R> {
         }
     }
 
+    fn observe(&self, place: usize, event: &AuditEvent<'_, R>) {
+        let inside = &mut *self.inside.borrow_mut();
+        inside.auditor.observe(event, place, &inside.members);
+    }
+
     fn seal(&self, message: R::Message) -> Letter<'_> {
         Box::new(Envelope {
             cluster: self,
@@ -166,7 +190,7 @@ impl<R: Replica> TypedCores<R> {
     }
 
     fn shown_state<'a>(&self, member: &'a Member<R>) -> Option<ShownState<'a, R::Machine>> {
-        let core = member.core.as_ref()?;
+        let core = member.node.as_ref()?;
         self.announce(
             member.id,
             Activity::Routine,
@@ -203,6 +227,14 @@ impl<R: Replica> Cores for TypedCores<R> {
         R::IS_ASYNC
     }
 
+    fn saves_in_background(&self) -> bool {
+        R::SAVES_IN_BACKGROUND
+    }
+
+    fn guarantees(&self, setup: &Setup) -> Guarantees {
+        Guarantees::declared_by::<R>(setup)
+    }
+
     fn own_calls(&self) -> Option<OwnCalls> {
         self.vocabulary.own_calls
     }
@@ -211,17 +243,16 @@ impl<R: Replica> Cores for TypedCores<R> {
         self.now.set(now);
     }
 
-    fn start(&self, place: usize, setup: &Setup) -> Result<Option<Breach>, StartError> {
+    fn start(&self, place: usize, setup: &Setup) -> Result<(), StartError> {
         self.announce(setup.id, Activity::Input, format_args!("starts"));
-        let Inside { members, audit, .. } = &mut *self.inside.borrow_mut();
-        let member = &mut members[place];
+        let inside = &mut *self.inside.borrow_mut();
+        let member = &mut inside.members[place];
         member.id = setup.id;
         let started = caught(|| R::start(setup, &member.disk));
-        let core = started.map_err(|why| setup.refuse(format!("panic: {why}")))??;
-        let core = member.core.insert(core);
-        Ok(audit
-            .as_mut()
-            .and_then(|audit| audit.started(setup.id, core).err()))
+        member.node = Some(started.map_err(|why| setup.refuse(format!("panic: {why}")))??);
+
+        inside.auditor.started(setup, place, &inside.members);
+        Ok(())
     }
 
     fn step<'a>(&'a self, input: Input<'a>, steps: &mut Steps<'a>) {
@@ -232,6 +263,8 @@ impl<R: Replica> Cores for TypedCores<R> {
                 let request = self.vocabulary.request(request);
                 TypedInput::Step(replica::Input::Request { ticket, request })
             }
+            Input::ChangeMembers { ticket, change } => TypedInput::ChangeMembers(ticket, change),
+            Input::Idle => TypedInput::Idle,
             Input::Reconnected { from } => TypedInput::Reconnected(from),
             Input::Saved { records } => TypedInput::Saved(records),
         };
@@ -239,27 +272,54 @@ impl<R: Replica> Cores for TypedCores<R> {
     }
 
     fn save(&self, place: usize, records: usize) {
-        let member = &mut self.inside.borrow_mut().members[place];
-        for record in member.unsaved.drain(..records) {
+        let inside = &mut *self.inside.borrow_mut();
+        for record in inside.unsaved[place].drain(..records) {
+            let member = &mut inside.members[place];
             self.announce(member.id, Activity::Input, format_args!("saves {record:?}"));
             member.disk.save(&record);
+            inside
+                .auditor
+                .observe(&AuditEvent::Saved, place, &inside.members);
         }
     }
 
+    fn release(&self, place: usize) {
+        self.observe(place, &AuditEvent::Released);
+    }
+
     fn kill(&self, place: usize) {
-        let member = &mut self.inside.borrow_mut().members[place];
-        self.announce(member.id, Activity::Input, format_args!("stops"));
-        member.unsaved.clear();
-        member.core = None;
+        let mut inside = self.inside.borrow_mut();
+        let id = inside.members[place].id;
+        self.announce(id, Activity::Input, format_args!("stops"));
+        inside.unsaved[place].clear();
+        inside.members[place].node = None;
+        drop(inside);
+
+        self.observe(place, &AuditEvent::Crashed);
     }
 
     fn wipe(&self, place: usize) {
         self.inside.borrow_mut().members[place].disk = R::Disk::default();
+        self.observe(place, &AuditEvent::Wiped);
+    }
+
+    fn take_breach(&self) -> Option<Breach> {
+        self.inside.borrow_mut().auditor.take_breach()
+    }
+
+    fn unchecked(&self) -> Vec<Unchecked> {
+        self.inside.borrow().auditor.unchecked()
+    }
+
+    fn quorum_sets(&self, place: usize) -> Vec<BTreeSet<NodeId>> {
+        let member = &self.inside.borrow().members[place];
+        let node = member.node.as_ref();
+        node.map(R::Audit::quorum_sets).unwrap_or_default()
     }
 
     fn view(&self, place: usize) -> Option<View> {
         let member = &self.inside.borrow().members[place];
-        let core = member.core.as_ref()?;
+        let core = member.node.as_ref()?;
         self.announce(
             member.id,
             Activity::Routine,
@@ -268,25 +328,34 @@ impl<R: Replica> Cores for TypedCores<R> {
         Some(core.view())
     }
 
-    fn diverged(&self) -> Option<DivergedPair> {
+    fn compare(&self) -> Compared {
         let members = &self.inside.borrow().members;
-        let states = Vec::from_iter(members.iter().map(|member| self.shown_state(member)));
+        let states: Vec<_> = members
+            .iter()
+            .map(|member| self.shown_state(member))
+            .collect();
+
         // Equality is transitive, so compare each state only with the first node that has applied
         // as many entries.
-        (0..states.len()).rev().find_map(|second| {
-            let state = states[second].as_ref()?;
+        let mut compared = Compared::Nothing;
+        for (second, state) in states.iter().enumerate().rev() {
+            let Some(state) = state else { continue };
             let first = states[..second].iter().position(|other| {
                 other
                     .as_ref()
                     .is_some_and(|other| other.is_comparable_to(state))
-            })?;
-            let pair = DivergedPair {
-                first,
-                second,
-                applied: state.applied,
-            };
-            (states[first] != states[second]).then_some(pair)
-        })
+            });
+            let Some(first) = first else { continue };
+            if states[first] != states[second] {
+                return Compared::Diverged(DivergedPair {
+                    first,
+                    second,
+                    applied: state.applied,
+                });
+            }
+            compared = Compared::Equal;
+        }
+        compared
     }
 
     fn snapshot(&self, place: usize) -> Option<Vec<u8>> {
@@ -310,6 +379,12 @@ impl<'a, R: Replica> Message<'a> for Envelope<'a, R> {
 
     fn copy(&self) -> Letter<'a> {
         self.cluster.seal(self.message.clone())
+    }
+
+    fn leave(&self, place: usize, to: NodeId) {
+        let message = &self.message;
+        self.cluster
+            .observe(place, &AuditEvent::Sent { to, message });
     }
 
     fn deliver(self: Box<Self>, from: NodeId, steps: &mut Steps<'a>) {

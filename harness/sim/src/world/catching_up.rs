@@ -1,20 +1,54 @@
-//! Requires the replicas to reach one position after the run, where the protocol promises that.
+//! Requires the replicas to reach one position after the run, where the protocol promises that, and
+//! records what the run could not check.
 
 use std::collections::BTreeMap;
 
+use testimony_consensus::audit::Cuts;
 use testimony_engine::finding::{Convergence, ReplicaState};
+use testimony_engine::proof::{Proof, Unchecked};
 
 use super::{Event, World};
+use crate::liveness::Liveness;
 
 /// The most events while the replicas catch up. In a loop of messages, virtual time might never
 /// reach the time limit.
 const EVENTS_MAX: u32 = 2_000_000;
 
 impl World<'_> {
+    /// Makes the last check of the replicas that the protocol allows.
+    pub(super) fn judge_replicas(&mut self) {
+        let has_positions = self.views().flatten().any(|view| view.applied > 0);
+        if self.guarantees.catching_up() == Some(true) && has_positions {
+            return self.catch_up();
+        }
+
+        let is_watched = self.liveness.as_ref().is_some_and(Liveness::has_positions);
+        let monitor = self.conductor.monitor();
+        if !is_watched {
+            monitor.cannot_check(Unchecked::CatchingUp);
+        }
+        if self.has_compared {
+            monitor.saw(Proof::Replicas);
+        }
+    }
+
+    pub(super) fn note_unchecked(&mut self) {
+        let mut unchecked = self.cores.unchecked();
+        if !self.has_compared && self.conductor.monitor().rules().divergence {
+            unchecked.push(Unchecked::Replicas);
+        }
+        if self.guarantees.cuts() == Cuts::None {
+            unchecked.push(Unchecked::Progress);
+        }
+        for check in unchecked {
+            self.conductor.monitor().cannot_check(check);
+        }
+    }
+
     /// After the run, lets the nodes go on without calls or faults, to check that the replicas
-    /// converge. Only a finding is kept, so the run's files are the same with and without this
-    /// check.
-    pub(super) fn catch_up(&mut self) {
+    /// converge. Only a finding and the story of a broken invariant are kept, so the files of a
+    /// pass are the same with and without this check.
+    fn catch_up(&mut self) {
         let is_due = self.conductor.has_recovered() && self.breach.is_none();
         if !is_due || !self.conductor.monitor().rules().divergence || self.is_settled() {
             return;
@@ -22,7 +56,7 @@ impl World<'_> {
         let ended_at = self.now;
         let costs = self.costs.clone();
         let traffic = self.traffic.clone();
-        let story = self.recording.story.take();
+        let story = self.recording.story.clone();
         if !self.run_until_settled() {
             self.conductor.monitor().leave_unsettled(self.now);
         }
@@ -30,7 +64,9 @@ impl World<'_> {
         self.now = ended_at;
         self.costs = costs;
         self.traffic = traffic;
-        self.recording.story = story;
+        if self.breach.is_none() {
+            self.recording.story = story;
+        }
     }
 
     /// Simulates the nodes until the monitor has decided whether the replicas converge. Returns
@@ -41,9 +77,11 @@ impl World<'_> {
                 break;
             };
             self.now = at;
+            self.cores.set_time(at);
             match event {
                 Event::Arrives { .. }
                 | Event::Tick { .. }
+                | Event::Wakes { .. }
                 | Event::Synced { .. }
                 | Event::Admin { .. } => self.handle(event),
                 Event::Heard { ticket, .. } if self.is_of_an_operator(ticket) => self.handle(event),

@@ -43,6 +43,10 @@ pub(crate) struct Faults {
     pub(crate) ambushes: BTreeMap<u64, Ambush>,
     /// The pending requests to the cluster, by injection.
     pub(crate) admin_tasks: BTreeMap<u64, AdminTask>,
+    /// Draws the steps by which the operator changes the members.
+    pub(crate) operator: Moments,
+    /// Whether the operator has ever asked for other members.
+    pub(crate) has_changed_members: bool,
 }
 
 impl Faults {
@@ -57,6 +61,8 @@ impl Faults {
             dying: BTreeMap::new(),
             ambushes: BTreeMap::new(),
             admin_tasks: BTreeMap::new(),
+            operator: Moments::new(plan.seed, "operator"),
+            has_changed_members: false,
         }
     }
 }
@@ -194,7 +200,7 @@ impl World<'_> {
     pub(crate) fn heal(&mut self, injection: u64) {
         self.faults.dying.remove(&injection);
         self.faults.ambushes.remove(&injection);
-        self.faults.admin_tasks.remove(&injection);
+        self.cancel_admin_tasks(injection);
         let action = self.faults.active.get(&injection).cloned();
         let Some((action, heal)) = action.zip(self.faults.heals.get(&injection).cloned()) else {
             return self.healed(injection, None, Ok(None));
@@ -224,6 +230,7 @@ impl World<'_> {
     }
 
     fn reshape(&mut self, effects: Vec<(Link, Effect)>) {
+        self.disturb();
         for (link, effect) in effects {
             let from = self.place(&link.from);
             let to = self.place(&link.to);
@@ -311,10 +318,15 @@ impl World<'_> {
         self.faults.dying.insert(injection, places.clone());
         for place in places {
             self.crash(place);
-            self.cores.wipe(place);
+            self.empty_disk(place);
         }
         self.confirm_kills();
         Heal::Restart(nodes.clone())
+    }
+
+    fn empty_disk(&mut self, place: usize) {
+        self.nodes[place].take_unsaved();
+        self.cores.wipe(place);
     }
 
     /// Replaces a removed member by a new node with an empty disk. It gets a new id, because other
@@ -324,7 +336,7 @@ impl World<'_> {
         let ids = self.nodes.iter().map(|node| node.setup.id.0);
         let id = NodeId(ids.max().unwrap_or(0) + 1);
         self.nodes[place].setup.id = id;
-        self.cores.wipe(place);
+        self.empty_disk(place);
         for other in 0..self.nodes.len() {
             self.network.reset(place, other);
             self.network.reset(other, place);
@@ -373,6 +385,7 @@ impl World<'_> {
 
     fn pause(&mut self, place: usize) {
         self.nodes[place].paused = true;
+        self.disturb();
         self.recording.add_to_story(self.now, || Happening::Paused {
             node: self.names[place].to_string(),
         });
@@ -380,7 +393,8 @@ impl World<'_> {
 
     fn resume(&mut self, place: usize) {
         self.nodes[place].paused = false;
-        if self.shuffles_after_pause {
+        self.disturb();
+        if self.keys.shuffle_after_pause {
             self.nodes[place].shuffle_inbox(&mut self.chance.at(place as u64, self.now));
         }
         self.recording

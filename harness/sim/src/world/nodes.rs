@@ -2,8 +2,9 @@
 //! dies.
 //!
 //! As the real server does, a node takes all that waits for it, has the disk save what its core
-//! wants saved, and only then lets messages and answers leave; meanwhile more may come. An
-//! async node goes on while its disk writes, and is told when the records are durable.
+//! wants saved, and only then lets messages and answers leave; meanwhile more may come. A node
+//! that saves in the background goes on while its disk writes, and is told when the records are
+//! durable.
 
 use std::time::Duration;
 
@@ -11,14 +12,14 @@ use testimony_consensus::NodeId;
 use testimony_consensus::machine::store::Response;
 use testimony_consensus::replica::{Note, StartError, TICK};
 use testimony_engine::trigger::NodeEvent;
-use testimony_engine::{Happening, Nanos, Turn};
+use testimony_engine::{Chance, Happening, Nanos, Turn};
 
+use super::admin::takes_the_last_voter;
 use super::storm::Flow;
 use super::{Asker, Event, World};
 use crate::client::Heard;
 use crate::cores::{Input, Letter, Output, Steps};
 use crate::delay::{Delay, nanos};
-use crate::interrupted::Interrupted;
 use crate::network::{Delivery, Passage};
 use crate::translation::{Reply, Request};
 
@@ -39,15 +40,18 @@ impl<'a> World<'a> {
     /// Starts a node with what its disk kept.
     pub(crate) fn start(&mut self, place: usize) -> Result<(), StartError> {
         let node = &mut self.nodes[place];
-        let breach = self.cores.start(place, &node.setup)?;
+        if self.keys.fresh_seeds && node.life > 0 {
+            let mut chance = Chance::new(self.seed, &format!("start {}", node.life));
+            node.setup.seed = chance.below(u64::MAX);
+        }
+        self.cores.start(place, &node.setup)?;
         node.start(self.now);
         let life = node.life;
         if life > 1 {
             self.network.note_restart(place);
         }
-        if let Some(breach) = breach {
-            self.breached(breach);
-        }
+        self.follow_audit();
+        self.disturb();
         let mut chance = self.chance.at(place as u64, self.now);
         let first = chance.between(0, nanos(TICK));
         let at = self.now + Duration::from_nanos(first);
@@ -68,12 +72,14 @@ impl<'a> World<'a> {
             return;
         }
         let mut chance = self.chance.at(place as u64, self.now);
-        let interrupted = node.disk_trouble.unwrap_or(Interrupted::ByLoss);
-        let kept = interrupted.readable(node.writing, &mut chance);
+        let kept = node.survivors(&mut chance);
         let lost = node.die() - kept;
         self.cores.save(place, kept);
         self.cores.kill(place);
-        let name = &node.name;
+        self.follow_audit();
+        self.disturb();
+
+        let name = &self.nodes[place].name;
         self.recording
             .add_to_story(self.now, || Happening::Crashed {
                 node: name.to_string(),
@@ -135,25 +141,51 @@ impl<'a> World<'a> {
             return self.send_result(place, ticket, Heard::Refused);
         }
         self.nodes[place].owed.insert(ticket);
+        if let Some(liveness) = &mut self.liveness {
+            liveness.asked(self.now, place, &request);
+        }
         self.push_input(place, Input::Request { ticket, request });
     }
 
     /// Queues an input for a node, which handles it as soon as it can.
     pub(crate) fn push_input(&mut self, place: usize, input: Input<'a>) {
-        self.nodes[place].inbox.push_back(input);
-        self.work(place);
+        let node = &mut self.nodes[place];
+        node.inbox.push_back(input);
+        let Some(busy) = self.keys.busy else {
+            return self.work(place);
+        };
+
+        if !std::mem::replace(&mut node.is_waking, true) {
+            let wait = self
+                .chance
+                .at(place as u64, self.now)
+                .between(0, nanos(busy));
+            let life = node.life;
+            let at = self.now + Duration::from_nanos(wait);
+            self.agenda.put(at, Event::Wakes { node: place, life });
+        }
+    }
+
+    /// A node that was busy turns to its inbox.
+    pub(crate) fn wakes(&mut self, place: usize, life: u32) {
+        let node = &mut self.nodes[place];
+        if node.life == life && node.is_up() {
+            node.is_waking = false;
+            self.work(place);
+        }
     }
 
     /// Has a node handle its queued inputs, unless it is paused or waits for its disk. If its core
     /// panics, the node dies before it saves or sends anything of these steps.
     pub(crate) fn work(&mut self, place: usize) {
         let node = &mut self.nodes[place];
-        let is_async = self.cores.is_async();
-        let waits_for_disk = node.writing > 0 && !is_async;
+        let is_in_background = self.cores.saves_in_background();
+        let waits_for_disk = node.writing > 0 && !is_in_background;
         if node.paused || waits_for_disk || node.inbox.is_empty() {
             return;
         }
-        let clock = if is_async {
+
+        let clock = if self.cores.is_async() {
             node.monotonic_clock
         } else {
             node.clock
@@ -164,11 +196,15 @@ impl<'a> World<'a> {
             clock: clock.shows(self.now),
             outputs: std::mem::take(&mut node.held),
             records: 0,
+            needs_sync: false,
             bytes: self.conductor.wants_events().then_some(0),
-            breach: None,
             panic: None,
         };
+        node.inbox.push_back(Input::Idle);
         while let Some(input) = node.inbox.pop_front() {
+            if takes_the_last_voter(self.cores, place, &input) {
+                continue;
+            }
             self.cores.step(input, &mut steps);
             if let Some(why) = &steps.panic {
                 let breach = node.panicked(why);
@@ -178,32 +214,40 @@ impl<'a> World<'a> {
             }
         }
         node.held = steps.outputs;
-        if let Some(breach) = steps.breach {
-            self.breached(breach);
-        }
+        self.follow_audit();
         self.follow_term(place);
+
         let node = &mut self.nodes[place];
-        if is_async {
+        if is_in_background {
             node.unsynced += steps.records;
+            node.needs_sync |= steps.needs_sync;
             node.unsynced_bytes += steps.bytes.unwrap_or(0);
             self.save_in_background(place);
             return self.release(place);
         }
         node.writing_bytes = steps.bytes.unwrap_or(0);
-        match steps.records {
-            0 => self.release(place),
-            records if self.acks_before_sync => self.postpone_save(place, records),
-            records => self.save(place, records),
+        if !steps.needs_sync {
+            node.cached += steps.records;
+            self.release(place);
+        } else if self.acks_before_sync {
+            self.postpone_save(place, steps.records);
+        } else {
+            self.save(place, steps.records);
         }
     }
 
     /// Has an idle disk write all records that wait for it.
     fn save_in_background(&mut self, place: usize) {
         let node = &mut self.nodes[place];
-        if node.writing == 0 && node.unsynced > 0 {
+        if node.writing > 0 {
+            return;
+        }
+        let records = std::mem::take(&mut node.unsynced);
+        if std::mem::take(&mut node.needs_sync) {
             node.writing_bytes = std::mem::take(&mut node.unsynced_bytes);
-            let records = std::mem::take(&mut node.unsynced);
             self.save(place, records);
+        } else {
+            node.cached += records;
         }
     }
 
@@ -241,8 +285,8 @@ impl<'a> World<'a> {
             return self.crash(place);
         }
         let bytes = node.writing_bytes;
-        if self.cores.is_async() {
-            let records = std::mem::take(&mut node.writing);
+        if self.cores.saves_in_background() {
+            let records = std::mem::take(&mut node.cached) + std::mem::take(&mut node.writing);
             self.cores.save(place, records);
             node.inbox.push_back(Input::Saved { records });
         } else {
@@ -256,6 +300,8 @@ impl<'a> World<'a> {
     /// Sends a node's held messages and answers. A pending kill may take effect between two of
     /// them.
     fn release(&mut self, place: usize) {
+        self.cores.release(place);
+        self.follow_audit();
         if self.nodes[place].held.is_empty() {
             return;
         }
@@ -297,6 +343,8 @@ impl<'a> World<'a> {
     }
 
     fn send(&mut self, from: usize, to: NodeId, message: Letter<'a>) {
+        message.leave(from, to);
+        self.follow_audit();
         let Some(place) = self.place_of(to).filter(|place| *place != from) else {
             return;
         };
@@ -359,12 +407,16 @@ impl<'a> World<'a> {
             message,
         };
         self.agenda.put(at, event);
+        self.last_arrival = self.last_arrival.max(at);
     }
 
     fn reply(&mut self, place: usize, ticket: u64, reply: Reply) {
         self.before_answer(place, ticket);
         if matches!(reply, Reply::Applied(_) | Reply::Answer(_)) {
             self.report(place, || NodeEvent::Answer);
+        }
+        if let Some(liveness) = &mut self.liveness {
+            liveness.answered(self.now, &reply);
         }
         let node = &mut self.nodes[place];
         node.owed.remove(&ticket);

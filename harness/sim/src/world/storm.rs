@@ -46,7 +46,7 @@ impl World<'_> {
             let interval = span::format(POLL_EVERY);
             format!("a storm of messages: the nodes sent over {MESSAGES_MAX} within {interval}")
         } else {
-            let most = self.events_max.filter(|most| self.costs.events > *most)?;
+            let most = self.keys.events.filter(|most| self.costs.events > *most)?;
             SimError::Endless(most).to_string()
         };
         let mut flows = Vec::from_iter(&self.recent_messages.flows);

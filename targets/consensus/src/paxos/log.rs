@@ -44,7 +44,7 @@ use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output, Reply};
 
-pub use audit::LogAudit;
+pub use audit::ChosenBatches;
 pub use disk::{LogDisk, LogRecord};
 pub use message::LogMessage;
 pub use requests::Entry;

@@ -41,6 +41,7 @@ mod message;
 mod office;
 mod replica;
 mod requests;
+mod shown;
 mod snapshots;
 #[cfg(test)]
 mod tests;
@@ -93,8 +94,6 @@ pub struct MultiPaxos<M: StateMachine> {
     deadline: u64,
     handover: Option<Handover>,
     elections: u64,
-    /// The actions that this step has learnt were chosen by several members. The audit reads it.
-    learnt: Vec<(Position, Action<M::Command>)>,
     outputs: Vec<Output<Self>>,
     /// The actions proposed in this step.
     fresh: Vec<(Position, Action<M::Command>)>,
@@ -161,9 +160,6 @@ impl<M: StateMachine> MultiPaxos<M> {
                 break;
             };
             self.commit += 1;
-            if self.state.members.len() > 1 {
-                self.learnt.push((self.commit, slot.action.clone()));
-            }
             let reply = self.state.apply(&slot.action);
             changed |= slot.action.may_change_members();
             if changed && self.state.members.len() == 1 {

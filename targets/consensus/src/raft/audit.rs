@@ -1,5 +1,6 @@
-//! Checks Raft's five properties (Raft paper figure 3) after every step of every node. Any
-//! implementation can be checked, through its [`Insight`].
+//! Checks Raft's five properties (Raft paper figure 3) after every step of every node, for adapters
+//! that implement [`Insight`]. It sees neither disks nor messages, so a new adapter uses the
+//! stricter [`LogAudit`](crate::audit::LogAudit).
 //!
 //! Election Safety, Leader Append-Only and Log Matching are checked where a leader or an entry
 //! comes up; Leader Completeness when a node leads and whenever more is known to be committed;

@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::audit::{Insight, RaftAudit};
+use super::audit::Insight;
 use super::{
     Body, Config, Durable, Envelope, Event, Index, Raft, RaftEntry, RaftInput, RaftMessage,
     RaftOutput, RaftRole, Snapshot, Term,
 };
+use crate::audit::{Cuts, Guarantees, LogAudit};
 use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
 use crate::replica::{self, Description, Disk, Note, Replica, Setup, StartError, TICK, View};
@@ -36,9 +37,18 @@ impl<M: StateMachine> Replica for Raft<M> {
     type Message = RaftMessage<M::Command>;
     type Record = RaftRecord<M::Command>;
     type Disk = Durable<M::Command>;
-    type Audit = RaftAudit<RaftEntry<M::Command>>;
+    type Audit = LogAudit;
 
     const SESSIONS: bool = true;
+
+    /// A node asks for pre-votes, and a leader steps down when it no longer hears a majority.
+    fn guarantees(setup: &Setup) -> Guarantees {
+        let guarantees = Guarantees::default().survives(Cuts::All);
+        if setup.truth("lease-reads") == Ok(true) {
+            return guarantees.needs_good_clocks();
+        }
+        guarantees
+    }
 
     fn start(setup: &Setup, disk: &Self::Disk) -> Result<Self, StartError> {
         let config = config(setup)?;

@@ -31,11 +31,7 @@ pub(crate) struct RandomRun<R: Replica> {
 
 impl<R: Replica<Machine = Counter>> Net<R> {
     pub(crate) fn leaders(&self) -> Vec<u64> {
-        let up = self
-            .nodes
-            .keys()
-            .map(|id| id.0)
-            .filter(|id| self.is_up(*id));
+        let up = self.ids().into_iter().filter(|id| self.is_up(*id));
         up.filter(|id| self.view(*id).role == Role::Leader)
             .collect()
     }

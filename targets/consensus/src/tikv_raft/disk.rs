@@ -84,6 +84,14 @@ impl TikvDisk {
         &self.snapshot
     }
 
+    pub(super) fn hard_state(&self) -> &HardState {
+        &self.hard_state
+    }
+
+    pub(super) fn entry(&self, index: Index) -> Option<&Entry> {
+        self.entries.get(self.place(index)?)
+    }
+
     /// The last entry that is not kept any more.
     pub(super) fn base(&self) -> Index {
         self.base.index
@@ -99,7 +107,7 @@ impl TikvDisk {
         if index == self.base.index {
             return Some(self.base.term);
         }
-        self.entries.get(self.place(index)?).map(|entry| entry.term)
+        self.entry(index).map(|entry| entry.term)
     }
 
     fn start_from(&mut self, snapshot: &Snapshot) {

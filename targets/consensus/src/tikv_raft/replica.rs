@@ -9,10 +9,11 @@ use raft::{Config, RawNode, ReadOnlyOption, StateRole};
 use slog::{Discard, Logger, o};
 
 use super::{TikvDisk, TikvLog, TikvMessage, TikvRaft, TikvRecord, Timeout};
+use crate::audit::{Cuts, Guarantees, LogAudit};
 use crate::machine::StateMachine;
 use crate::parts::ledger::Ledger;
 use crate::parts::settings::Settings;
-use crate::raft::{Index, Insight, RaftAudit, Term};
+use crate::raft::{Index, Insight, Term};
 use crate::replica::node_id::NodeId;
 use crate::replica::{Description, Input, Output, Replica, Role, Setup, StartError, View};
 
@@ -24,9 +25,14 @@ impl<M: StateMachine> Replica for TikvRaft<M> {
     type Message = TikvMessage;
     type Record = TikvRecord;
     type Disk = TikvDisk;
-    type Audit = RaftAudit<Entry>;
+    type Audit = LogAudit;
 
     const SESSIONS: bool = true;
+
+    /// The crate's pre-vote and its check of the quorum are both on.
+    fn guarantees(_: &Setup) -> Guarantees {
+        Guarantees::default().survives(Cuts::All)
+    }
 
     fn start(setup: &Setup, disk: &TikvDisk) -> Result<Self, StartError> {
         let settings = Settings::new(setup)?;

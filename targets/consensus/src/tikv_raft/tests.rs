@@ -99,9 +99,8 @@ fn what_is_saved_and_sent_can_be_written_down() {
             message
         );
     }
-    let text = serde_json::to_string(&net.disks[&NodeId(id)]).unwrap();
-    net.disks
-        .insert(NodeId(id), serde_json::from_str(&text).unwrap());
+    let text = serde_json::to_string(net.disk(id)).unwrap();
+    *net.disk(id) = serde_json::from_str(&text).unwrap();
     net.crash(id);
     net.start(id);
     net.pass(100);
@@ -141,7 +140,7 @@ fn equal_seeds_give_equal_nodes() {
     let run = |seed| {
         let random_run = RandomRun::<TikvRaft<Counter>>::new(seed, None, false);
         let net = random_run.net;
-        let up = net.nodes.values().flatten();
+        let up = net.members.iter().filter_map(|member| member.node.as_ref());
         let views: Vec<_> = up.map(Replica::view).collect();
         (format!("{:?}", net.wire), net.sent.clone(), views)
     };

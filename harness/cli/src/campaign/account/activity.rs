@@ -1,8 +1,9 @@
 //! What went on in some runs: their faults, workloads, elections and availability.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use testimony_engine::proof::Unchecked;
 use testimony_engine::trigger::RareCounts;
 
 use super::counts::{Counts, add_all};
@@ -35,6 +36,9 @@ pub(crate) struct Activity {
     /// The settings that were the same in all runs. `None` until the system has answered in some
     /// run.
     pub(crate) fixed_settings: Option<BTreeMap<String, String>>,
+    /// The checks that no simulated run which passed could make. `None` until one has passed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) unchecked: Option<BTreeSet<Unchecked>>,
 }
 
 impl Activity {
@@ -65,6 +69,10 @@ impl Activity {
         if let Some(theirs) = &other.fixed_settings {
             let fixed = self.fixed_settings.get_or_insert_with(|| theirs.clone());
             fixed.retain(|name, value| theirs.get(name) == Some(value));
+        }
+        if let Some(theirs) = &other.unchecked {
+            let unchecked = self.unchecked.get_or_insert_with(|| theirs.clone());
+            unchecked.retain(|check| theirs.contains(check));
         }
     }
 

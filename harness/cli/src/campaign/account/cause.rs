@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use testimony_report::RunOutcome;
+use testimony_report::{RunOutcome, counted};
 
 use super::circumstances::CircumstanceCounts;
 use crate::campaign::schedule::{FirstRun, RunId};
@@ -93,6 +93,36 @@ pub(crate) struct Found {
     /// The folder of the shrunk run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) shrunk: Option<String>,
+    /// Present if the run has only broken an invariant, and the hunt went on from there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) continued: Option<Continued>,
+}
+
+/// What came of the runs that went on from a broken invariant with other faults.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Continued {
+    pub(crate) runs: u64,
+    /// The wrong answer that a client got in the last of these runs, if it got one.
+    pub(crate) harm: Option<String>,
+    /// The folder of the run with the harm.
+    pub(crate) folder: String,
+}
+
+impl fmt::Display for Continued {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(harm) = &self.harm else {
+            let runs = counted(self.runs, "run");
+            return write!(
+                f,
+                "no client got a wrong answer in {runs} that went on from there"
+            );
+        };
+        write!(
+            f,
+            "with other faults from there on, a client is harmed: {harm}\nthat run is in {}",
+            self.folder
+        )
+    }
 }
 
 impl Cause {

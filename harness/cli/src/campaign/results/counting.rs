@@ -171,6 +171,7 @@ impl Results {
             operations: Some(run.summary.completed()),
             has_other_findings: run.drawn.is_some() && run.signatures.len() > 1,
             shrunk: None,
+            continued: None,
         };
         found.command = self.subject.again(&found);
         found

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use testimony_report::{RunOutcome, counted};
+use testimony_report::{RunOutcome, counted, not_checked};
 
 use crate::campaign::account::cause::Found;
 use crate::campaign::account::counts::total;
@@ -238,6 +238,8 @@ impl Review<'_> {
                 .into_iter()
                 .map(|assertion| row("never met", assertion)),
         );
+        let unchecked = self.results.activity().unchecked.unwrap_or_default();
+        rows.extend(not_checked(&unchecked).map(|words| row("not checked", words)));
         if let Some(reach) = &self.reach {
             rows.extend(never_rows(reach, self.caller()));
             rows.extend(reach.unexplored().map(|words| row("unexplored", words)));
@@ -443,6 +445,7 @@ fn in_words(group: &Group) -> String {
         run.brief(),
         names.join(", ")
     )];
+    lines.extend(run.continued.as_ref().map(ToString::to_string));
     lines.extend(behind_in_words(group));
     lines.extend(trend_in_words(group));
     for shared in &group.shared {

@@ -1,5 +1,6 @@
 //! Records the findings of a hunt whose runs are over, and shrinks the first.
 
+mod harm;
 #[cfg(feature = "cli")]
 mod virtual_repeat;
 

@@ -6,9 +6,11 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use testimony_engine::hunt::Hunt;
+use testimony_engine::hunt::{Hunt, Promises};
 use testimony_engine::plan::Choices;
-use testimony_engine::{Draft, LabKind, NodeSource, PlanError, RunSpec, TargetInfo, WorkloadKind};
+use testimony_engine::{
+    Draft, FaultKind, LabKind, NodeSource, PlanError, RunSpec, TargetInfo, WorkloadKind,
+};
 use testimony_sim::Simulator;
 use xxhash_rust::xxh64::xxh64;
 
@@ -146,6 +148,15 @@ impl<'a> HuntSetup<'a> {
         })
     }
 
+    /// Tells the hunt what its target promises, and what a simulated protocol declares.
+    pub(crate) fn set_promises(&mut self, mut promises: Promises) {
+        if self.lab.is_simulated() {
+            let declared = self.options.simulator.guarantees(&self.usual);
+            promises.guards_member_changes = declared.guards_its_changes();
+        }
+        self.hunt.set_promises(promises);
+    }
+
     pub(crate) fn announce(&self) {
         if !self.names_a_system {
             console::tell(scenario_file::BUNDLED);
@@ -248,13 +259,32 @@ impl<'a> HuntSetup<'a> {
     pub(crate) fn plan(&self, draft: Draft) -> Result<RunSpec, Failure> {
         let plan = planning::resolved(draft, self.hunt.target(), self.scenario.as_deref())?;
         let mut spec = planning::overridden(plan, self.options.overrides)?;
-        if self.lab.is_simulated() {
-            let events = Hunt::events_max(&spec);
-            spec.change_keys(|keys| {
-                keys.sim.audit &= !self.options.no_audit;
-                keys.sim.events.get_or_insert(events);
-            });
+        if !self.lab.is_simulated() {
+            return Ok(spec);
         }
+
+        // Whether a protocol relies on its clocks may depend on the settings that were drawn.
+        let declared = self.options.simulator.guarantees(&spec);
+        if declared.relies_on_clocks() && !self.names_clock_skew() {
+            let mut plan = spec.into_plan();
+            plan.injections
+                .retain(|fault| fault.kind != FaultKind::ClockSkew);
+            spec = RunSpec::try_from(plan)?;
+        }
+
+        let events = Hunt::events_max(&spec);
+        spec.change_keys(|keys| {
+            keys.sim.audit &= !self.options.no_audit;
+            keys.sim.events.get_or_insert(events);
+        });
         Ok(spec)
+    }
+
+    /// Whether the scenario itself asks for wrong clocks.
+    fn names_clock_skew(&self) -> bool {
+        let nemesis = self.draft.nemesis.as_ref();
+        let kinds = nemesis.and_then(|nemesis| nemesis.kinds.as_ref());
+        self.draft.injections.is_some()
+            || kinds.is_some_and(|kinds| kinds.contains(&FaultKind::ClockSkew))
     }
 }

@@ -53,9 +53,11 @@ pub(super) struct Struck {
     moves: bool,
     chain: bool,
     max_down: Option<u32>,
+    max_removed: Option<u32>,
+    pub(super) holds: bool,
     spacing: Spacing,
     resets: Option<usize>,
-    ends_early: bool,
+    pub(super) ends_early: bool,
     /// The system call that the lab holds back until this fault is injected.
     held: Option<HeldCall>,
 }
@@ -120,7 +122,7 @@ impl Injections {
         if !self.wants_events() {
             return false;
         }
-        if self.upcoming.is_none() || self.backlog().is_some() {
+        if self.upcoming.is_none() || self.backlog().is_some() || self.hold.is_on() {
             self.strikes.triggers.learn(now, node, event);
             return false;
         }
@@ -228,6 +230,7 @@ impl Injections {
             injections,
             rare,
             backlog: self.strikes.backlog,
+            has_held: self.hold.has_been_on,
         })
     }
 
@@ -315,22 +318,24 @@ impl Injections {
     }
 
     /// Whether the injection at `index` and the one numbered `other` both remove a member, and a
-    /// trigger has started at least one of them. Systems promise only one membership change at a
-    /// time, so a drawn schedule never has two.
+    /// trigger has started at least one of them. Most systems promise only one membership change at
+    /// a time, so a drawn schedule never has two. A trigger's `max_removed` may allow more.
     pub(super) fn strikes_a_second_member(&self, index: usize, other: u64) -> bool {
-        let removes = |injection: &Injection| {
-            matches!(
-                injection.planned.fault,
-                Fault::Remove { .. } | Fault::Replace { .. }
-            )
-        };
         let candidate = &self.list[index];
-        let is_second = |injection: &Injection| {
-            injection.planned.id == other
-                && removes(injection)
-                && candidate.struck.or(injection.struck).is_some()
-        };
-        removes(candidate) && self.list.iter().any(is_second)
+        if !candidate.removes_a_member() {
+            return false;
+        }
+
+        let mut removals = self.list.iter().filter(|injection| {
+            injection.removes_a_member() && !matches!(injection.state, State::Waiting | State::Over)
+        });
+        let allowed = candidate.struck.and_then(|struck| struck.max_removed);
+        if removals.clone().count() < allowed.unwrap_or(1) as usize {
+            return false;
+        }
+        removals.any(|injection| {
+            injection.planned.id == other && candidate.struck.or(injection.struck).is_some()
+        })
     }
 
     /// Ends the fault that keeps a planned injection from beginning, if a trigger has started that
@@ -365,6 +370,8 @@ impl Injections {
                 moves: false,
                 chain: struck.chain,
                 max_down: None,
+                max_removed: None,
+                holds: false,
                 spacing: Spacing::default(),
                 resets: None,
                 until: None,
@@ -430,6 +437,8 @@ impl Injections {
             moves: decision.moves,
             chain: decision.chain,
             max_down: decision.max_down,
+            max_removed: decision.max_removed,
+            holds: decision.holds,
             spacing: decision.spacing,
             resets: decision.resets,
             ends_early: false,
@@ -469,6 +478,13 @@ impl Injections {
 }
 
 impl Injection {
+    fn removes_a_member(&self) -> bool {
+        matches!(
+            self.planned.fault,
+            Fault::Remove { .. } | Fault::Replace { .. }
+        )
+    }
+
     /// Shortens a triggered fault that has begun, so that it ends as soon as it can. Does nothing
     /// to a planned fault.
     pub(super) fn end_early(&mut self, now: Nanos) {

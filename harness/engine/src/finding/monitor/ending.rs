@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use super::{Monitor, Notice};
 use crate::cluster::node::NodeName;
+use crate::finding::excuses::Excusable;
 use crate::finding::record::{Finding, FindingKind, Symptom, listed, rounded};
 use crate::finding::replicas::{Convergence, ReplicaState, Settling};
 use crate::finding::stalls::Silence;
-use crate::proof::{EndRecord, Excuse, Observations, Proof};
+use crate::proof::{EndRecord, Excuse, Observations, Proof, Unchecked};
 use crate::units::nanos::Nanos;
 use crate::units::span;
 
@@ -160,6 +161,24 @@ impl Monitor {
     #[doc(hidden)]
     pub fn saw(&mut self, proof: Proof) {
         self.end.seen.insert(proof);
+    }
+
+    /// Records that the run cannot make a check. It then does not owe that check's proof.
+    #[doc(hidden)]
+    pub fn cannot_check(&mut self, unchecked: Unchecked) {
+        // A stored plan of the virtual lab has to write the file that it wrote then.
+        if !self.records_everything && unchecked == Unchecked::Replicas {
+            self.saw(Proof::Replicas);
+        }
+        self.end.observations.unchecked.insert(unchecked);
+    }
+
+    /// Whether the scenario lets a stall be a finding at this time.
+    #[doc(hidden)]
+    pub fn judges_stalls(&self, now: Nanos) -> bool {
+        self.rules.stall
+            && self.faults.damaged.is_empty()
+            && !self.excuses.cover(Excusable::Stall, now)
     }
 
     /// How long a real cluster gets to recover, and its replicas to become equal.

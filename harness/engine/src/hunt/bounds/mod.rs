@@ -1,16 +1,17 @@
-//! What a scenario says of the lengths of faults and of the time between them.
+//! What a scenario says of its faults: their kinds, their lengths and the time between them.
 //!
 //! A system may rely on that, as one with a lease relies on brief pauses. The rest of the hunt
 //! draws its faults by the failover, and then has them fitted here: `injections` fits the planned
 //! ones, and `triggers` the strikes. If the scenario says nothing, nothing changes.
 
 mod injections;
+pub(super) mod repertoire;
 mod triggers;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::repertoire::Repertoire;
+use self::repertoire::Repertoire;
 use crate::fault::FaultKind;
 use crate::nemesis::NemesisParams;
 use crate::plan::draft::Draft;

@@ -4,6 +4,7 @@
 
 mod backlog;
 mod cut;
+mod members;
 mod nothing;
 mod pairs;
 mod planned;

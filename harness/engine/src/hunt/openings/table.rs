@@ -2,7 +2,7 @@
 //!
 //! Seeds depend on the order of the rows, and on their cards.
 
-use super::{backlog, cut, nothing, pairs, planned, request, stages, tour, usual};
+use super::{backlog, cut, members, nothing, pairs, planned, request, stages, tour, usual};
 use crate::hunt::deck::Cards;
 use crate::hunt::recipe::{CallMix, StrikeAt};
 use crate::hunt::run::Run;
@@ -170,6 +170,18 @@ openings! {
         read_percent: Some(backlog::READ_PERCENT),
         allows_large_values: false,
         draw: backlog::draw,
+    }
+    /// The members change all the time, and further faults aim into each change.
+    Members = "changes of members" {
+        fits: members::fits,
+        takes_over: Some(Takeover {
+            from: &[Opening::Cut, Opening::Request, Opening::Schedule],
+            is_wanted: members::is_due,
+        }),
+        sizes: Sizes::WithMajority,
+        strikes: &[StrikeAt::Rare, StrikeAt::Never],
+        calls: &[CallMix::Appends, CallMix::Mixed],
+        draw: members::draw,
     }
     /// The faults of `testimony run`.
     Usual = "usual faults" {

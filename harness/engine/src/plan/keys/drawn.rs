@@ -2,6 +2,8 @@
 //! stays as it is.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use super::rows;
 use crate::chance::Chance;
@@ -21,6 +23,9 @@ const LARGE_VALUES_PERCENT: u32 = 50;
 const SPARED_CHILDREN_PERCENT: u32 = 25;
 const SHUFFLE_PERCENT: u32 = 75;
 const POSIX_DISK_PERCENT: u32 = 50;
+const BUSY_PERCENT: u32 = 33;
+/// The range of `sim.busy` in microseconds: from the time of a message to that of a tick.
+const BUSY_MICROS: RangeInclusive<u64> = 500..=10_000;
 
 /// What a hunt knows about a run when it draws these keys.
 pub(crate) struct DrawRoom<'a> {
@@ -106,6 +111,17 @@ pub(super) const DISK: DrawnKey = DrawnKey {
         }
     },
     value: |usual, plan| has_power(usual).then(|| plan.keys.disk.clone().into()),
+};
+
+pub(super) const BUSY: DrawnKey = DrawnKey {
+    turn: 4,
+    draw: |scenario, room, chance| {
+        if chance.percent(BUSY_PERCENT) && room.usual.lab_kind().is_simulated() {
+            let busy = Duration::from_micros(chance.log_uniform_in(BUSY_MICROS));
+            scenario.keys.sim.busy.get_or_insert(busy);
+        }
+    },
+    value: |_, _| None,
 };
 
 /// Draws the size of large values, if the run has any. An external cluster would keep them after

@@ -164,6 +164,11 @@ pub(super) const TRIGGERS: &[KeyRow] = keys! {
     "triggers.resets" = "50", default "0" {}
     /// a fault is skipped if more nodes than this would be dead or paused
     "triggers.max_down" = "1", default "no limit" {}
+    /// a removal is skipped if more nodes than this would be outside the members
+    "triggers.max_removed" = "2", default "1" {}
+    /// in the simulator: the percentage of cuts, kills and pauses at whose end all of them stay,
+    /// until a connected majority has served and caught up. It needs `sim.patience`
+    "triggers.holds" = "30", default "0" {}
 };
 
 pub(super) const HUNT: &[KeyRow] = keys! {
@@ -219,6 +224,23 @@ pub(super) const SIM: &[KeyRow] = keys! {
     /// planned
     "sim.stretch" = "true", default "false; a hunt may set it" {
         overlay: replace!(sim.stretch),
+    }
+    /// how long a connected majority may [fail to serve or to catch
+    /// up](../appendix/simulation.md#progress-under-a-lasting-fault)
+    "sim.patience" = r#""20s""#, default "not demanded; in a hunt 50 failovers, or `recovery`" {
+        limit: Limit::PositiveSpan(|spec| spec.keys().sim.patience),
+        overlay: replace!(sim.patience),
+    }
+    /// the longest time for which an idle node lets its inputs wait, so that it gets several at
+    /// once
+    "sim.busy" = r#""2ms""#, default "0s; a hunt draws it" {
+        limit: Limit::Span(|spec| spec.keys().sim.busy),
+        overlay: replace!(sim.busy),
+        drawn: Some(drawn::BUSY),
+    }
+    /// whether each start of a node has another seed
+    "sim.fresh_seeds" = "true", default "false; a Rust test sets it" {
+        overlay: replace!(sim.fresh_seeds),
     }
 };
 

@@ -54,6 +54,15 @@ pub struct SimKeys {
     /// What the links between nodes promise.
     #[serde(skip_serializing_if = "LinkOrder::is_unordered")]
     pub links: LinkOrder,
+    /// How long a cluster may fail to give what its protocol guarantees under a lasting fault.
+    #[serde(skip_serializing_if = "Option::is_none", with = "span::text_option")]
+    pub patience: Option<Duration>,
+    /// The longest time for which an idle node lets its inputs wait.
+    #[serde(skip_serializing_if = "Option::is_none", with = "span::text_option")]
+    pub busy: Option<Duration>,
+    /// Whether each start of a node has another seed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub fresh_seeds: bool,
 }
 
 /// What a simulated link promises about its messages. Any link may lose some.
@@ -81,6 +90,9 @@ impl Default for SimKeys {
             shuffle_after_pause: false,
             stretch: false,
             links: LinkOrder::Unordered,
+            patience: None,
+            busy: None,
+            fresh_seeds: false,
         }
     }
 }

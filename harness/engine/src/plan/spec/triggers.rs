@@ -43,6 +43,13 @@ impl RunSpec {
                 .max()
                 .unwrap_or_default();
         }
+        if log.has_held {
+            let ends = log
+                .injections
+                .iter()
+                .map(|strike| strike.at + strike.duration);
+            spec.plan.time = ends.fold(spec.plan.time, Duration::max);
+        }
         let time = spec.plan.time;
         let within_time = |strike: &PlannedInjection| PlannedInjection {
             duration: strike.duration.min(time - strike.at),
@@ -78,12 +85,17 @@ impl RunSpec {
                 let problem = "for `before` and `fail-call`, set `lab` to netns or virtual".into();
                 return Err(PlanError::Trigger { number, problem });
             }
+            if trigger.holds > 0 && (!lab.is_simulated() || self.keys.sim.patience.is_none()) {
+                let problem = "for `holds`, set `lab` to sim and give a `sim.patience`".into();
+                return Err(PlanError::Trigger { number, problem });
+            }
             let is_seen = match trigger.on {
                 EventPattern::Sync => lab.can(Capability::Disks),
                 EventPattern::Send => {
                     !matches!(lab.row().nodes, NodeSource::Running | NodeSource::Stdio)
                 }
                 EventPattern::Log(_) => lab.row().nodes != NodeSource::Running,
+                EventPattern::MemberChange => lab.is_simulated(),
                 _ => true,
             };
             if !is_seen {

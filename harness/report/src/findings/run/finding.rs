@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use testimony_checker::{Standing, Verdict};
 use testimony_engine::finding::{Finding, FindingKind, Severity, Symptom};
 
 use crate::findings::property;
@@ -100,6 +101,17 @@ impl Report<'_> {
             .filter(|finding| finding.kind != FindingKind::Invariant)
     }
 
+    /// The broken invariant, and whether a client has seen its harm.
+    pub(crate) fn invariant_in_words(&self) -> Option<String> {
+        let broken = self.run.as_ref()?.found(FindingKind::Invariant)?;
+        if self.verdict().map(Verdict::standing) != Some(Standing::Holds) {
+            return Some(broken.to_owned());
+        }
+        Some(format!(
+            "{broken} No client got a wrong answer in this run."
+        ))
+    }
+
     /// Whether a leading finding already has this text, so that a report need not repeat it.
     pub(crate) fn has_said(&self, text: &str) -> bool {
         let is_same = |said: &str| said == text || phrase::sentence(said) == text;
@@ -116,6 +128,8 @@ pub(crate) fn claim(finding: Option<&Finding>) -> &'static str {
     };
     match (finding.kind, finding.symptom()) {
         (_, Some(Symptom::NoProgress | Symptom::Outage | Symptom::Frozen)) => "stalled",
+        (_, Some(Symptom::Behind)) => "left a replica behind",
+        (_, Some(Symptom::MembersStuck)) => "could not change its members",
         (_, Some(Symptom::LowAvailability)) => "completed too few calls",
         (_, Some(Symptom::UnreadKey)) => "left a key unreadable",
         (_, Some(Symptom::UnreadReplica)) => "left a replica unreadable",
@@ -129,7 +143,7 @@ pub(crate) fn claim(finding: Option<&Finding>) -> &'static str {
         (FindingKind::Check, _) => "failed its check",
         (FindingKind::TwoLeaders, _) => "had two leaders in one term",
         (FindingKind::Divergence, _) => "let its replicas diverge",
-        (FindingKind::Invariant, _) => "violated an invariant of its own",
+        (FindingKind::Invariant, _) => "violated an invariant",
         _ => "did not recover",
     }
 }

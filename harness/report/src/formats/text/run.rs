@@ -81,11 +81,7 @@ pub(super) fn counts(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>)
         "stopped",
         run.stopped_early.map(ToString::to_string),
     );
-    row(
-        Rank::Remark,
-        "invariant",
-        run.found(FindingKind::Invariant).map(str::to_owned),
-    );
+    row(Rank::Remark, "invariant", report.invariant_in_words());
     row(Rank::Detail, "costs", run.costs.clone());
 }
 

@@ -15,19 +15,19 @@ use crate::replica::{Audit, Breach, Output};
 
 /// Checks agreement on every batch that any node ever considered chosen.
 #[derive(Clone, Debug)]
-pub struct LogAudit<M: StateMachine> {
+pub struct ChosenBatches<M: StateMachine> {
     pub(super) agreement: Agreement<Position, Batch<M::Command>>,
 }
 
-impl<M: StateMachine> Default for LogAudit<M> {
+impl<M: StateMachine> Default for ChosenBatches<M> {
     fn default() -> Self {
-        LogAudit {
+        ChosenBatches {
             agreement: Agreement::default(),
         }
     }
 }
 
-impl<M: StateMachine> Audit<Paxos<M>> for LogAudit<M> {
+impl<M: StateMachine> Audit<Paxos<M>> for ChosenBatches<M> {
     fn started(&mut self, _: NodeId, _: &Paxos<M>) -> Result<(), Breach> {
         Ok(())
     }

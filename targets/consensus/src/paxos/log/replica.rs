@@ -7,7 +7,7 @@ use std::time::Duration;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use super::{LogAudit, LogDisk, LogMessage, LogRecord, Paxos};
+use super::{ChosenBatches, LogDisk, LogMessage, LogRecord, Paxos};
 use crate::machine::StateMachine;
 use crate::paxos::snapshots::Snapshots;
 use crate::paxos::synod::Instance;
@@ -21,7 +21,7 @@ impl<M: StateMachine> Replica for Paxos<M> {
     type Message = LogMessage<M>;
     type Record = LogRecord<M::Command>;
     type Disk = LogDisk<M::Command>;
-    type Audit = LogAudit<M>;
+    type Audit = ChosenBatches<M>;
 
     const SESSIONS: bool = true;
 

@@ -139,7 +139,8 @@ fn a_command_that_its_node_finds_in_a_snapshot_is_executed_once() {
     let session = open(&mut net, 1);
     let lost = net.ask(3, add(session, 1));
     // The command reaches an acceptor, and all answers are lost.
-    while !net.disks[&NodeId(1)]
+    while !net
+        .disk(1)
         .open
         .values()
         .any(|kept| kept.accepted.is_some())

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{MultiAudit, MultiDisk, MultiMessage, MultiPaxos, MultiRecord, MultiRole};
+use super::{MultiDisk, MultiMessage, MultiPaxos, MultiRecord, MultiRole};
+use crate::audit::{Cuts, Guarantees, LogAudit};
 use crate::machine::StateMachine;
 use crate::parts::election_timeout::ElectionTimeout;
 use crate::parts::settings::Settings;
@@ -16,9 +17,15 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
     type Message = MultiMessage<M::Command>;
     type Record = MultiRecord<M::Command>;
     type Disk = MultiDisk<M::Command>;
-    type Audit = MultiAudit<M>;
+    type Audit = LogAudit;
 
     const SESSIONS: bool = true;
+
+    /// A candidate that hears nothing can outbid every campaign of the others, so a cut has to work
+    /// in both directions.
+    fn guarantees(_: &Setup) -> Guarantees {
+        Guarantees::default().survives(Cuts::TwoWay)
+    }
 
     fn start(setup: &Setup, disk: &Self::Disk) -> Result<Self, StartError> {
         setup.no_mode()?;
@@ -48,7 +55,6 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
             deadline: 0,
             handover: None,
             elections: 0,
-            learnt: Vec::new(),
             outputs: Vec::new(),
             fresh: Vec::new(),
         };
@@ -57,7 +63,6 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
     }
 
     fn step(&mut self, _: Duration, input: Input<Self>, outputs: &mut Vec<Output<Self>>) {
-        self.learnt.clear();
         match input {
             Input::Tick => self.tick(),
             Input::Message { from, message } => self.receive(from, message.0),

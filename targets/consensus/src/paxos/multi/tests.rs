@@ -7,7 +7,7 @@ use prerequisites::cluster_seeds;
 use super::*;
 use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 use crate::paxos::Paxos;
-use crate::replica::{Input, Replica, Request, Setup};
+use crate::replica::{Audit, Input, Replica, Request, Setup};
 use crate::testing::{Net, RandomRun, add};
 
 type Logs = Net<MultiPaxos<Counter>>;
@@ -306,7 +306,8 @@ fn logs_agree_whatever_is_lost_whoever_crashes_and_whoever_is_a_member() {
     for seed in cluster_seeds(25) {
         let random_run = RandomRun::<MultiPaxos<Counter>>::new(seed, None, seed % 4 < 2);
         let net = random_run.settle(50);
-        assert!(net.audit.agreement.len() > 3, "seed {seed}");
+        let unchecked = Audit::<MultiPaxos<Counter>>::unchecked(&net.audit);
+        assert_eq!(unchecked, [], "seed {seed}");
     }
 }
 

@@ -162,7 +162,7 @@ impl<'a> LabChoice<'a> {
         let choices = setting_choices(&info);
         let promises = promises(&info);
         let mut setup = HuntSetup::new(self.options, self.scenario.clone(), draft, info, choices)?;
-        setup.hunt.set_promises(promises);
+        setup.set_promises(promises);
         Ok(setup)
     }
 }

@@ -9,27 +9,27 @@ use crate::trigger::Strike;
 
 /// The kinds of faults of a hunt.
 #[derive(Clone, Debug)]
-pub(super) struct Repertoire {
+pub(in crate::hunt) struct Repertoire {
     /// The kinds that the scenario or the target chooses.
     chosen: BTreeSet<FaultKind>,
     /// The kinds to which the scenario gives the weight 0.
     excluded: BTreeSet<FaultKind>,
     /// The kinds that would be chosen, if the machine could inject them.
-    pub(super) left_out: BTreeSet<FaultKind>,
+    pub(in crate::hunt) left_out: BTreeSet<FaultKind>,
     /// The kinds that a plan may have.
     supported: BTreeSet<FaultKind>,
     /// Whether a late message can arrive behind newer ones. On a TCP connection it cannot.
     reorders: bool,
     /// Whether a trigger can wait for a sync in this lab.
-    pub(super) sees_syncs: bool,
+    pub(in crate::hunt) sees_syncs: bool,
     /// The kinds of the faults in `[system.faults]` and of services, as far as they are chosen.
     declared: BTreeSet<FaultKind>,
     /// The declared faults that the nemesis names one by one.
-    pub(super) commands: Vec<String>,
+    pub(in crate::hunt) commands: Vec<String>,
 }
 
 impl Repertoire {
-    pub(super) fn new(scenario: &Scenario, target: &TargetInfo, usual: &RunSpec) -> Self {
+    pub(in crate::hunt) fn new(scenario: &Scenario, target: &TargetInfo, usual: &RunSpec) -> Self {
         let profile = target.profile_of(usual.mode.as_deref()).nemesis;
         let named = scenario.draft.nemesis.clone().unwrap_or_default();
         let nemesis = profile.overlay(&named);
@@ -63,7 +63,7 @@ impl Repertoire {
 
     /// Whether a trigger may inject this fault in a cluster of `nodes`: it must do no more harm
     /// than some kind that the scenario or the target has chosen.
-    pub(super) fn allows(&self, strike: Strike, nodes: u32) -> bool {
+    pub(in crate::hunt) fn allows(&self, strike: Strike, nodes: u32) -> bool {
         let kind = strike.kind();
         let is_chosen = match strike {
             Strike::Delay | Strike::Duplicate if !self.reorders => false,
@@ -77,7 +77,7 @@ impl Repertoire {
 
     /// The chosen kinds that allow a fault which is counted as this kind: the kind itself, or else
     /// those that do as much.
-    pub(super) fn kinds_allowing(&self, kind: FaultKind) -> Vec<FaultKind> {
+    pub(in crate::hunt) fn kinds_allowing(&self, kind: FaultKind) -> Vec<FaultKind> {
         if self.chosen.contains(&kind) {
             return vec![kind];
         }
@@ -93,7 +93,7 @@ impl Repertoire {
     }
 
     /// The chosen kinds that a cluster of this size can have.
-    pub(super) fn kinds(&self, nodes: u32) -> Vec<FaultKind> {
+    pub(in crate::hunt) fn kinds(&self, nodes: u32) -> Vec<FaultKind> {
         Vec::from_iter(
             self.chosen
                 .iter()
@@ -103,7 +103,7 @@ impl Repertoire {
     }
 
     /// The allowed strikes that are admin requests, or that the scenario declares.
-    pub(super) fn requests(&self, nodes: u32) -> Vec<Strike> {
+    pub(in crate::hunt) fn requests(&self, nodes: u32) -> Vec<Strike> {
         use Strike::{Command, CutService, Remove, Replace, Snapshot, Transfer};
         let mut strikes = vec![Command, Transfer, Snapshot, Remove, Replace, CutService];
         strikes.retain(|strike| self.allows(*strike, nodes));
@@ -111,21 +111,21 @@ impl Repertoire {
     }
 
     /// The [`requests`](Self::requests) that only the scenario makes possible.
-    pub(super) fn declared_strikes(&self, nodes: u32) -> Vec<Strike> {
+    pub(in crate::hunt) fn declared_strikes(&self, nodes: u32) -> Vec<Strike> {
         let mut strikes = self.requests(nodes);
         strikes.retain(|strike| self.declared.contains(&strike.kind()));
         strikes
     }
 
     /// Whether a cut may reset connections, as it must to lose a message that TCP carries.
-    pub(super) fn may_reset(&self, nodes: u32) -> bool {
+    pub(in crate::hunt) fn may_reset(&self, nodes: u32) -> bool {
         let kind = FaultKind::DropConnections;
         !self.reorders && self.chosen.contains(&kind) && kind.nodes_min() <= nodes
     }
 
     /// The most nodes that strikes may take down at once: one, unless the system claims to survive
     /// the loss of all.
-    pub(super) fn max_down(&self) -> Option<u32> {
+    pub(in crate::hunt) fn max_down(&self) -> Option<u32> {
         let of_all = [
             FaultKind::KillAll,
             FaultKind::PowerLoss,
@@ -138,7 +138,7 @@ impl Repertoire {
     }
 
     /// The faults after which another node should lead, the best first.
-    pub(super) fn deposing(&self, nodes: u32) -> Vec<(FaultKind, Fault)> {
+    pub(in crate::hunt) fn deposing(&self, nodes: u32) -> Vec<(FaultKind, Fault)> {
         let leader = || vec![Selector::Leader];
         let groups = vec![leader(), (1..nodes).map(Selector::Follower).collect()];
         let faults = [

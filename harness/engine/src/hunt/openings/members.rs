@@ -1,0 +1,118 @@
+//! A run in which the members change all the time, with cuts, kills, transfers and snapshots aimed
+//! into each change.
+//!
+//! A change is over within a few messages, so a fault at any other time misses it. Times are in
+//! thousandths of a failover.
+
+use std::ops::RangeInclusive;
+
+use crate::hunt::chains::Chain;
+use crate::hunt::deck::Cards;
+use crate::hunt::run::Run;
+use crate::plan::Scenario;
+use crate::trigger::{Awaited, EventPattern, Strike, Trigger};
+
+/// Only the simulator sees when a request reaches the leader.
+const IS_DUE: &[(bool, Cards)] = &[(true, Cards::new(0, 6)), (false, Cards::new(20, 14))];
+/// How long a node stays outside the members.
+const TIME_OUTSIDE: RangeInclusive<u64> = 200..=3_000;
+/// For how long after an episode's first removal other faults may follow.
+const EPISODE: RangeInclusive<u64> = 2_000..=10_000;
+/// The percentage of removals that hit another node than the one whose message fires them, which
+/// is mostly the leader.
+const PEER_PERCENT: u32 = 75;
+/// Three of five nodes are outside while one of three voters is swapped. Only then do the old and
+/// the new voters have majorities that share no node.
+const REMOVED_MAX: u32 = 3;
+
+pub(super) fn is_due(run: &Run<'_>) -> bool {
+    run.dealer().deal(IS_DUE, "hunt members")
+}
+
+pub(super) fn fits(run: &Run<'_>) -> bool {
+    run.allows(Strike::Remove) && run.hunt.may_add_triggers() && run.hunt.bounds.are_open()
+}
+
+pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
+    let mut chain = Chain::new(run);
+    let mut removals = vec![Strike::Remove; 3];
+    if run.allows(Strike::Replace) {
+        removals.push(Strike::Replace);
+    }
+
+    let mut aimed = into_each_change(run, &mut chain);
+    if run.hunt.promises.guards_member_changes {
+        aimed.push(further_removals(run, &mut chain, &removals));
+    }
+    aimed.retain(|trigger| !trigger.strike.is_empty() && trigger.percent > 0);
+
+    let calm = chain.after_calm(removals);
+    let first = Trigger {
+        percent: 100,
+        peer: PEER_PERCENT,
+        duration: run.range(TIME_OUTSIDE),
+        episode: Some(run.span(chain.chance.log_uniform_in(EPISODE))),
+        awaits: calm
+            .awaits
+            .or(run.hunt.load.is_drawn.then_some(Awaited::Update)),
+        ..calm
+    };
+    let mut triggers = chain.following(first);
+    triggers.extend(aimed);
+
+    scenario.draft.nemesis = run.nemesis_beside(&triggers);
+    scenario.keys.triggers.extend(triggers);
+}
+
+/// The triggers that strike at the leader, or at the node that comes or goes, just after a request.
+fn into_each_change(run: &Run<'_>, chain: &mut Chain<'_>) -> Vec<Trigger> {
+    const CUT_PERCENTS: &[u32] = &[20, 40, 60];
+    const KILL_PERCENTS: &[u32] = &[0, 10, 25];
+    const REQUEST_PERCENTS: &[u32] = &[0, 20, 40];
+    /// A change is appended, committed and applied within a few hundredths of a failover.
+    const AFTER: RangeInclusive<u64> = 0..=40;
+    const DOWNTIME: RangeInclusive<u64> = 100..=2_000;
+    const TIMES: u32 = 6;
+
+    let mut requests = vec![Strike::Transfer, Strike::Snapshot];
+    requests.retain(|strike| run.allows(*strike));
+
+    let mut triggers = Vec::new();
+    for (strikes, percents, duration) in [
+        (chain.cuts.clone(), CUT_PERCENTS, None),
+        (chain.kills.clone(), KILL_PERCENTS, Some(DOWNTIME)),
+        (requests, REQUEST_PERCENTS, None),
+    ] {
+        let usual = chain.trigger(EventPattern::MemberChange, strikes);
+        triggers.push(Trigger {
+            percent: chain.chance.one_of(percents),
+            after: run.range(AFTER),
+            duration: duration.map_or(usual.duration, |duration| run.range(duration)),
+            times: Some(TIMES),
+            peer: chain.chance.one_of(&[20, 50]),
+            defer: chain.chance.one_of(&[0, 30, 60]),
+            ..usual
+        });
+    }
+    triggers
+}
+
+/// The trigger that asks for another removal during an episode. If that ends the one before, one
+/// node comes as the other goes, and a protocol that takes swaps is asked for one.
+fn further_removals(run: &Run<'_>, chain: &mut Chain<'_>, removals: &[Strike]) -> Trigger {
+    const AFTER: RangeInclusive<u64> = 50..=4_000;
+    const TIMES: u32 = 8;
+    /// Nodes send hundreds of messages in a failover, and any of them will do.
+    const PERCENT: u32 = 2;
+
+    Trigger {
+        percent: PERCENT,
+        after: run.range(AFTER),
+        duration: run.range(TIME_OUTSIDE),
+        times: Some(TIMES),
+        peer: PEER_PERCENT,
+        moves: chain.chance.one_of(&[20, 50]),
+        max_removed: Some(REMOVED_MAX.min(run.nodes - 1)),
+        ..chain.trigger(EventPattern::Send, removals.to_vec())
+    }
+}

@@ -1,0 +1,75 @@
+//! Shows a protocol's audit what happens in the cluster, until it sees an invariant violated.
+
+use testimony_consensus::audit::{AuditEvent, Member};
+use testimony_consensus::replica::{Audit, Breach, Output, Replica, Setup};
+use testimony_engine::proof::Unchecked;
+
+pub(super) struct Auditor<R: Replica> {
+    /// `None` if the plan turns the audit off, and after a breach, whose effects it would report.
+    audit: Option<R::Audit>,
+    is_turned_off: bool,
+    breach: Option<Breach>,
+}
+
+impl<R: Replica> Auditor<R> {
+    pub(super) fn new(is_on: bool) -> Self {
+        Auditor {
+            audit: is_on.then(R::Audit::default),
+            is_turned_off: !is_on,
+            breach: None,
+        }
+    }
+
+    pub(super) fn started(&mut self, setup: &Setup, place: usize, members: &[Member<R>]) {
+        if let (Some(audit), Some(node)) = (&mut self.audit, &members[place].node) {
+            let seen = audit.started(setup.id, node);
+            self.note(seen);
+        }
+        self.observe(&AuditEvent::Started(setup), place, members);
+    }
+
+    pub(super) fn stepped(&mut self, outputs: &[Output<R>], place: usize, members: &[Member<R>]) {
+        let member = &members[place];
+        if let (Some(audit), Some(node)) = (&mut self.audit, &member.node) {
+            let seen = audit.stepped(member.id, node, outputs);
+            self.note(seen);
+        }
+        self.observe(&AuditEvent::Stepped(outputs), place, members);
+    }
+
+    pub(super) fn observe(
+        &mut self,
+        event: &AuditEvent<'_, R>,
+        place: usize,
+        members: &[Member<R>],
+    ) {
+        if let Some(audit) = &mut self.audit {
+            let seen = audit.observe(event, &members[place], members);
+            self.note(seen);
+        }
+    }
+
+    fn note(&mut self, seen: Result<(), Breach>) {
+        if let Err(breach) = seen {
+            self.breach = Some(breach);
+            self.audit = None;
+        }
+    }
+
+    pub(super) fn take_breach(&mut self) -> Option<Breach> {
+        self.breach.take()
+    }
+
+    pub(super) fn unchecked(&self) -> Vec<Unchecked> {
+        if self.is_turned_off || !R::Audit::LOOKS {
+            return vec![Unchecked::Invariants];
+        }
+        if !R::Audit::SEES_LOGS {
+            return vec![Unchecked::Logs];
+        }
+        let rules = self.audit.iter().flat_map(Audit::unchecked);
+        rules
+            .map(|rule| Unchecked::Rule(rule.name().to_owned()))
+            .collect()
+    }
+}

@@ -1,0 +1,52 @@
+//! Checks that a read sees every entry that was committed before it began, whatever its key.
+
+use std::collections::BTreeMap;
+
+use super::verdicts::Verdicts;
+use crate::replica::guarantees::Rule;
+use crate::replica::node_id::NodeId;
+use crate::replica::{Breach, Output, Replica, Reply};
+
+/// The reads that have reached a node, and have no reply yet.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Reads {
+    /// For each ticket, the highest index that was committed when the read arrived.
+    open: BTreeMap<u64, u64>,
+    /// Whether any node has shown an applied index. If none does, a read has no known position.
+    pub(super) has_positions: bool,
+}
+
+impl Reads {
+    pub(super) fn began(&mut self, ticket: u64, committed: u64) {
+        self.open.insert(ticket, committed);
+    }
+
+    /// Checks the answers of a step. `applied` is the node's position after that step, so no answer
+    /// has seen more.
+    pub(super) fn check_answers<R: Replica>(
+        &mut self,
+        id: NodeId,
+        applied: u64,
+        outputs: &[Output<R>],
+        verdicts: &Verdicts,
+    ) -> Result<(), Breach> {
+        self.has_positions |= applied > 0;
+
+        for output in outputs {
+            let Output::Reply { ticket, reply } = output else {
+                continue;
+            };
+            let Some(committed) = self.open.remove(ticket) else {
+                continue;
+            };
+            if matches!(reply, Reply::Answer(_)) && applied < committed && self.has_positions {
+                let what = format!(
+                    "{id} answers a read with the entries up to {applied}, although entry \
+                     {committed} was committed before the read arrived"
+                );
+                verdicts.broken(Rule::FreshReads, what)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,403 @@
+//! Plays scripts on nodes that show whatever a test sets, and compares the rule of elections with
+//! brute force.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+
+use super::*;
+use crate::machine::counter::{Counter, CounterQuery};
+use crate::replica::node_id::NodeId;
+use crate::replica::{
+    Audit, Breach, Disk, Input, Output, Replica, Reply, Request, Role, Setup, StartError, View,
+};
+
+/// A vote, and the term of each entry.
+#[derive(Clone, Debug, Default)]
+struct Terms {
+    vote: Vote,
+    log: Vec<u64>,
+}
+
+impl Disk for Terms {
+    type Record = Terms;
+
+    fn save(&mut self, record: &Terms) {
+        self.clone_from(record);
+    }
+}
+
+#[derive(Default)]
+struct Puppet {
+    memory: Terms,
+    view: View,
+    voters: Vec<BTreeSet<NodeId>>,
+}
+
+impl Replica for Puppet {
+    type Machine = Counter;
+    type Message = Promise;
+    type Record = Terms;
+    type Disk = Terms;
+    type Audit = LogAudit;
+    const SESSIONS: bool = false;
+
+    fn guarantees(setup: &Setup) -> Guarantees {
+        match setup.mode {
+            Some(_) => Guarantees::default().without(Rule::FreshReads),
+            None => Guarantees::default(),
+        }
+    }
+
+    fn start(_: &Setup, _: &Terms) -> Result<Self, StartError> {
+        Ok(Puppet::default())
+    }
+
+    fn step(&mut self, _: Duration, _: Input<Self>, _: &mut Vec<Output<Self>>) {}
+
+    fn view(&self) -> View {
+        self.view
+    }
+}
+
+impl ShowsLog<Terms, Promise> for Puppet {
+    fn stored(disk: &Terms) -> StoredLog {
+        let last_term = disk.log.last().copied().unwrap_or(0);
+        StoredLog::new(disk.vote, 1..=disk.log.len() as u64, last_term)
+    }
+
+    fn stored_entry(disk: &Terms, index: u64) -> Option<ShownEntry> {
+        let place = usize::try_from(index.checked_sub(1)?).ok()?;
+        Some(ShownEntry::new(*disk.log.get(place)?, &index))
+    }
+
+    fn entry(&self, index: u64) -> Option<ShownEntry> {
+        Self::stored_entry(&self.memory, index)
+    }
+
+    fn promise(message: &Promise) -> Promise {
+        *message
+    }
+
+    fn vote(&self) -> Option<Vote> {
+        Some(self.memory.vote)
+    }
+
+    fn voters(&self) -> Vec<BTreeSet<NodeId>> {
+        self.voters.clone()
+    }
+}
+
+struct Script {
+    setup: Setup,
+    members: Vec<Member<Puppet>>,
+    audit: LogAudit,
+}
+
+fn ids(numbers: impl IntoIterator<Item = u64>) -> BTreeSet<NodeId> {
+    numbers.into_iter().map(NodeId).collect()
+}
+
+fn terms(term: u64, candidate: Option<u64>, log: &[u64]) -> Terms {
+    Terms {
+        vote: Vote::new(term, candidate.map(NodeId)),
+        log: log.to_vec(),
+    }
+}
+
+impl Script {
+    fn new(nodes: u64) -> Self {
+        Script::in_mode(nodes, None)
+    }
+
+    fn in_mode(nodes: u64, mode: Option<&str>) -> Self {
+        let mut script = Script {
+            setup: Setup::new(NodeId(1), ids(1..=nodes)),
+            members: (1..=nodes).map(NodeId).map(Member::new).collect(),
+            audit: LogAudit::default(),
+        };
+        script.setup.mode = mode.map(str::to_owned);
+        for id in 1..=nodes {
+            script.restart(id, Terms::default()).unwrap();
+        }
+        script
+    }
+
+    fn member(&mut self, id: u64) -> &mut Member<Puppet> {
+        &mut self.members[usize::try_from(id - 1).unwrap()]
+    }
+
+    fn node(&mut self, id: u64) -> &mut Puppet {
+        self.member(id).node.as_mut().unwrap()
+    }
+
+    fn observe(&mut self, id: u64, event: &AuditEvent<'_, Puppet>) -> Result<(), Breach> {
+        let member = &self.members[usize::try_from(id - 1).unwrap()];
+        self.audit.observe(event, member, &self.members)
+    }
+
+    fn restart(&mut self, id: u64, memory: Terms) -> Result<(), Breach> {
+        self.member(id).node = Some(Puppet {
+            memory,
+            ..Puppet::default()
+        });
+        let setup = self.setup.clone();
+        self.observe(id, &AuditEvent::Started(&setup))
+    }
+
+    /// Puts the same state into the node's memory and onto its disk.
+    fn save(&mut self, id: u64, state: Terms) -> Result<(), Breach> {
+        let node = self.node(id);
+        node.view.role = Role::Follower;
+        node.view.term = state.vote.term;
+        node.memory = state.clone();
+        self.member(id).disk = state;
+        self.observe(id, &AuditEvent::Saved)
+    }
+
+    fn send(&mut self, from: u64, to: u64, message: Promise) -> Result<(), Breach> {
+        let to = NodeId(to);
+        let message = &message;
+        self.observe(from, &AuditEvent::Sent { to, message })
+    }
+
+    fn lead(&mut self, id: u64) -> Result<(), Breach> {
+        self.node(id).view.role = Role::Leader;
+        self.observe(id, &AuditEvent::Stepped(&[]))
+    }
+
+    fn commit(&mut self, id: u64, index: u64) -> Result<(), Breach> {
+        let view = &mut self.node(id).view;
+        view.commit = index;
+        view.applied = index;
+        self.observe(id, &AuditEvent::Released)
+    }
+
+    fn read(&mut self, id: u64) -> Result<(), Breach> {
+        let ticket = 7;
+        let request = Request::Query(CounterQuery);
+        self.observe(id, &AuditEvent::Input(&Input::Request { ticket, request }))?;
+        let reply = Reply::Answer(0);
+        self.observe(id, &AuditEvent::Stepped(&[Output::Reply { ticket, reply }]))
+    }
+
+    /// Node 1 of three leads term 1, and has committed one of its two entries with node 2.
+    fn after_a_commit(mode: Option<&str>) -> Self {
+        let mut script = Script::in_mode(3, mode);
+        script.save(1, terms(1, Some(1), &[1, 1])).unwrap();
+        script.lead(1).unwrap();
+        script.save(2, terms(1, None, &[1])).unwrap();
+        script.commit(1, 1).unwrap();
+        script
+    }
+}
+
+#[track_caller]
+fn assert_breaks(seen: Result<(), Breach>, rule: Rule, words: &str) {
+    let breach = seen.unwrap_err();
+    assert_eq!(breach.invariant, rule.name(), "{breach}");
+    assert!(breach.what.contains(words), "{breach}");
+}
+
+#[test]
+fn a_vote_is_on_the_disk_before_it_leaves() {
+    let vote = Promise::Vote { term: 2 };
+    for stored in [terms(1, Some(1), &[]), terms(2, None, &[])] {
+        let mut script = Script::new(3);
+        script.save(2, stored).unwrap();
+        let seen = script.send(2, 1, vote);
+        assert_breaks(seen, Rule::DurablePromises, "its vote for n1 in term 2");
+    }
+    for stored in [terms(2, Some(1), &[]), terms(3, None, &[])] {
+        let mut script = Script::new(3);
+        script.save(2, stored).unwrap();
+        script.send(2, 1, vote).unwrap();
+    }
+}
+
+#[test]
+fn a_vote_is_kept_on_the_disk_over_a_restart_and_towards_other_candidates() {
+    let voted = || {
+        let mut script = Script::new(3);
+        script.save(2, terms(2, Some(1), &[])).unwrap();
+        script.send(2, 1, Promise::Vote { term: 2 }).unwrap();
+        script
+    };
+    let rule = Rule::KeptPromises;
+
+    assert_breaks(voted().save(2, terms(2, None, &[])), rule, "now its disk");
+    assert_breaks(voted().restart(2, terms(2, None, &[])), rule, "restarts");
+    let again = voted().send(2, 3, Promise::Vote { term: 2 });
+    assert_breaks(again, rule, "before for n1");
+    voted().save(2, terms(3, None, &[])).unwrap();
+}
+
+#[test]
+fn an_acknowledged_entry_is_the_leaders_and_is_on_the_disk() {
+    let holds = |index| Promise::Holds { term: 1, index };
+    let mut script = Script::after_a_commit(None);
+    script.send(2, 1, holds(1)).unwrap();
+    let seen = script.send(2, 1, holds(2));
+    assert_breaks(seen, Rule::DurablePromises, "ends at 1");
+
+    let mut script = Script::after_a_commit(None);
+    script.save(2, terms(1, None, &[1, 0])).unwrap();
+    let seen = script.send(2, 1, holds(2));
+    assert_breaks(seen, Rule::DurablePromises, "another entry");
+}
+
+#[test]
+fn only_a_later_leader_replaces_an_acknowledged_entry() {
+    let acknowledged = || {
+        let mut script = Script::after_a_commit(None);
+        script.save(2, terms(1, None, &[1, 1])).unwrap();
+        let holds = Promise::Holds { term: 1, index: 2 };
+        script.send(2, 1, holds).unwrap();
+        script
+    };
+    let rule = Rule::KeptPromises;
+
+    assert_breaks(acknowledged().save(2, terms(1, None, &[1])), rule, "lacks");
+    let restarted = acknowledged().restart(2, terms(1, None, &[1]));
+    assert_breaks(restarted, rule, "restarts without it");
+    acknowledged().save(2, terms(2, None, &[1, 2])).unwrap();
+}
+
+#[test]
+fn a_node_accepts_nothing_from_a_term_before_its_vote() {
+    let mut script = Script::after_a_commit(None);
+    script.save(3, terms(2, Some(3), &[1])).unwrap();
+    script.save(2, terms(2, Some(3), &[1])).unwrap();
+    script.send(2, 3, Promise::Vote { term: 2 }).unwrap();
+    let late = Promise::Holds { term: 1, index: 1 };
+    script.send(2, 1, late).unwrap();
+
+    script.save(2, terms(2, Some(3), &[1, 1])).unwrap();
+    let seen = script.send(2, 1, Promise::Holds { term: 1, index: 2 });
+    assert_breaks(seen, Rule::KeptPromises, "after its vote in term 2");
+}
+
+#[test]
+fn a_leader_needs_the_votes_of_every_set_of_its_voters() {
+    let elected_by = |voters: &[u64]| {
+        let mut script = Script::new(5);
+        script.save(1, terms(1, Some(1), &[])).unwrap();
+        script.node(1).voters = vec![ids([1, 2, 3]), ids([1, 2, 4])];
+        for &voter in voters {
+            script.save(voter, terms(1, Some(1), &[])).unwrap();
+            script.send(voter, 1, Promise::Vote { term: 1 }).unwrap();
+        }
+        script.lead(1)
+    };
+    elected_by(&[2]).unwrap();
+    elected_by(&[3, 4]).unwrap();
+    assert_breaks(elected_by(&[3, 5]), Rule::ElectionSafety, "no majority");
+}
+
+#[test]
+fn a_term_has_one_leader_and_no_vote_goes_to_an_older_log() {
+    let mut script = Script::after_a_commit(None);
+    script.save(3, terms(1, Some(3), &[])).unwrap();
+    assert_breaks(script.lead(3), Rule::ElectionSafety, "n1 and n3 lead");
+
+    let mut script = Script::after_a_commit(None);
+    script.save(2, terms(2, Some(2), &[1])).unwrap();
+    script.save(1, terms(2, Some(2), &[1, 1])).unwrap();
+    let seen = script.send(1, 2, Promise::Vote { term: 2 });
+    assert_breaks(seen, Rule::ElectionSafety, "ends with entry 2");
+}
+
+#[test]
+fn nodes_commit_one_entry_at_an_index_and_a_later_leader_has_it() {
+    let mut script = Script::after_a_commit(None);
+    script.save(3, terms(1, None, &[0])).unwrap();
+    assert_breaks(script.commit(3, 1), Rule::Agreement, "n1 has committed");
+
+    let mut script = Script::after_a_commit(None);
+    script.save(3, terms(2, Some(3), &[])).unwrap();
+    assert_breaks(script.lead(3), Rule::SafeCommits, "without entry 1");
+}
+
+/// The Raft paper's figure 8: a majority has the entry, and yet a node with a later term can win.
+#[test]
+fn an_entry_of_an_earlier_term_is_not_safe_on_a_majority() {
+    let mut script = Script::new(3);
+    script.save(3, terms(3, Some(3), &[3])).unwrap();
+    script.save(2, terms(4, Some(1), &[2])).unwrap();
+    script.save(1, terms(4, Some(1), &[2, 4])).unwrap();
+    script.lead(1).unwrap();
+    assert_breaks(script.commit(1, 1), Rule::SafeCommits, "n3 lacks it");
+}
+
+#[test]
+fn a_read_sees_what_was_committed_unless_the_rule_is_switched_off() {
+    let mut script = Script::after_a_commit(None);
+    script.read(1).unwrap();
+    assert_breaks(script.read(2), Rule::FreshReads, "entry 1 was committed");
+
+    let mut script = Script::after_a_commit(Some("local-reads"));
+    script.read(1).unwrap();
+    script.read(2).unwrap();
+    let unchecked = Audit::<Puppet>::unchecked(&script.audit);
+    let expected = [Rule::DurablePromises, Rule::KeptPromises, Rule::FreshReads];
+    assert_eq!(unchecked, expected);
+}
+
+/// Tries every candidate with every set of voters, as an election after a crash of all nodes could.
+fn could_lose(logs: &[Vec<u64>], sets: &[BTreeSet<NodeId>], index: usize) -> bool {
+    let end = |log: &Vec<u64>| (log.last().copied().unwrap_or(0), log.len());
+    let candidates = (1..).map(NodeId).zip(logs);
+    for (candidate, own) in candidates {
+        let is_voter = sets.iter().any(|set| set.contains(&candidate));
+        if !is_voter || own.get(index - 1) == logs[0].get(index - 1) {
+            continue;
+        }
+        for choice in 0..1_u32 << logs.len() {
+            let places: Vec<usize> = (0..logs.len())
+                .filter(|bit| choice >> bit & 1 == 1)
+                .collect();
+            let voters = ids(places.iter().map(|place| *place as u64 + 1));
+            let all_grant = places.iter().all(|place| end(&logs[*place]) <= end(own));
+            let is_quorum = sets.iter().all(|set| 2 * (set & &voters).len() > set.len());
+            if all_grant && is_quorum {
+                return true;
+            }
+        }
+    }
+    false
+}
+
+#[test]
+fn a_commit_is_unsafe_exactly_if_some_election_loses_it() {
+    let mut outcomes = BTreeSet::new();
+    for seed in prerequisites::seeds(500) {
+        let mut chance = ChaCha8Rng::seed_from_u64(seed);
+        let mut logs = Vec::new();
+        for place in 0..5 {
+            let length = chance.random_range(usize::from(place == 0)..4);
+            let mut log: Vec<u64> = (0..length).map(|_| chance.random_range(1..4)).collect();
+            log.sort_unstable();
+            logs.push(log);
+        }
+        let mut sets = Vec::new();
+        for _ in 0..chance.random_range(1..=2) {
+            let others = (2..=5).filter(|_other| chance.random_bool(0.7));
+            sets.push(ids(others.chain([1])));
+        }
+        let index = chance.random_range(1..=logs[0].len());
+
+        let mut script = Script::new(5);
+        for (id, log) in (1..).zip(&logs) {
+            script.save(id, terms(9, None, log)).unwrap();
+        }
+        script.node(1).voters.clone_from(&sets);
+        script.lead(1).unwrap();
+        let is_unsafe = script.commit(1, index as u64).is_err();
+
+        assert_eq!(is_unsafe, could_lose(&logs, &sets, index), "seed {seed}");
+        outcomes.insert(is_unsafe);
+    }
+    assert_eq!(outcomes.len(), 2);
+}
