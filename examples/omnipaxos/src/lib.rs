@@ -1,5 +1,6 @@
 //! OmniPaxos as a [`Replica`]. Updates and queries both go through its log.
 
+mod shown;
 mod storage;
 
 use std::{cell::RefCell, collections::BTreeMap, rc::Rc, time::Duration};
@@ -7,6 +8,7 @@ use std::{cell::RefCell, collections::BTreeMap, rc::Rc, time::Duration};
 use omnipaxos::storage::{Entry, Snapshot};
 use omnipaxos::{OmniPaxos, OmniPaxosConfig, messages::Message, util::LogEntry};
 use storage::{Buffered, Record, Saved};
+use testimony::audit::LogAudit;
 use testimony::consensus::machine::{StateMachine, store::Store};
 use testimony::consensus::{NodeId, replica::*};
 
@@ -29,6 +31,9 @@ impl Snapshot<Call> for Calls {
     fn use_snapshots() -> bool { true }
 }
 
+/// A message with the sender's life and the message's number, and the life of the receiver.
+type Numbered = (Message<Call>, (u64, u64), u64);
+
 pub struct Node {
     paxos: OmniPaxos<Call, Buffered>,
     unsaved: Rc<RefCell<Vec<Record>>>,
@@ -41,11 +46,10 @@ pub struct Node {
 
 impl Replica for Node {
     type Machine = Store;
-    /// With the sender's life and the message's number, and the life of the receiver.
-    type Message = (Message<Call>, (u64, u64), u64);
+    type Message = Numbered;
     type Record = Record;
     type Disk = Saved;
-    type Audit = NoAudit;
+    type Audit = LogAudit;
     const SESSIONS: bool = false;
 
     fn start(setup: &Setup, disk: &Saved) -> Result<Self, StartError> {
@@ -119,13 +123,13 @@ impl Replica for Node {
     }
 
     fn view(&self) -> View {
-        let ballot = self.paxos.get_promise();
         let leader = self.paxos.get_current_leader();
         let leads = leader == Some((self.paxos.get_pid(), true));
         View {
             role: if leads { Role::Leader } else { Role::Follower },
-            // Two nodes may lead under one number, since a ballot includes its node.
-            term: u64::from(ballot.n) * 100 + ballot.pid,
+            term: shown::term_of(self.paxos.get_promise()),
+            commit: self.paxos.get_decided_idx() as u64,
+            applied: self.applied as u64,
             leader: leader.map(|(leader, _)| NodeId(leader)),
             ..View::default()
         }

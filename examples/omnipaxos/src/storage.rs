@@ -14,12 +14,12 @@ pub type Record = Option<Rc<[StorageOp<Call>]>>;
 #[derive(Clone, Default)]
 pub struct Saved {
     pub starts: u64,
-    log: Vec<Call>,
-    trimmed: usize,
+    pub log: Vec<Call>,
+    pub trimmed: usize,
     compacted: usize,
     decided: usize,
-    promise: Option<Ballot>,
-    accepted: Option<Ballot>,
+    pub promise: Option<Ballot>,
+    pub accepted: Option<Ballot>,
     snapshot: Option<Calls>,
 }
 

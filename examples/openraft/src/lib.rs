@@ -1,5 +1,6 @@
 //! openraft as an [`AsyncNode`].
 
+mod shown;
 mod storage;
 
 use std::collections::BTreeSet;
@@ -11,6 +12,7 @@ use openraft::type_config::alias::{SnapshotOf, VoteOf};
 use openraft::{Config, EmptyNode, RaftNetworkFactory, ReadPolicy, SnapshotPolicy};
 use openraft::{ReadPolicy::*, async_runtime::WatchReceiver, raft::*};
 use storage::{Saved, Storage};
+use testimony::audit::Promise;
 use testimony::protocol::{store::Response, *};
 
 type Seeded = openraft_rt::deterministic_rng::DeterministicRng<openraft_rt_tokio::TokioRuntime>;
@@ -21,7 +23,8 @@ openraft::declare_raft_types!(
 #[derive(Clone, Debug)]
 pub enum Message {
     Append(AppendEntriesRequest<C>),
-    Appended(AppendEntriesResponse<C>),
+    /// The answer alone does not say what it acknowledges, so the audit gets that beside it.
+    Appended(AppendEntriesResponse<C>, Promise),
     Vote(VoteRequest<C>),
     Voted(VoteResponse<C>),
     Install(VoteOf<C>, SnapshotOf<C>),
@@ -61,13 +64,16 @@ impl AsyncNode for Node {
 
     async fn receive(&self, _: NodeId, message: Message) -> Option<Message> {
         match message {
-            Append(request) => self.raft.append_entries(request).await.ok().map(Appended),
+            Append(request) => {
+                let promise = shown::acknowledgement(&request);
+                Some(Appended(self.raft.append_entries(request).await.ok()?, promise))
+            }
             Vote(request) => self.raft.vote(request).await.ok().map(Voted),
             Install(vote, snapshot) => {
                 Some(Installed(self.raft.install_full_snapshot(vote, snapshot).await.ok()?.vote))
             }
             Transfer(request) => self.raft.handle_transfer_leader(request).await.ok().and(None),
-            Appended(_) | Voted(_) | Installed(_) => None,
+            Appended(..) | Voted(_) | Installed(_) => None,
         }
     }
 
@@ -97,9 +103,10 @@ impl AsyncNode for Node {
     fn view(&self) -> View {
         let metrics = self.raft.server_metrics().borrow_watched().clone();
         let role = if metrics.state.is_leader() { Role::Leader } else { Role::Follower };
-        // Several nodes may lead in one term of openraft, in the order of their ids.
-        let term = metrics.vote.leader_id.term * 100 + metrics.vote.leader_id.node_id;
-        View { role, term, leader: metrics.current_leader.map(NodeId), ..View::default() }
+        let term = shown::term_of(metrics.vote.leader_id);
+        let leader = metrics.current_leader.map(NodeId);
+        let applied = self.storage.state().meta.last_log_id.map_or(0, |last| last.index);
+        View { role, term, leader, commit: applied, applied, ..View::default() }
     }
 
     fn digest(&self) -> Option<Digest> {
@@ -136,7 +143,7 @@ impl RaftNetworkV2<C> for Link {
         request: AppendEntriesRequest<C>,
         option: RPCOption,
     ) -> Rpc<AppendEntriesResponse<C>> {
-        let Appended(answer) = self.call(Append(request), option).await? else { unreachable!() };
+        let Appended(answer, _) = self.call(Append(request), option).await? else { unreachable!() };
         Ok(answer)
     }
 

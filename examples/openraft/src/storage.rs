@@ -21,11 +21,11 @@ pub enum Record {
 
 #[derive(Clone, Default)]
 pub struct Saved {
-    vote: Option<VoteOf<C>>,
+    pub vote: Option<VoteOf<C>>,
     committed: Option<LogIdOf<C>>,
-    log: BTreeMap<u64, EntryOf<C>>,
-    purged: Option<LogIdOf<C>>,
-    snapshot: Option<SnapshotOf<C>>,
+    pub log: BTreeMap<u64, EntryOf<C>>,
+    pub purged: Option<LogIdOf<C>>,
+    pub snapshot: Option<SnapshotOf<C>>,
 }
 
 impl Disk for Saved {
@@ -48,7 +48,7 @@ impl Disk for Saved {
 
 #[derive(Clone)]
 pub struct Storage {
-    host: Host<Node>,
+    pub host: Host<Node>,
     state: Arc<Mutex<SnapshotOf<C>>>,
 }
 

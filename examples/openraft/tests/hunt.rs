@@ -4,7 +4,7 @@ use std::env;
 
 use openraft_node::Node;
 use testimony::Options;
-use testimony::protocol::Async;
+use testimony::audit::AuditedAsync;
 
 // The cluster replaces its leader in 500 ms, so two seconds without progress are four failovers.
 const SCENARIO: &str = "
@@ -22,5 +22,5 @@ fn openraft_survives_a_hunt() {
     let scenario = env::var("SCENARIO").unwrap_or(SCENARIO.to_owned());
     let faults = env::var("FAULTS").unwrap_or_default();
     let options = Options::new("openraft").scenario(&scenario).faults(&faults).seeds(0..256);
-    println!("{}", testimony::hunt::<Async<Node>>(&options).unwrap());
+    println!("{}", testimony::hunt::<AuditedAsync<Node>>(&options).unwrap());
 }

@@ -1,6 +1,8 @@
 //! One type is both the simulated disk and the crate's storage. The crate's `MemStorage` would not
 //! do: its snapshots have no data, and its clones share their state, which would outlive a crash.
 
+use std::cell::Cell;
+
 use raft::{GetEntriesContext, Result, StorageError, prelude::*};
 use testimony::consensus::replica::Disk;
 
@@ -8,20 +10,32 @@ use testimony::consensus::replica::Disk;
 pub enum Record {
     /// One atomic write, so that no crash leaves a commit index without its entries.
     Ready(HardState, Option<Snapshot>, Vec<Entry>),
+    /// A new commit index, which the crate allows to be written without a sync.
+    Commit(u64),
     /// The node's own snapshot. Unlike the leader's, it keeps the entries after it.
     Compact(Snapshot),
 }
 
 #[derive(Clone, Default)]
 pub struct Saved {
-    hard: HardState,
+    pub hard: HardState,
     pub snapshot: Snapshot,
     log: Vec<Entry>,
+    /// Whether the crate has asked for a snapshot for a node that joined after the present one.
+    pub is_outdated: Cell<bool>,
 }
 
 impl Saved {
     pub fn compacted(&self) -> u64 {
         self.snapshot.get_metadata().index
+    }
+
+    pub fn last(&self) -> u64 {
+        self.compacted() + self.log.len() as u64
+    }
+
+    pub fn entry(&self, index: u64) -> Option<&Entry> {
+        self.log.get(self.position(index).ok()?)
     }
 
     fn position(&self, index: u64) -> Result<usize> {
@@ -34,7 +48,9 @@ impl Disk for Saved {
 
     fn save(&mut self, record: &Record) {
         match record.clone() {
-            Record::Ready(hard, Some(snapshot), log) => *self = Saved { hard, snapshot, log },
+            Record::Ready(hard, Some(snapshot), log) => {
+                *self = Saved { hard, snapshot, log, is_outdated: Cell::new(false) };
+            }
             Record::Ready(hard, None, entries) => {
                 if let Some(first) = entries.first() {
                     self.log.truncate(self.position(first.index).expect("it is not committed"));
@@ -42,9 +58,11 @@ impl Disk for Saved {
                 self.log.extend(entries);
                 self.hard = hard;
             }
+            Record::Commit(index) => self.hard.commit = index,
             Record::Compact(snapshot) => {
                 self.log.retain(|entry| entry.index > snapshot.get_metadata().index);
                 self.snapshot = snapshot;
+                self.is_outdated.set(false);
             }
         }
     }
@@ -67,6 +85,15 @@ impl Storage for Saved {
         Ok(self.log.get(self.position(index)?).ok_or(StorageError::Unavailable)?.term)
     }
     fn first_index(&self) -> Result<u64> { Ok(self.compacted() + 1) }
-    fn last_index(&self) -> Result<u64> { Ok(self.compacted() + self.log.len() as u64) }
-    fn snapshot(&self, _: u64, _: u64) -> Result<Snapshot> { Ok(self.snapshot.clone()) }
+    fn last_index(&self) -> Result<u64> { Ok(self.last()) }
+    /// A node ignores a snapshot in which it is no member.
+    fn snapshot(&self, _: u64, to: u64) -> Result<Snapshot> {
+        let members = self.snapshot.get_metadata().get_conf_state();
+        let lists = [&members.voters, &members.voters_outgoing, &members.learners];
+        if lists.iter().any(|list| list.contains(&to)) {
+            return Ok(self.snapshot.clone());
+        }
+        self.is_outdated.set(true);
+        Err(StorageError::SnapshotTemporarilyUnavailable.into())
+    }
 }
