@@ -213,9 +213,9 @@ fn own_program() -> Prerequisite {
 
 fn run_folder() -> Prerequisite {
     let here = std::env::current_dir().and_then(|folder| {
-        let probe = folder.join(".testimony-doctor");
+        let probe = tempfile::NamedTempFile::new_in(folder)?;
         std::fs::write(&probe, b"x")?;
-        std::fs::remove_file(probe)
+        probe.close()
     });
     let advice = here
         .err()

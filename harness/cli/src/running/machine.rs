@@ -89,7 +89,8 @@ fn need(what: &str, missing: Option<String>) -> Support {
 }
 
 fn lack_of_linux(lab: LabKind) -> Option<String> {
-    if testimony_lab::is_linux() {
+    let needs_linux = lab.row().has_interleavings || lab.row().has_addresses;
+    if !needs_linux || testimony_lab::is_linux() {
         return None;
     }
     Some(format!(
@@ -146,13 +147,19 @@ pub(crate) fn fit(draft: &mut Draft, info: &TargetInfo, draws: Draws) -> Result<
     Ok(draft.change_keys(|keys| keys.left_out = left_out)?)
 }
 
-/// Refuses a plan that has a fault which this machine cannot inject.
+/// Refuses a plan whose lab this operating system lacks, or that has a fault which this machine
+/// cannot inject.
 pub(crate) fn check(plan: &RunSpec) -> Result<(), Failure> {
     // The parent has checked a worker's plan, and has tried the machine once for all of them.
     if program::is_delegate() {
         return Ok(());
     }
-    refuse(plan.lab_kind(), plan.fault_kinds())
+
+    let lab = plan.lab_kind();
+    if let Some(why) = lack_of_linux(lab) {
+        return Err(Failure::Broken(anyhow!(why)));
+    }
+    refuse(lab, plan.fault_kinds())
 }
 
 fn refuse(lab: LabKind, kinds: impl IntoIterator<Item = FaultKind>) -> Result<(), Failure> {

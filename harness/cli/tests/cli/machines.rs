@@ -76,6 +76,18 @@ fn on_the_side_of_macos_kills_and_pauses_are_verified_with_a_low_soft_limit() {
 }
 
 #[test]
+fn on_the_side_of_macos_the_labs_of_linux_are_refused_before_they_start() {
+    let folder = tempdir().unwrap();
+    for lab in ["virtual", "netns"] {
+        let line = format!("run --lab {lab} --time 1s --nemesis none");
+        after("export TESTIMONY_AS_MACOS=1", folder.path(), &line)
+            .exits_with(4)
+            .complains(&["lab needs Linux", "in a container"]);
+    }
+    assert!(!folder.path().join("runs/latest").exists());
+}
+
+#[test]
 fn a_lab_that_runs_out_of_descriptors_neither_passes_nor_accuses() {
     let folder = tempdir().unwrap();
     after("ulimit -n 90", folder.path(), "run --time 5s --seed 1")

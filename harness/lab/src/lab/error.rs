@@ -131,6 +131,14 @@ pub enum LabError {
 }
 
 impl LabError {
+    /// Why a node could not be started. A lack of descriptors is the lab's, and not the node's.
+    pub(crate) fn start(node: NodeName, source: io::Error) -> LabError {
+        if matches!(source.raw_os_error(), Some(libc::EMFILE | libc::ENFILE)) {
+            return LabError::Shortage(source);
+        }
+        LabError::Start { node, source }
+    }
+
     pub(crate) fn write(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> LabError {
         let path = path.into();
         move |source| LabError::Write { path, source }

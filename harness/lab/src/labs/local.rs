@@ -115,10 +115,7 @@ impl Lab for LocalLab {
             }
             for node in self.local.cluster.nodes.iter().map(|node| &node.name) {
                 let started = self.local.nodes.start(node).await;
-                started.map_err(|source| LabError::Start {
-                    node: node.clone(),
-                    source,
-                })?;
+                started.map_err(|source| LabError::start(node.clone(), source))?;
             }
             Ok(())
         })

@@ -111,10 +111,7 @@ impl LocalServices {
         };
         for (name, readiness) in &self.readiness {
             let started = self.processes.start(name).await;
-            started.map_err(|source| LabError::Start {
-                node: name.clone(),
-                source,
-            })?;
+            started.map_err(|source| LabError::start(name.clone(), source))?;
             tokio::select! {
                 biased;
                 Some(death) = deaths.recv() => return Err(ended(&death)),

@@ -88,10 +88,7 @@ impl Lab for MaelstromLab {
         Box::pin(async {
             for (name, node) in &self.nodes {
                 let started = node.start(&self.spawner).await;
-                started.map_err(|source| LabError::Start {
-                    node: name.clone(),
-                    source,
-                })?;
+                started.map_err(|source| LabError::start(name.clone(), source))?;
             }
             Ok(())
         })

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use testimony_engine::NodeSource;
+use testimony_engine::{LabKind, NodeSource};
 use testimony_report::counted;
 
 use crate::campaign::results::Results;
@@ -10,9 +10,9 @@ use crate::campaign::review::Review;
 use crate::campaign::schedule::RunId;
 use crate::campaign::workers::{StopRequest, Workers};
 use crate::files::run_folder::RunFolder;
+use crate::running::machine::LabSupport;
 use crate::running::planning::targets::for_the_virtual_lab;
 use crate::running::runner::Runner;
-use crate::running::virtual_lab;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, interrupts};
@@ -49,7 +49,7 @@ fn look_for(
     let earlier = RunFolder::open(found_in.as_ref())?;
     let lab = earlier.plan().map_err(Failure::usage)?.lab_kind();
     let can_move = lab.row().nodes == NodeSource::Started;
-    if time.is_zero() || !can_move || virtual_lab::obstacle().is_some() {
+    if time.is_zero() || !can_move || LabSupport::find_out(LabKind::Virtual).obstacle().is_some() {
         return Ok(None);
     }
     let plan = for_the_virtual_lab(&earlier)?;
