@@ -138,7 +138,7 @@ impl Conductor {
                 }
                 Command::Invoke { call, node, .. } => {
                     if self.draws() {
-                        self.monitor.call_began(node);
+                        self.monitor.call_began(node, &call.f);
                     }
                     if self.shows_service(call) {
                         self.monitor.called(self.now, self.draws());
@@ -164,8 +164,7 @@ impl Conductor {
         if self.shows_service(&open.call) {
             self.monitor_update(process, open, ending);
         }
-        self.monitor
-            .call_ended(&open.node, matches!(ending, Ending::Ok(_)));
+        self.monitor.call_ended(&open.node, &open.call.f, ending);
     }
 
     fn monitor_update(&mut self, process: ProcessId, open: &OpenCall, ending: &Ending) {

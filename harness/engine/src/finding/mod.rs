@@ -30,3 +30,4 @@ pub use replicas::{Convergence, ReplicaState};
 pub(crate) use rules::Required;
 pub use rules::{ExpectedExit, FindingRules, PanicRule};
 pub(crate) use stalls::Silence;
+pub(crate) use stalls::functions::is_failure;

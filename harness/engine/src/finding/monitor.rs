@@ -19,6 +19,7 @@ use super::patience::{Patience, Scheduling, Wait};
 use super::record::{Finding, FindingKind, Severity, Symptom};
 use super::replicas::{ReplicaState, Replicas};
 use super::rules::{FindingRules, PanicRule, Required};
+use super::stalls::functions::FunctionLapses;
 use super::stalls::lapses::Lapses;
 use super::stalls::outages::Downtime;
 use super::stalls::{Progress, Service};
@@ -67,12 +68,15 @@ pub struct Monitor {
     patience: Patience,
     /// When a fault last began or ended, or an update last completed, in the time of faults.
     last_event: Option<Nanos>,
+    /// When an update last completed.
+    served_at: Nanos,
     service: Service,
     progress: Option<Progress>,
     /// Whether a client has called an update, from when on the cluster has to make progress.
     has_called: bool,
     outage: Option<Downtime>,
     lapses: Lapses,
+    function_lapses: FunctionLapses,
     /// The wait for each node that has stopped serving, while no fault is in effect.
     lapse_waits: BTreeMap<NodeName, Wait>,
     controls: Controls,

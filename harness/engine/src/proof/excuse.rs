@@ -310,8 +310,8 @@ impl fmt::Display for Excuse {
                 "The cluster had not kept up with this load: lower `rate`, or raise `call_timeout`."
             }
             Excuse::SilentService => {
-                "A service did not answer either, so the nodes may not be at fault: check its \
-                 output."
+                "A service did not answer either, or has no `ready` that could show it. So the \
+                 nodes may not be at fault: check its output."
             }
             Excuse::NeverWorked => {
                 "No line of its output matches `completed`, so it may never have worked."

@@ -64,6 +64,9 @@ pub struct CalmCalls {
     pub failed: u64,
     /// How many of the `failed` calls came after the function's last completion.
     pub failed_at_end: u64,
+    /// If the function did not complete for a whole patience, how many calls failed in that time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed_in_patience: Option<u64>,
     pub last_error: String,
 }
 

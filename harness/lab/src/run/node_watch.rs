@@ -296,7 +296,12 @@ impl NodeWatch {
         self.write(conductor)
     }
 
-    fn read_logs(&mut self, now: Nanos, conductor: &mut Conductor, ended: Option<&NodeName>) {
+    pub(super) fn read_logs(
+        &mut self,
+        now: Nanos,
+        conductor: &mut Conductor,
+        ended: Option<&NodeName>,
+    ) {
         let monitor = conductor.monitor();
         // Read the assertions first: a failed one says more than the log line or the exit that
         // follows it.

@@ -322,8 +322,8 @@ impl RunLoop {
             .iter()
             .any(|finding| finding.kind.is_own() && finding.is_violation());
         performed.or_else(|error| match error {
-            // A failed test write of a padded value stays an error: the server may only have
-            // asserted that its values are numbers.
+            // A failed test write of a padded value stays an error: the client program may only
+            // have asserted that its values are numbers.
             LabError::Write { .. } | LabError::ValueSize { .. } => Err(error),
             _ if !has_failed => Err(error),
             _ => {

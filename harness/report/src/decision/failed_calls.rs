@@ -26,7 +26,9 @@ pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let is_overloaded = seen.lowered_load.is_some();
     for (function, calls) in &seen.calm_calls {
         let explains = |shortcoming| explains(function, calls, shortcoming, is_overloaded);
-        if calls.failed_at_end >= FAILURES_MIN || shortcomings.iter().any(explains) {
+        let has_stopped = calls.failed_at_end >= FAILURES_MIN
+            || calls.failed_in_patience >= Some(FAILURES_MIN_IF_LACKING);
+        if has_stopped || shortcomings.iter().any(explains) {
             return vec![Gap {
                 proof: Proof::Calls,
                 state: ProofState::Open(Blame::Test),

@@ -17,6 +17,7 @@ pub(crate) struct RunKind {
     /// `None` if the scenario fixes the length, or a simulation draws it at random.
     pub(crate) length: Option<Length>,
     pub(crate) has_breakpoints: bool,
+    pub(crate) has_large_values: bool,
     /// Whether the run was in real time, although its hunt is in the virtual lab.
     pub(crate) is_in_real_time: bool,
 }
@@ -56,6 +57,7 @@ impl RunKind {
         (self.length == other.length || self.length.is_none())
             && self.is_in_real_time == other.is_in_real_time
             && (self.has_breakpoints || !other.has_breakpoints)
+            && (self.has_large_values || !other.has_large_values)
     }
 }
 
@@ -65,6 +67,9 @@ impl fmt::Display for RunKind {
             write!(f, "{} ", length.name())?;
         }
         f.write_str("runs")?;
+        if self.has_large_values {
+            f.write_str(" of large values")?;
+        }
         if self.has_breakpoints {
             f.write_str(" with breakpoints")?;
         }

@@ -110,6 +110,7 @@ impl Results {
         Some(RunKind {
             length: drawn.length,
             has_breakpoints: !plan.virtual_lab().breakpoints().is_empty(),
+            has_large_values: plan.keys().value_size > Some(0),
             is_in_real_time: plan.lab != self.subject.lab,
         })
     }

@@ -450,6 +450,7 @@ mod tests {
                     .into_iter()
                     .find(|length| part.contains(length.name())),
                 has_breakpoints: part.contains("breakpoints"),
+                has_large_values: part.contains("large"),
                 is_in_real_time: part.contains("real-time"),
             };
             let runs = hunt(night, part).kinds.entry(RunKind::default()).clone();

@@ -55,6 +55,7 @@ pub(super) fn kind_of_regression(setup: &HuntSetup<'_>, red: &RunResult) -> Opti
     Some(RunKind {
         length: setup.hunt.has_lengths().then_some(Length::Long),
         has_breakpoints: !plan.virtual_lab().breakpoints().is_empty(),
+        has_large_values: plan.keys().value_size > Some(0),
         is_in_real_time: setup.lab.row().repeatable && !plan.lab_kind().row().repeatable,
     })
 }

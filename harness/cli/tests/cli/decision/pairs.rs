@@ -79,6 +79,33 @@ fn a_later_kill_hides_nothing() {
 }
 
 #[test]
+fn a_later_kill_does_not_hide_that_only_the_reads_have_stopped() {
+    let Some(at) = workplace() else { return };
+    run(
+        at.path(),
+        "no-reads",
+        &fault("3s", "100ms", "kill-one", "kill"),
+    )
+    .exits_with(4)
+    .says(&["of `read` failed under no fault"]);
+}
+
+#[test]
+fn a_long_value_counts_as_refused_only_without_another_symptom() {
+    let Some(at) = workplace() else { return };
+    let lines = early_kill() + "value_size = 100";
+    run(at.path(), "long-line", &lines)
+        .exits_with(1)
+        .says(&["bad checksum"]);
+    run(at.path(), "long-unread", &lines)
+        .exits_with(4)
+        .complains(&["acknowledged a text of 100 bytes, but the read returned an error"]);
+    run(at.path(), "long-slow", &lines)
+        .exits_with(4)
+        .complains(&["longer than `call_timeout`"]);
+}
+
+#[test]
 fn an_expected_exit_covers_only_itself() {
     expect_codes(
         &(early_kill() + "findings.expected_exits = [{ code = 3 }]"),
@@ -183,6 +210,9 @@ fn a_silent_service_keeps_the_nodes_from_being_accused_and_an_unused_one_tests_n
     run(at.path(), "hang", &with_ready("mkdir {data}/once"))
         .exits_with(4)
         .says(&["A service did not answer"]);
+    run(at.path(), "hang", &(early_kill() + service))
+        .exits_with(4)
+        .says(&["has no `ready`"]);
 
     if has_lab("netns") {
         call(

@@ -68,6 +68,16 @@ def answer(route, *words):
         show()
     if symptom == "slow" or (symptom == "slowdown" and is_restart):
         time.sleep(0.3)
+    if route == "read" and symptom == "no-reads" and is_due():
+        return 500, ""
+    if route == "write" and len(words[1]) > 50:
+        if symptom == "long-slow":
+            time.sleep(1.2)
+        elif symptom == "long-line":
+            print("bad checksum", flush=True)
+            return 500, ""
+    if route == "read" and symptom == "long-unread" and os.path.exists(f"{data}/{words[0]}"):
+        return 500, ""
     if route == "write":
         return write(*words), ""
     if route == "cas":

@@ -6,6 +6,7 @@ use crate::conductor::Conductor;
 use crate::conductor::processes::{OpenCall, Purpose};
 use crate::conductor::recovery::load::MeasuredCall;
 use crate::conductor::signal::Phase;
+use crate::finding::is_failure;
 
 /// How many letters of an error are kept.
 const ERROR_MAX: usize = 200;
@@ -68,12 +69,7 @@ impl Conductor {
             return;
         };
 
-        // Other functions have conditions, and some systems report a false one as a failure.
-        let is_unconditional = matches!(
-            function,
-            Function::Read | Function::Write | Function::Append | Function::Add | Function::Enqueue
-        );
-        if is_unconditional || matches!(ending, Ending::Info(_)) {
+        if is_failure(function, ending) {
             calls.failed += 1;
             calls.failed_at_end += 1;
         } else {

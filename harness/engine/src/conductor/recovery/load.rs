@@ -53,6 +53,7 @@ pub(in crate::conductor) struct LoadLimit {
     since_overload: Option<u32>,
     /// Since when all calls have timed out.
     timing_out_since: Option<Nanos>,
+    has_completed_update: bool,
     warm_up_updates: u32,
     warm_up_time: Duration,
     was_slow_in_warm_up: bool,
@@ -93,6 +94,7 @@ impl LoadLimit {
             return;
         }
 
+        self.has_completed_update = true;
         self.timing_out_since = None;
         self.since_overload = self.since_overload.map(|updates| updates.saturating_add(1));
         self.quickest = Some(self.quickest.unwrap_or(call.took).min(call.took));
@@ -145,7 +147,8 @@ impl LoadLimit {
 
     /// Whether the cluster has fallen behind, and has not kept up since.
     pub(in crate::conductor) fn is_overloaded(&self) -> bool {
-        self.since_overload.is_some_and(|updates| updates < KEPT_UP)
+        let has_never_kept_up = !self.has_completed_update && self.timing_out_since.is_some();
+        has_never_kept_up || self.since_overload.is_some_and(|updates| updates < KEPT_UP)
     }
 
     /// Present if the load is still lowered, for a cluster that was far quicker before any fault.
@@ -218,6 +221,13 @@ mod tests {
         call(&mut load, 1, false);
         assert_eq!(load.calls_at_once(), 10);
         assert!(load.slowdown().is_none() && load.lowered().is_some());
+    }
+
+    #[test]
+    fn a_server_whose_updates_always_time_out_has_never_kept_up() {
+        let mut load = unlimited();
+        call(&mut load, 1_200, true);
+        assert!(load.is_overloaded());
     }
 
     #[test]

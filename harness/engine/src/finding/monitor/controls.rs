@@ -48,7 +48,7 @@ impl Monitor {
         }
     }
 
-    fn was_service_disturbed(&self, since: Nanos) -> bool {
+    pub(super) fn was_service_disturbed(&self, since: Nanos) -> bool {
         self.faults
             .since(since)
             .any(|action| self.faults.declared.hits_service(action))

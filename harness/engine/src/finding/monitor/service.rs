@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use testimony_core::{Ending, Function};
+
 use super::Monitor;
 use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
+use crate::fault::action::Action;
 use crate::finding::excuses::Excusable;
 use crate::finding::record::{Finding, FindingKind, Symptom, listed};
 use crate::finding::stalls::lapses::Threshold;
@@ -16,6 +19,8 @@ use crate::units::span;
 
 /// A status may be this old, and so come from a process that has ended since.
 const STATUS_AGE_MAX: Duration = Duration::from_millis(700);
+/// An answer that comes this soon after a fault may have been sent before it.
+const IN_FLIGHT_MAX: Duration = Duration::from_millis(100);
 
 /// Which faults may restart a node now. A restart would cure a node that hangs, and so hide that.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,14 +34,17 @@ pub(crate) enum Restarts {
 /// The nodes that have stopped serving.
 impl Monitor {
     /// Notes any call that the workload has drawn.
-    pub(crate) fn call_began(&mut self, node: &NodeName) {
-        if self.is_real && self.examines_stalls && self.rules.stall {
+    pub(crate) fn call_began(&mut self, node: &NodeName, function: &Function) {
+        if self.watches_lapses() {
             self.lapses.call_began(node);
+            self.function_lapses.call_began(function);
         }
     }
 
-    pub(crate) fn call_ended(&mut self, node: &NodeName, has_completed: bool) {
-        self.lapses.call_ended(node, has_completed);
+    pub(crate) fn call_ended(&mut self, node: &NodeName, function: &Function, ending: &Ending) {
+        self.lapses
+            .call_ended(node, matches!(ending, Ending::Ok(_)));
+        self.function_lapses.call_ended(function, ending);
     }
 
     /// Counts the time since the last tick for the watchers that were running, or were off.
@@ -49,14 +57,55 @@ impl Monitor {
             let unwatched = &mut self.end.observations.progress_unwatched;
             *unwatched = *unwatched + time;
         }
-        if !is_off && self.faults.are_mild() && self.service.has_any_served() {
-            self.lapses.pass(time);
+        if is_off || !self.watches_lapses() || !self.service.has_any_served() {
+            return;
         }
+
+        let is_calm = self.faults.are_mild();
+        let has_settled =
+            self.served_at > self.faults.last_change.unwrap_or_default() + IN_FLIGHT_MAX;
+        // A fault of a service may keep any node from serving.
+        let hit = if self.was_service_disturbed(now) {
+            self.nodes.iter().collect()
+        } else {
+            self.faults.in_effect().flat_map(Action::touched).collect()
+        };
+        self.lapses.pass(time, &hit, is_calm, has_settled);
+
+        if is_calm && has_settled {
+            self.function_lapses.pass(time);
+            self.note_overdue_functions();
+        }
+    }
+
+    fn watches_lapses(&self) -> bool {
+        self.is_real && self.examines_stalls && self.rules.stall
+    }
+
+    /// Keeps the failures of each function that has used up its patience, since a restart may cure
+    /// it now.
+    fn note_overdue_functions(&mut self) {
+        for function in self.function_lapses.overdue(self.limit()) {
+            if let Some(calls) = self.end.observations.calm_calls.get_mut(function) {
+                calls.failed_in_patience = calls.failed_in_patience.max(Some(calls.failed_at_end));
+            }
+        }
+    }
+
+    /// Whether damage or a lost node allows the cluster to refuse service.
+    fn may_refuse_service(&self) -> bool {
+        !self.faults.damaged.is_empty() || !self.faults.lasting.is_empty()
+    }
+
+    /// Whether a node or a function has stopped serving for longer than the threshold.
+    fn has_lapse(&self, threshold: Threshold) -> bool {
+        let awaits_function = self.function_lapses.is_any_awaited(threshold, self.limit());
+        (awaits_function && !self.may_refuse_service()) || !self.lapsed(threshold).is_empty()
     }
 
     /// The nodes that have to serve, and have not done so for longer than the threshold.
     fn lapsed(&self, threshold: Threshold) -> Vec<NodeName> {
-        if !self.faults.damaged.is_empty() || !self.faults.lasting.is_empty() {
+        if self.may_refuse_service() {
             return Vec::new();
         }
         let mut nodes = self.lapses.longer_than(threshold);
@@ -73,12 +122,12 @@ impl Monitor {
         // Under a fault whose heal has failed, the wait would never end.
         let last_change = self.faults.last_change.unwrap_or(now);
         let is_stuck = self.is_under_fault() && now.since(last_change) > self.limit();
-        if self.suspects().is_empty() || is_stuck || self.is_decided() {
+        if !self.has_lapse(Threshold::FOR_PLANNED) || is_stuck || self.is_decided() {
             Restarts::Any
-        } else if self.lapsed(Threshold::FOR_STRIKES).is_empty() {
-            Restarts::OnlyStrikes
-        } else {
+        } else if self.has_lapse(Threshold::FOR_STRIKES) {
             Restarts::None
+        } else {
+            Restarts::OnlyStrikes
         }
     }
 
@@ -206,6 +255,7 @@ impl Monitor {
     /// An update through this node has completed.
     pub(crate) fn served(&mut self, now: Nanos, node: &NodeName) {
         self.outage = None;
+        self.served_at = now;
         self.service.served(node, self.nodes.len());
         self.lapses
             .served(node, self.nodes.len() == 1 || self.faults.are_mild());

@@ -3,7 +3,7 @@
 //! The gaps between faults are short, so the time of such a *lapse* adds up from one gap to the
 //! next, until the node serves or is restarted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::outages::HOLD_AFTER;
@@ -12,8 +12,8 @@ use crate::cluster::node::NodeName;
 /// How long a lapse has to last before it counts.
 #[derive(Clone, Copy)]
 pub(in crate::finding) struct Threshold {
-    /// For a node that had served since the last fault, or is the only one.
-    sudden: Duration,
+    /// For a node that has no election and no fault of its own to recover from.
+    pub(super) sudden: Duration,
     /// For any other node, which may be waiting for an election.
     after_fault: Duration,
 }
@@ -40,9 +40,11 @@ struct Lapse {
     open_calls: u32,
     /// How many updates have failed since the node last served.
     failed_updates: u64,
-    /// For how long it has owed an answer under no fault.
+    /// For how long it has owed an answer while no fault explained that.
     length: Duration,
     is_sudden: bool,
+    /// Whether a fault has hit the node since it last served.
+    was_hit: bool,
     /// How long the node has lately taken from one update to the next.
     usual: Duration,
 }
@@ -90,6 +92,7 @@ impl Lapses {
         if let Some(lapse) = self.0.get_mut(node) {
             lapse.usual = lapse.length.max(lapse.usual * 3 / 4);
             lapse.is_sudden = is_calm;
+            lapse.was_hit = false;
             lapse.end();
         }
     }
@@ -108,10 +111,24 @@ impl Lapses {
         }
     }
 
-    /// This much time has passed under no fault.
-    pub(in crate::finding) fn pass(&mut self, time: Duration) {
-        for lapse in self.0.values_mut() {
-            if lapse.open_calls > 0 || lapse.failed_updates > 0 {
+    /// This much time has passed while faults have `hit` these nodes. `is_calm` is as in
+    /// [`served`](Self::served), and `has_settled` says that the cluster has served since a fault
+    /// last began or ended.
+    pub(in crate::finding) fn pass(
+        &mut self,
+        time: Duration,
+        hit: &BTreeSet<&NodeName>,
+        is_calm: bool,
+        has_settled: bool,
+    ) {
+        for (node, lapse) in &mut self.0 {
+            // Once the cluster serves again, a fault of other nodes explains no silence.
+            let is_hit = hit.contains(node);
+            lapse.was_hit |= is_hit;
+            lapse.is_sudden |= has_settled && !lapse.was_hit;
+
+            let can_serve = is_calm || (has_settled && !is_hit);
+            if can_serve && (lapse.open_calls > 0 || lapse.failed_updates > 0) {
                 lapse.length += time;
             }
         }
@@ -127,5 +144,24 @@ impl Lapses {
 
     pub(in crate::finding) fn failed_updates(&self, node: &NodeName) -> u64 {
         self.0.get(node).map_or(0, |lapse| lapse.failed_updates)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fault_of_another_node_explains_a_silence_only_until_the_cluster_serves() {
+        let [paused, silent] = [1, 2].map(NodeName::numbered);
+        let hit = BTreeSet::from([&paused]);
+        let mut lapses = Lapses::default();
+        lapses.call_began(&paused);
+        lapses.call_began(&silent);
+
+        lapses.pass(Duration::from_secs(5), &hit, false, false);
+        assert!(lapses.longer_than(Threshold::FOR_PLANNED).is_empty());
+        lapses.pass(Duration::from_millis(100), &hit, false, true);
+        assert_eq!(lapses.longer_than(Threshold::FOR_PLANNED), [silent]);
     }
 }

@@ -87,7 +87,8 @@ impl LocalServices {
 
     pub(super) async fn are_ready(&self, shell: &Shell) -> bool {
         for readiness in self.readiness.values() {
-            if readiness.check(shell).await.is_err() {
+            // A service that hangs still accepts connections, so only a command shows an answer.
+            if readiness.command.is_none() || readiness.check(shell).await.is_err() {
                 return false;
             }
         }

@@ -1,14 +1,14 @@
 //! Writes one padded value to a user's system before the history begins, and reads it back.
 //!
 //! A server may refuse a long text: it has promised no more, and is not accused. It may not end,
-//! hang, or acknowledge the text and store another.
+//! hang, or acknowledge the text and then fail to return it.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use testimony_engine::finding::Occasion;
+use testimony_engine::finding::{Finding, Occasion};
 use testimony_engine::{ClientOptions, NodeName, ProcessId, RunSpec};
-use testimony_history::{Call, Ending, Function, Value};
+use testimony_history::{Answer, Call, Ending, Function, Value};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::RunLoop;
@@ -28,6 +28,8 @@ pub(super) struct PaddingTrial {
     plan: RunSpec,
     /// A process never calls again after an unknown outcome, so each call has a new one.
     process: ProcessId,
+    /// Whether any write of the padded value was acknowledged.
+    was_acknowledged: bool,
 }
 
 /// What became of the padded value.
@@ -66,6 +68,9 @@ impl RunLoop {
         let failure = match self.await_setup_step(Box::pin(step), LabError::Form).await {
             Ok(ValueFate::Stored) => return Ok(()),
             Ok(ValueFate::Changed(read)) => return Err(LabError::ValueChanged { bytes, read }),
+            Ok(ValueFate::Refused(_)) if is_examined && self.has_logged_violation() => {
+                return Ok(());
+            }
             Ok(ValueFate::Refused(why)) => LabError::Form(why),
             Ok(ValueFate::Hung) => {
                 self.conductor
@@ -96,6 +101,14 @@ impl RunLoop {
             failure: Box::new(failure),
         })
     }
+
+    /// A call that fails with a forbidden line or a failed assertion is no refusal.
+    fn has_logged_violation(&mut self) -> bool {
+        self.watch
+            .read_logs(self.clock.now(), &mut self.conductor, None);
+        let findings = self.conductor.monitor().findings();
+        findings.iter().any(Finding::is_violation)
+    }
 }
 
 impl PaddingTrial {
@@ -105,6 +118,7 @@ impl PaddingTrial {
             padding,
             plan: plan.clone(),
             process: ProcessId(TRIAL.into()),
+            was_acknowledged: false,
         })
     }
 
@@ -131,8 +145,12 @@ impl PaddingTrial {
     async fn examine_refusal(&mut self, lab: &dyn Lab, patience: Duration) -> ValueFate {
         let mut refusal = String::new();
         for node in self.plan.node_names() {
+            let began = Instant::now();
             let attempt = self.attempt(lab, &node, patience.saturating_mul(2));
             match timeout(patience, attempt).await {
+                Ok(ValueFate::Stored) if began.elapsed() > self.plan.call_timeout => {
+                    return ValueFate::Refused("it takes longer than `call_timeout`".to_owned());
+                }
                 Ok(ValueFate::Refused(why)) => refusal = why,
                 Ok(fate) => return fate,
                 Err(_) => return ValueFate::Hung,
@@ -140,27 +158,54 @@ impl PaddingTrial {
         }
 
         match self.write_small(lab, patience).await {
+            Ok(()) if self.was_acknowledged => self.read_again(lab).await,
             Ok(()) => ValueFate::Refused(refusal),
             Err(_) => ValueFate::Hung,
         }
     }
 
-    async fn attempt(&mut self, lab: &dyn Lab, node: &NodeName, limit: Duration) -> ValueFate {
-        let write = self.write(TRIAL);
+    /// Reads an acknowledged value at each node in turn, until `verify_timeout`. The earlier reads
+    /// came right after a write, and a server that limits its rate refuses those.
+    async fn read_again(&mut self, lab: &dyn Lab) -> ValueFate {
+        let deadline = Instant::now() + self.plan.verify_timeout;
+        let mut pause = PAUSE;
+        let mut read = String::new();
+        while read.is_empty() || Instant::now() < deadline {
+            sleep(pause).await;
+            pause *= 2;
+
+            for node in self.plan.node_names() {
+                read = match self.read(lab, &node, self.plan.call_timeout).await {
+                    Ending::Ok(answer) if has_trial_value(&answer) => return ValueFate::Stored,
+                    Ending::Ok(answer) => answer.value.unwrap_or_default().to_string(),
+                    Ending::Fail(why) | Ending::Info(why) => format!("an error ({why})"),
+                };
+            }
+        }
+        ValueFate::Changed(format!("{read:.300}"))
+    }
+
+    async fn read(&mut self, lab: &dyn Lab, node: &NodeName, limit: Duration) -> Ending {
         let read = Call {
             f: Function::Read,
-            key: write.key.clone(),
+            key: self.write(TRIAL).key,
             value: None,
         };
+        self.call(lab, node, &read, limit, Some(self.padding)).await
+    }
+
+    async fn attempt(&mut self, lab: &dyn Lab, node: &NodeName, limit: Duration) -> ValueFate {
+        let write = self.write(TRIAL);
         let written = self
             .call(lab, node, &write, limit, Some(self.padding))
             .await;
-        let read = self.call(lab, node, &read, limit, Some(self.padding)).await;
+        let read = self.read(lab, node, limit).await;
+        self.was_acknowledged |= matches!(written, Ending::Ok(_));
 
+        // If writes take effect only after their time-out, the run would complete no update.
+        let is_in_time = self.was_acknowledged || !self.plan.behaviours().records_everything;
         match (written, read) {
-            (_, Ending::Ok(answer)) if answer.value == Some(Value::Int(TRIAL.into())) => {
-                ValueFate::Stored
-            }
+            (_, Ending::Ok(answer)) if is_in_time && has_trial_value(&answer) => ValueFate::Stored,
             (Ending::Fail(why) | Ending::Info(why), _) => {
                 ValueFate::Refused(format!("the write ended with: {why:.300}"))
             }
@@ -238,4 +283,8 @@ impl PaddingTrial {
         }
         client.invoke(node, call).await.ending
     }
+}
+
+fn has_trial_value(answer: &Answer) -> bool {
+    answer.value == Some(Value::Int(TRIAL.into()))
 }
