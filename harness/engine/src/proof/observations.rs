@@ -47,8 +47,14 @@ pub enum Unchecked {
     /// No two replicas could be compared.
     Replicas,
     CatchingUp,
-    /// The protocol promises no progress under a lasting fault.
+    /// The protocol promises no progress under a lasting fault, or no such fault came.
     Progress,
+    /// The members have changed, and nodes that show their logs did not show their voters.
+    Voters,
+    /// The protocol offers learners, and has made no node one.
+    Learners,
+    /// The protocol offers swaps, and has made none.
+    Swaps,
 }
 
 /// The calls of one function to nodes that had served since the last fault.

@@ -160,10 +160,11 @@ fn excused_symptoms(_: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
 
 /// Maps each shortcoming in the run's summary, such as too few calls or a failed heal, to the
 /// requirement for a pass that it leaves unmet.
-fn shortcomings(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
+fn shortcomings(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let plan = evidence.plan;
     // The shrinker leaves only the calls that the bug needs, and a correct system may refuse them.
-    let needs_no_more_calls = plan.keys().shrunk && evidence.summary.completed() > 0;
+    let needs_no_more_calls = plan.keys().shrunk
+        && (evidence.summary.completed() > 0 || findings.iter().any(Finding::is_violation));
     let is_overloaded = evidence
         .observations()
         .is_some_and(|seen| seen.lowered_load.is_some());

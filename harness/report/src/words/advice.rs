@@ -38,6 +38,9 @@ pub fn not_checked(checks: &BTreeSet<Unchecked>) -> Option<String> {
             Unchecked::Replicas => "equal replicas",
             Unchecked::CatchingUp => "catching up",
             Unchecked::Progress => "progress under a lasting fault",
+            Unchecked::Voters => "majorities after a change of members (`voters`)",
+            Unchecked::Learners => "learners",
+            Unchecked::Swaps => "swaps",
         });
     }
     (!names.is_empty()).then(|| format!("{}; see `testimony manual audit`", names.join(", ")))

@@ -38,7 +38,7 @@ pub(crate) struct Liveness {
     /// The position that every replica has to reach before the faults may end.
     goal: Option<u64>,
     is_awaited: bool,
-    has_positions: bool,
+    has_demanded_under_fault: bool,
     /// For how long the leader has been asked in vain to add a node, and to remove one.
     additions: Duration,
     removals: Duration,
@@ -90,7 +90,7 @@ impl Liveness {
             lags: vec![Lag::default(); names.len()],
             goal: None,
             is_awaited: false,
-            has_positions: false,
+            has_demanded_under_fault: false,
             additions: Duration::ZERO,
             removals: Duration::ZERO,
             has_removed: false,
@@ -102,9 +102,9 @@ impl Liveness {
         self.is_awaited
     }
 
-    /// Whether any replica was ever held to its leader's position.
-    pub(crate) fn has_positions(&self) -> bool {
-        self.has_positions
+    /// Whether a majority ever had to serve while other nodes were down or cut off.
+    pub(crate) fn has_demanded_under_fault(&self) -> bool {
+        self.has_demanded_under_fault
     }
 
     /// A node or a link has gone down or has come back, so every wait begins anew.
@@ -175,6 +175,7 @@ impl Liveness {
 
         let is_judged = demands.is_exact && demands.is_under_test;
         let judged = if is_judged { serving } else { None };
+        self.has_demanded_under_fault |= judged.is_some_and(|majority| majority.needs > Cuts::None);
         if let Some(stall) = self.judge_service(now, judged) {
             return Some(stall);
         }
@@ -284,7 +285,6 @@ impl Liveness {
         let ahead = situation.view(leader).applied;
 
         for &place in followers {
-            self.has_positions |= ahead > 0;
             let applied = situation.view(place).applied;
             let lag = &mut self.lags[place];
             if applied != lag.applied || applied >= ahead {
@@ -311,17 +311,21 @@ impl Liveness {
     }
 
     /// A change needs no election, so it gets only half of the patience. A protocol may refuse
-    /// every removal, so one is demanded only after another has worked.
+    /// every change, so one is demanded only after a removal has worked.
     fn judge_members(
         &mut self,
         now: Nanos,
         passed: Duration,
         demands: &Demands,
     ) -> Option<Finding> {
+        if !self.has_removed {
+            return None;
+        }
+
         let limit = self.patience / 2;
         let (place, waited, what) = match (demands.adding, demands.removing) {
             (Some(place), _) => (place, &mut self.additions, "add"),
-            (None, Some(place)) if self.has_removed => (place, &mut self.removals, "remove"),
+            (None, Some(place)) => (place, &mut self.removals, "remove"),
             _ => return None,
         };
         *waited += passed;

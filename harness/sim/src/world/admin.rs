@@ -253,6 +253,14 @@ impl World<'_> {
         let Some(task) = self.faults.admin_tasks.get_mut(&injection) else {
             return;
         };
+        if matches!(heard, Heard::Reply(Reply::Done)) {
+            if task.swaps_with.is_some() {
+                self.faults.has_swapped = true;
+            } else if task.learns_first || matches!(task.request, AdminRequest::MakeLearner(_)) {
+                self.faults.has_made_learner = true;
+            }
+        }
+
         match heard {
             // The step as a learner may be left out, so a refusal ends it too.
             Heard::Reply(Reply::Done | Reply::Refused(_))

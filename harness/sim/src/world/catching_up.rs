@@ -22,11 +22,8 @@ impl World<'_> {
             return self.catch_up();
         }
 
-        let is_watched = self.liveness.as_ref().is_some_and(Liveness::has_positions);
         let monitor = self.conductor.monitor();
-        if !is_watched {
-            monitor.cannot_check(Unchecked::CatchingUp);
-        }
+        monitor.cannot_check(Unchecked::CatchingUp);
         if self.has_compared {
             monitor.saw(Proof::Replicas);
         }
@@ -37,9 +34,26 @@ impl World<'_> {
         if !self.has_compared && self.conductor.monitor().rules().divergence {
             unchecked.push(Unchecked::Replicas);
         }
-        if self.guarantees.cuts() == Cuts::None {
+        let has_demanded = self
+            .liveness
+            .as_ref()
+            .map(Liveness::has_demanded_under_fault);
+        if self.guarantees.cuts() == Cuts::None || has_demanded == Some(false) {
             unchecked.push(Unchecked::Progress);
         }
+
+        let shows_voters =
+            (0..self.nodes.len()).any(|place| !self.cores.quorum_sets(place).is_empty());
+        if self.faults.has_changed_members && self.guarantees.shows_log() && !shows_voters {
+            unchecked.push(Unchecked::Voters);
+        }
+        if self.guarantees.has_learners() && !self.faults.has_made_learner {
+            unchecked.push(Unchecked::Learners);
+        }
+        if self.guarantees.has_swaps() && !self.faults.has_swapped {
+            unchecked.push(Unchecked::Swaps);
+        }
+
         for check in unchecked {
             self.conductor.monitor().cannot_check(check);
         }

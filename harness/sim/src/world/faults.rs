@@ -47,6 +47,9 @@ pub(crate) struct Faults {
     pub(crate) operator: Moments,
     /// Whether the operator has ever asked for other members.
     pub(crate) has_changed_members: bool,
+    /// Whether the cluster has ever confirmed a request for a learner, and one for a swap.
+    pub(crate) has_made_learner: bool,
+    pub(crate) has_swapped: bool,
 }
 
 impl Faults {
@@ -63,6 +66,8 @@ impl Faults {
             admin_tasks: BTreeMap::new(),
             operator: Moments::new(plan.seed, "operator"),
             has_changed_members: false,
+            has_made_learner: false,
+            has_swapped: false,
         }
     }
 }

@@ -21,7 +21,7 @@ pub(super) struct Elections {
     /// For each term, the candidate of each node whose vote has left it.
     votes: BTreeMap<u64, BTreeMap<NodeId, NodeId>>,
     /// Whether any node has voted for another. If not, the messages may not show their votes.
-    has_votes: bool,
+    pub(super) has_votes: bool,
     leaders: BTreeMap<u64, NodeId>,
 }
 

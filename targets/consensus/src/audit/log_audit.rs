@@ -86,9 +86,13 @@ impl LogAudit {
     fn has_seen(&self, rule: Rule) -> bool {
         let has_commits = self.commits.last > 0;
         match rule {
-            Rule::DurablePromises | Rule::KeptPromises => self.promises.has_seen_any,
+            Rule::DurablePromises | Rule::KeptPromises => {
+                self.elections.has_votes && self.promises.has_acknowledgements
+            }
             Rule::ElectionSafety => {
-                self.elections.latest().is_some() && !self.elections.lacks_voters
+                self.elections.latest().is_some()
+                    && self.elections.has_votes
+                    && !self.elections.lacks_voters
             }
             Rule::Agreement => self.commits.has_entries(),
             Rule::SafeCommits => has_commits && !self.elections.lacks_voters,

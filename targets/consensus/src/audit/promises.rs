@@ -14,7 +14,7 @@ use crate::replica::{Breach, Role};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Promises {
     given: BTreeMap<NodeId, Given>,
-    pub(super) has_seen_any: bool,
+    pub(super) has_acknowledgements: bool,
 }
 
 /// The strongest promises of one node.
@@ -63,7 +63,6 @@ impl Promises {
             Promise::Vote { term } => Vote::new(term, Some(leaving.to)),
             Promise::Follows { term } | Promise::Holds { term, .. } => Vote::new(term, None),
         };
-        self.has_seen_any = true;
         let term = promised.term;
         let stored = R::stored(&leaving.sender.disk);
 
@@ -78,7 +77,7 @@ impl Promises {
                 "{id} tells {} {}, while its disk has {}",
                 leaving.to,
                 in_words(promised),
-                in_words(stored.vote)
+                kept_in_words(stored.vote, promised)
             );
             verdicts.broken(Rule::DurablePromises, what)?;
         }
@@ -93,6 +92,7 @@ impl Promises {
                 given.voted_at = stored.last;
             }
             Promise::Holds { index, .. } => {
+                self.has_acknowledgements = true;
                 given.check_acknowledgement(leaving, &stored, term, index, verdicts)?;
             }
             _ => {}
@@ -116,7 +116,7 @@ impl Promises {
             let what = format!(
                 "{id} has promised {}, but now its disk has {}",
                 in_words(given.vote),
-                in_words(stored.vote)
+                kept_in_words(stored.vote, given.vote)
             );
             verdicts.broken(Rule::KeptPromises, what)?;
         }
@@ -157,7 +157,7 @@ impl Promises {
             let what = format!(
                 "{id} has promised {}, but restarts with {}",
                 in_words(given.vote),
-                in_words(vote)
+                kept_in_words(vote, given.vote)
             );
             verdicts.broken(Rule::KeptPromises, what)?;
         }
@@ -212,11 +212,13 @@ impl Given {
         }
 
         if entry.is_none() && !stored.has_compacted(index) {
-            let what = format!(
-                "{id} acknowledges entry {index} to {to} in term {term}, while the log on its disk \
-                 ends at {}",
-                stored.last
-            );
+            let lack = if index > stored.last {
+                format!("the log on its disk ends at {}", stored.last)
+            } else {
+                "`stored_entry` shows none at that index".to_owned()
+            };
+            let what =
+                format!("{id} acknowledges entry {index} to {to} in term {term}, while {lack}");
             return verdicts.broken(Rule::DurablePromises, what);
         }
         if let Some(own) = entry
@@ -289,4 +291,12 @@ fn in_words(vote: Vote) -> String {
         Some(candidate) => format!("its vote for {candidate} in term {}", vote.term),
         None => format!("term {}", vote.term),
     }
+}
+
+/// Says what a node has in place of its promise.
+fn kept_in_words(kept: Vote, promised: Vote) -> String {
+    if kept.term == promised.term && kept.candidate.is_none() {
+        return "no vote in that term".to_owned();
+    }
+    in_words(kept)
 }

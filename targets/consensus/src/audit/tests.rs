@@ -341,7 +341,12 @@ fn a_read_sees_what_was_committed_unless_the_rule_is_switched_off() {
     script.read(1).unwrap();
     script.read(2).unwrap();
     let unchecked = Audit::<Puppet>::unchecked(&script.audit);
-    let expected = [Rule::DurablePromises, Rule::KeptPromises, Rule::FreshReads];
+    let expected = [
+        Rule::DurablePromises,
+        Rule::KeptPromises,
+        Rule::ElectionSafety,
+        Rule::FreshReads,
+    ];
     assert_eq!(unchecked, expected);
 }
 

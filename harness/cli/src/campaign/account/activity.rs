@@ -72,7 +72,9 @@ impl Activity {
         }
         if let Some(theirs) = &other.unchecked {
             let unchecked = self.unchecked.get_or_insert_with(|| theirs.clone());
-            unchecked.retain(|check| theirs.contains(check));
+            // Only a run whose members change can notice that voters are not shown.
+            unchecked.retain(|check| theirs.contains(check) || *check == Unchecked::Voters);
+            unchecked.extend(theirs.get(&Unchecked::Voters).cloned());
         }
     }
 

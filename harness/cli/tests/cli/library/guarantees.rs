@@ -33,6 +33,9 @@ impl<const SYNCS: bool> Replica for Wrapped<SYNCS> {
 
     fn guarantees(setup: &Setup) -> Guarantees {
         let usual = Guarantees::default();
+        if setup.mode.as_deref() == Some("half-written") {
+            return usual.takes_learners().takes_swaps();
+        }
         match setup.settings.get("excuse").map(String::as_str) {
             Some("cuts") => usual.survives(Cuts::None),
             Some("lag") => usual.catches_up(false),
@@ -111,6 +114,7 @@ impl<const SYNCS: bool> Wrapped<SYNCS> {
             Request::Apply { .. } => {
                 self.has_flaw("needs-all") && heard + 1 < self.setup.nodes.len()
             }
+            Request::AddNode(_) | Request::RemoveNode(_) if self.has_flaw("fixed-members") => true,
             Request::AddNode(_) => self.has_flaw("never-adds"),
             _ => false,
         }
@@ -135,6 +139,9 @@ impl<const SYNCS: bool> ShowsLog<InnerDisk, InnerMessage> for Wrapped<SYNCS> {
     }
 
     fn voters(&self) -> Vec<BTreeSet<NodeId>> {
+        if self.has_flaw("half-written") {
+            return Vec::new();
+        }
         ShowsLog::voters(&self.inner)
     }
 }
@@ -211,6 +218,28 @@ fn a_cluster_that_cannot_add_a_member_has_stalled() {
     let options = options("mode = 'never-adds'\nnemesis = 'membership'", out.path());
     let options = options.faults("membership").seeds(0..20).no_shrink();
     fails(hunt::<Wrapped<true>>(&options), RED, &["did not add"]);
+}
+
+#[test]
+fn a_cluster_that_refuses_every_change_is_not_accused() {
+    let out = tempfile::tempdir().unwrap();
+    let scenario =
+        "mode = 'fixed-members'\nnemesis = 'membership'\ntime = '5s'\nsim.patience = '4s'";
+    let options = options(scenario, out.path()).faults("membership");
+    fails(
+        simulate::<Wrapped<true>>(&options),
+        Some(Outcome::Broken),
+        &[],
+    );
+}
+
+#[test]
+fn a_pass_names_the_changes_of_members_that_it_could_not_check() {
+    let out = tempfile::tempdir().unwrap();
+    let scenario = "mode = 'half-written'\nnemesis = 'membership'\ntime = '5s'";
+    let options = options(scenario, out.path()).faults("membership");
+    let green = simulate::<Wrapped<true>>(&options).unwrap().to_string();
+    assert!(green.contains("(`voters`), learners, swaps"), "{green}");
 }
 
 #[test]
