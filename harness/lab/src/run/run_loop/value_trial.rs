@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_engine::finding::{Finding, Occasion};
+use testimony_engine::scenario::is_misread;
 use testimony_engine::{ClientOptions, NodeName, ProcessId, RunSpec};
 use testimony_history::{Answer, Call, Ending, Function, Value};
 use tokio::time::{Instant, sleep, timeout};
@@ -178,11 +179,24 @@ impl PaddingTrial {
                 read = match self.read(lab, &node, self.plan.call_timeout).await {
                     Ending::Ok(answer) if has_trial_value(&answer) => return ValueFate::Stored,
                     Ending::Ok(answer) => answer.value.unwrap_or_default().to_string(),
+                    Ending::Fail(why) | Ending::Info(why) if self.may_read_only_numbers(&why) => {
+                        return ValueFate::Refused(format!("the read ended with: {why:.300}"));
+                    }
                     Ending::Fail(why) | Ending::Info(why) => format!("an error ({why})"),
                 };
             }
         }
         ValueFate::Changed(format!("{read:.300}"))
+    }
+
+    /// Whether a read's error may come from the scenario's pointer or the user's client program,
+    /// although the server has returned the text.
+    fn may_read_only_numbers(&self, error: &str) -> bool {
+        let has_client = self
+            .plan
+            .description()
+            .is_some_and(|system| system.client.is_some());
+        has_client || is_misread(error)
     }
 
     async fn read(&mut self, lab: &dyn Lab, node: &NodeName, limit: Duration) -> Ending {
