@@ -203,7 +203,9 @@ fn a_crash_and_a_stall_have_one_story() {
 fn workers_and_the_shrinker_are_brief_unless_verbose_and_junit_has_all() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let at = folder.path();
-    let run = "run --lab sim --bug half-quorum --time 3s --rate 30 --seeds 2 --jobs 2";
+    // The audit would see this bug before any fault, and so leave no story to shorten.
+    std::fs::write(at.join("a.toml"), "sim.audit = false").unwrap();
+    let run = "run a.toml --lab sim --bug half-quorum --time 3s --rate 30 --seeds 2 --jobs 2";
     let brief = typed(at, &format!("{run} --junit junit.xml")).exits_with(1);
     assert!(!brief.says(&["--verbose prints"]).stdout.contains("how bad"));
     assert!(text_of(at, "junit.xml").contains("how bad"));

@@ -44,7 +44,7 @@ pub(crate) struct Decision {
     /// Whether a hunt has added this fault's trigger to the scenario's own; see [`Trigger::chain`].
     pub(crate) chain: bool,
     pub(crate) max_down: Option<u32>,
-    pub(crate) max_removed: Option<u32>,
+    pub(crate) max_removed: u32,
     /// Whether the faults stay at this one's end; see [`Trigger::holds`].
     pub(crate) holds: bool,
     pub(crate) spacing: Spacing,

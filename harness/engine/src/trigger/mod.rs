@@ -92,10 +92,9 @@ pub struct Trigger {
     /// A strike is left out if more nodes than this would be dead or paused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_down: Option<u32>,
-    /// A removal is left out if more nodes than this would be outside the members. The default is
-    /// one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub max_removed: Option<u32>,
+    /// A removal is left out if more nodes than this would be outside the members.
+    #[serde(default = "one_node", skip_serializing_if = "is_one_node")]
+    pub max_removed: u32,
     /// The percentage of cuts, kills and pauses at whose end all triggered ones stay, for as long
     /// as the simulator says that a connected majority has yet to serve or to catch up.
     #[serde(default, skip_serializing_if = "is_never")]
@@ -180,7 +179,7 @@ impl Trigger {
             moves: 0,
             resets: 0,
             max_down: None,
-            max_removed: None,
+            max_removed: one_node(),
             holds: 0,
             group: 0,
             awaits: None,
@@ -229,7 +228,7 @@ impl Trigger {
             _ if [Some(self.percent), self.times, self.max_down].contains(&Some(0)) => {
                 "it would never fire: `percent`, `times` and `max_down` are at least 1"
             }
-            _ if self.max_removed == Some(0) => "`max_removed` is at least 1",
+            _ if self.max_removed == 0 => "`max_removed` is at least 1",
             _ if self.duration.min.is_zero() => "give a duration above zero, for example 1s",
             _ if self
                 .until
@@ -292,4 +291,12 @@ fn usual_duration() -> SpanRange {
 
 fn is_never(percent: &u32) -> bool {
     *percent == 0
+}
+
+fn one_node() -> u32 {
+    1
+}
+
+fn is_one_node(nodes: &u32) -> bool {
+    *nodes == 1
 }

@@ -53,7 +53,7 @@ pub(super) struct Struck {
     moves: bool,
     chain: bool,
     max_down: Option<u32>,
-    max_removed: Option<u32>,
+    max_removed: u32,
     pub(super) holds: bool,
     spacing: Spacing,
     resets: Option<usize>,
@@ -329,8 +329,8 @@ impl Injections {
         let mut removals = self.list.iter().filter(|injection| {
             injection.removes_a_member() && !matches!(injection.state, State::Waiting | State::Over)
         });
-        let allowed = candidate.struck.and_then(|struck| struck.max_removed);
-        if removals.clone().count() < allowed.unwrap_or(1) as usize {
+        let allowed = candidate.struck.map_or(1, |struck| struck.max_removed);
+        if removals.clone().count() < allowed as usize {
             return false;
         }
         removals.any(|injection| {
@@ -370,7 +370,7 @@ impl Injections {
                 moves: false,
                 chain: struck.chain,
                 max_down: None,
-                max_removed: None,
+                max_removed: 1,
                 holds: false,
                 spacing: Spacing::default(),
                 resets: None,

@@ -112,7 +112,7 @@ fn further_removals(run: &Run<'_>, chain: &mut Chain<'_>, removals: &[Strike]) -
         times: Some(TIMES),
         peer: PEER_PERCENT,
         moves: chain.chance.one_of(&[20, 50]),
-        max_removed: Some(REMOVED_MAX.min(run.nodes - 1)),
+        max_removed: REMOVED_MAX.min(run.nodes - 1),
         ..chain.trigger(EventPattern::Send, removals.to_vec())
     }
 }
