@@ -137,6 +137,8 @@ pub enum Algorithm {
     BridgedSearch,
     /// The search of Wing, Gong and Lowe, which tries operations in the order of their calls.
     PlainSearch,
+    /// The search for the adds between the observed values of a counter, the likeliest first.
+    CounterSums,
 }
 
 /// An order of the operations that the model accepts.
@@ -292,6 +294,7 @@ impl Algorithm {
             Algorithm::QueuePairs => "queue-pairs",
             Algorithm::CellGreedy => "cell-greedy",
             Algorithm::CounterGreedy => "counter-greedy",
+            Algorithm::CounterSums => "counter-sums",
             Algorithm::CounterLevels => "counter-levels",
             Algorithm::LogGreedy => "log-greedy",
             Algorithm::MutexHolds => "mutex-holds",

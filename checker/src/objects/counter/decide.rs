@@ -2,12 +2,13 @@
 //!
 //! An add that returns the new value has a known place in the order. The other adds must all have
 //! the same amount: to find which of several amounts make up a value is NP-hard (Gibbons and Korach
-//! 1997). Counters that go up and down are left to the search, without the adds that [`noticed`]
-//! leaves out.
+//! 1997). Other counters are left to [`levels`] and [`sums`], and then to the general search,
+//! without the adds that [`noticed`] leaves out.
 
 mod bounds;
 mod levels;
 mod noticed;
+mod sums;
 
 use std::collections::BTreeSet;
 
@@ -56,12 +57,32 @@ impl Hints<Counter> for CounterHints {
         ops: &[CounterOp],
         limits: Limits<'_>,
     ) -> Option<(Found, Algorithm)> {
-        let sign = direction(ops)?;
         if !ops.iter().all(is_well_formed) {
             return None;
         }
-        let found = levels::search(sign, model.initial(), ops, limits)?;
-        Some((found, Algorithm::CounterLevels))
+
+        // The levels can refute too, but get lost among the unknown adds of many amounts.
+        let half = Limits {
+            steps: limits.steps / 2,
+            ..limits
+        };
+        let by_levels =
+            direction(ops).and_then(|sign| levels::search(sign, model.initial(), ops, half));
+        let Some(earlier) = by_levels else {
+            return Some((
+                sums::search(model.initial(), ops, limits)?,
+                Algorithm::CounterSums,
+            ));
+        };
+        if earlier.is_decided() {
+            return Some((earlier, Algorithm::CounterLevels));
+        }
+
+        let Some(mut found) = sums::search(model.initial(), ops, half) else {
+            return Some((earlier, Algorithm::CounterLevels));
+        };
+        found.work += earlier.work;
+        Some((found.after(&earlier), Algorithm::CounterSums))
     }
 
     /// The counter's possible values at the start of a stretch. Adds that had returned always

@@ -65,6 +65,36 @@ fn counters_of_different_adds_are_judged_as_by_brute_force() {
     );
 }
 
+const ADDS_BOTH_WAYS: CallChooser = |_, die| match die {
+    0..60 => (Function::Add, Some(Value::Int(i64::from(die % 9) - 4))),
+    _ => (Function::Read, None),
+};
+
+#[test]
+fn counters_that_go_both_ways_get_an_order_if_brute_force_finds_one() {
+    let mut tally = AlgorithmTally::default();
+    for seed in 0..count() / 8 {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let told = [0.0, 0.5][rng.random_range(0..2)];
+        let mix = small(
+            mixed(Kind::Counter, ADDS_BOTH_WAYS, told, &Value::Int(3)),
+            &mut rng,
+        );
+        let history = draw(&mix, &mut rng);
+
+        for history in [mutate(&history, &mut rng), history] {
+            let truth = judge_recorded(Kind::Counter, Some(&mix.initial), &history).unwrap();
+            tally.judge(&mix, &history, Algorithm::CounterSums, seed, || truth);
+
+            // Links leave some histories to the general search.
+            if truth == Some(true) && history.operations().iter().all(|op| op.after.is_none()) {
+                assert!(decided(&mix, &history).is_some(), "seed {seed}");
+            }
+        }
+    }
+    assert!(tally.decides(0.1) && tally.illegal == 0, "{tally:?}");
+}
+
 /// Two thousand operations by ten processes, without a fault.
 fn long(model: Kind, choose_call: CallChooser, unknown: f64, tie: f64) -> Schedule {
     Schedule {

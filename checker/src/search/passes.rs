@@ -1,0 +1,279 @@
+//! Looks for a likely path through levels of choices, without trying to rule out the others.
+//!
+//! A depth-first search tries everything after a wrong guess before it revises that guess. This
+//! search keeps the untried moves of each level in a queue, the most plausible first. A *pass*
+//! takes one move from each level, and goes on until it gets stuck. The next pass starts a few
+//! levels before the furthest one, every second pass twice as far back, every fourth four times as
+//! far, and so on. Each distance thus gets the same share of the work.
+//!
+//! The search proves nothing if it fails. So it may take two states with one fingerprint for the
+//! same, and its callers may leave out unlikely moves.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+
+use rustc_hash::FxHashMap;
+
+use super::Limits;
+use super::found::LOOKS_PER_STEP;
+use crate::spec::verdict::Reason;
+
+/// How many levels before the furthest one the shortest passes start.
+const SHORTEST_PASS: usize = 2;
+
+/// The states and moves of a problem.
+pub(crate) trait Course {
+    type State;
+    type Move;
+
+    /// Lists moves from a state. If a greater `effort` may find more, returns the penalty for
+    /// asking again.
+    fn offer(
+        &mut self,
+        state: &Self::State,
+        effort: u32,
+        offers: &mut Vec<Offer<Self::Move>>,
+    ) -> Option<u64>;
+
+    fn after(&mut self, state: &Self::State, chosen: &Self::Move) -> Self::State;
+
+    fn is_goal(&self, state: &Self::State) -> bool;
+
+    /// How often an operation has been looked at.
+    fn looks(&self) -> u64;
+
+    /// The memory that the states and moves so far have allocated.
+    fn bytes(&self) -> usize;
+}
+
+/// A move, and how plausible it is.
+pub(crate) struct Offer<M> {
+    pub(crate) choice: M,
+    /// Whether the move leads to the next level, or stays on its own.
+    pub(crate) advances: bool,
+    /// What the move uses up. It counts against every later move of the path too.
+    pub(crate) price: u64,
+    /// How unlikely the resulting state is. It counts against this move only.
+    pub(crate) penalty: u64,
+    /// The hash of the resulting state.
+    pub(crate) fingerprint: u64,
+}
+
+/// A move that waits in a queue. The order of the fields is the order of the queue.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct QueuedMove {
+    rank: Reverse<u64>,
+    node: usize,
+    effort: u32,
+}
+
+struct PathNode<M> {
+    /// The move that leads here; the start has none.
+    choice: Option<M>,
+    parent: usize,
+    /// The prices of all moves up to here.
+    debt: u64,
+    /// The index in `states`, once the move has been taken. Most never are.
+    state: Option<usize>,
+}
+
+#[derive(Default)]
+struct PassLevel {
+    queue: BinaryHeap<QueuedMove>,
+    /// The least debt with which each fingerprint was offered.
+    debts: FxHashMap<u64, u64>,
+}
+
+pub(crate) struct Passes<C: Course> {
+    pub(crate) course: C,
+    nodes: Vec<PathNode<C::Move>>,
+    states: Vec<C::State>,
+    levels: Vec<PassLevel>,
+    /// How many moves wait on all levels.
+    queued: usize,
+    /// A state of the furthest level that was searched.
+    furthest: usize,
+    /// Falls with each pass, and is part of the rank of each new move. Otherwise the many near
+    /// misses of an old guess would keep the moves after a new guess waiting.
+    seniority: u64,
+    turns: u64,
+}
+
+impl<C: Course> Passes<C> {
+    pub(crate) fn new(course: C, start: C::State) -> Self {
+        let mut passes = Passes {
+            course,
+            nodes: vec![PathNode {
+                choice: None,
+                parent: 0,
+                debt: 0,
+                state: Some(0),
+            }],
+            states: vec![start],
+            levels: vec![PassLevel::default()],
+            queued: 0,
+            furthest: 0,
+            seniority: u64::MAX / 2,
+            turns: 0,
+        };
+        passes.enqueue(0, 0, 0, passes.seniority);
+        passes
+    }
+
+    /// Returns the moves to a goal. Gives up early after `patience` steps without a new level.
+    pub(crate) fn run(
+        &mut self,
+        limits: Limits<'_>,
+        patience: u64,
+    ) -> Result<Vec<C::Move>, Reason> {
+        let mut level = 0;
+        let mut failures = 0_u64;
+        let mut last_progress = 0;
+        while self.queued > 0 && self.steps() - last_progress <= patience {
+            self.turns += 1;
+            if let Some(reason) = limits.exhausted(self.steps(), self.turns, || self.bytes()) {
+                return Err(reason);
+            }
+
+            let reached = self.levels.len();
+            if level == reached {
+                failures += 1;
+                self.seniority -= 1;
+                level = reached.saturating_sub(SHORTEST_PASS << failures.trailing_zeros());
+            }
+
+            // A greater effort costs twice as much, so it has to wait for twice as many failures.
+            if let Some(goal) = self.take_best(level, (2 * failures + 1).ilog2()) {
+                return Ok(self.path_to(goal));
+            }
+            if self.levels.len() > reached {
+                failures = 0;
+                last_progress = self.steps();
+            }
+            level += 1;
+        }
+        Err(Reason::Steps)
+    }
+
+    /// Takes the most plausible move of a level, unless it needs more than `most_effort`. Returns
+    /// its node if that is a goal.
+    fn take_best(&mut self, level: usize, most_effort: u32) -> Option<usize> {
+        let queue = &mut self.levels[level].queue;
+        if queue.peek()?.effort > most_effort {
+            return None;
+        }
+        let QueuedMove {
+            node,
+            effort,
+            rank: Reverse(rank),
+        } = queue.pop()?;
+        self.queued -= 1;
+
+        let state = self.state_of(node);
+        if self.course.is_goal(&self.states[state]) {
+            return Some(node);
+        }
+        if level + 1 == self.levels.len() {
+            self.furthest = state;
+        }
+
+        let mut offers = Vec::new();
+        if let Some(penalty) = self.course.offer(&self.states[state], effort, &mut offers) {
+            self.enqueue(level, node, effort + 1, rank + penalty);
+        }
+        for offer in offers {
+            self.accept(level + usize::from(offer.advances), node, offer);
+        }
+        None
+    }
+
+    fn state_of(&mut self, node: usize) -> usize {
+        let PathNode {
+            choice,
+            parent,
+            state,
+            ..
+        } = &self.nodes[node];
+        if let Some(state) = state {
+            return *state;
+        }
+
+        let before = self.nodes[*parent]
+            .state
+            .expect("its state has offered the move");
+        let choice = choice.as_ref().expect("only the start has no move");
+        self.states
+            .push(self.course.after(&self.states[before], choice));
+        self.nodes[node].state = Some(self.states.len() - 1);
+        self.states.len() - 1
+    }
+
+    /// Queues a move, unless its state has been offered as cheaply before.
+    fn accept(&mut self, level: usize, parent: usize, offer: Offer<C::Move>) {
+        if level == self.levels.len() {
+            self.levels.push(PassLevel::default());
+        }
+
+        let debt = self.nodes[parent].debt + offer.price;
+        let least = self.levels[level]
+            .debts
+            .entry(offer.fingerprint)
+            .or_insert(u64::MAX);
+        if *least <= debt {
+            return;
+        }
+        *least = debt;
+
+        self.nodes.push(PathNode {
+            choice: Some(offer.choice),
+            parent,
+            debt,
+            state: None,
+        });
+        self.enqueue(
+            level,
+            self.nodes.len() - 1,
+            0,
+            self.seniority + debt + offer.penalty,
+        );
+    }
+
+    fn enqueue(&mut self, level: usize, node: usize, effort: u32, rank: u64) {
+        let rank = Reverse(rank);
+        self.levels[level]
+            .queue
+            .push(QueuedMove { rank, node, effort });
+        self.queued += 1;
+    }
+
+    fn path_to(&mut self, mut node: usize) -> Vec<C::Move> {
+        let mut path = Vec::new();
+        while let Some(choice) = self.nodes[node].choice.take() {
+            path.push(choice);
+            node = self.nodes[node].parent;
+        }
+        path.reverse();
+        path
+    }
+
+    /// A state of the furthest level that was searched.
+    pub(crate) fn furthest(&self) -> &C::State {
+        &self.states[self.furthest]
+    }
+
+    pub(crate) fn states(&self) -> usize {
+        self.states.len()
+    }
+
+    pub(crate) fn steps(&self) -> u64 {
+        (self.turns + self.course.looks()) / LOOKS_PER_STEP
+    }
+
+    /// Memory in use, counting what growing would add.
+    fn bytes(&self) -> u64 {
+        let node = size_of::<PathNode<C::Move>>() + size_of::<QueuedMove>() + size_of::<[u64; 2]>();
+        let own =
+            self.nodes.len() * node + size_of_val(&self.states[..]) + size_of_val(&self.levels[..]);
+        (3 * own + self.course.bytes()) as u64
+    }
+}
