@@ -8,6 +8,7 @@ use testimony_core::{Function, History, Model, Outcome, RecordedHistory, Value};
 use crate::consistency::time::{Moment, slack_of};
 use crate::entry::{Decision, decide_recorded};
 use crate::objects::for_object;
+use crate::search::Limits;
 use crate::spec::budget::Budget;
 use crate::spec::decode::{Decode, is_pure, key_of};
 use crate::spec::operations::{Recorded, answer, ranked, unanswered};
@@ -133,6 +134,15 @@ impl<'a> Attempt<'a> {
             Err(Reason::Bytes)
         } else {
             Ok(())
+        }
+    }
+
+    /// The limits of a search that may use all that is left.
+    pub(super) fn limits(&self) -> Limits<'_> {
+        Limits {
+            steps: self.budget.steps.saturating_sub(self.steps()),
+            bytes: self.budget.bytes.saturating_sub(self.bytes.get()),
+            budget: &self.budget,
         }
     }
 

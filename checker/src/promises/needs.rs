@@ -92,7 +92,10 @@ pub(super) fn facts(
                 }
                 _ => None,
             };
-            if let Some(Need::Ending(ending)) = first_need {
+            // A shared need counts once: when only the reader and this operation hold it.
+            if let Some(Need::Ending(ending)) = first_need
+                && Rc::strong_count(&known.needs[0]) <= 2
+            {
                 attempt.store(4 * (ending.bases.len() + ending.tail.len()));
             }
             attempt.store(4 * size_of::<OperationFacts>() + 8 * known.needs.len());

@@ -7,12 +7,13 @@
 
 mod choices;
 mod graph;
+mod interleaving;
 pub(super) mod rules;
 mod sight;
 
 use std::borrow::Cow;
 
-use testimony_core::{Answer, Function, Outcome, Promise, Value};
+use testimony_core::{Answer, Contents, Function, Outcome, Promise, Value};
 
 use super::attempt::{Attempt, Failure, blind};
 use super::joint::Pair;
@@ -27,6 +28,9 @@ use choices::{Clause, ClauseStep, ViewChoices};
 use graph::{ViewEdge, ViewGraph};
 use rules::{PromiseRules, spans_keys};
 use sight::{Repair, Sight};
+
+/// An answer with more possible sources than this hardly ever forces an edge, and is costly to try.
+const FEW_SOURCES: usize = 8;
 
 /// Given `(updates, is_whole, op)`, tells whether the effects of `updates`, in order, give the
 /// answer of `op`. Unless `is_whole`, they are only the end of its view, and must give the answer
@@ -66,6 +70,12 @@ pub(super) fn decide(
         choices: ViewChoices::default(),
         has_flaws: true,
     };
+
+    let has_sessions = promise == Promise::Sequential && pairs.is_none();
+    if has_sessions && attempt.model.contents() == Contents::Value && search.interleaves(&judged)? {
+        return Ok(());
+    }
+
     for may_guess in [false, true] {
         while search.has_flaws && search.sweep(&judged, may_guess)? {}
     }
@@ -130,6 +140,33 @@ struct ViewSearch<'a> {
 }
 
 impl ViewSearch<'_> {
+    /// Whether values repeat, and the search for an [`interleaving`] finds an order. That search
+    /// refutes nothing, so the cheap forced repairs come first.
+    fn interleaves(&mut self, judged: &[u32]) -> Result<bool, Failure> {
+        let most = judged.iter().map(|&op| self.sources(op)).max().unwrap_or(0);
+        if most <= 1 {
+            return Ok(false);
+        }
+
+        let mut cheap = judged.to_vec();
+        if most > FEW_SOURCES {
+            cheap.retain(|&op| self.sources(op) <= 1);
+        }
+        while self.sweep(&cheap, false)? {}
+        self.has_flaws |= cheap.len() < judged.len();
+
+        Ok(self.has_flaws && interleaving::is_found(self.graph.attempt, self.rules.all)?)
+    }
+
+    /// From how many updates, or the start, an operation may have its value.
+    fn sources(&self, op: u32) -> usize {
+        let needs = self.rules.facts[op as usize].needs.iter();
+        needs
+            .filter_map(|need| need.as_ending())
+            .map(|ending| ending.bases.len() + usize::from(ending.from_start))
+            .sum()
+    }
+
     /// Adds ordering edges until each operation in `judged` sees the updates that its answer needs,
     /// or needs a guess that is not allowed. Returns whether the graph changed.
     fn sweep(&mut self, judged: &[u32], may_guess: bool) -> Result<bool, Failure> {

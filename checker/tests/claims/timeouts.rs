@@ -6,7 +6,7 @@ use testimony_checker::promises::{Inquiry, Standing};
 use testimony_checker::{Algorithm, Budget, check, decide_compact, decide_recorded};
 use testimony_history::{Answer, Call, CompactHistory, Model, Promise, Value};
 
-use crate::load::timed::TimedLoad;
+use crate::load::timed::{TimedLoad, TimedStore};
 use crate::load::{Load, Object};
 
 const USUAL: TimedLoad = TimedLoad {
@@ -45,6 +45,46 @@ fn registers_with_many_time_outs_are_decided_in_linear_steps() {
                 assert!(!decision.is_undecided(), "{load:?}");
                 assert_eq!(decision.is_illegal(), stale, "{load:?}");
             }
+        }
+    }
+}
+
+#[test]
+fn counters_with_many_amounts_and_time_outs_are_decided_in_linear_steps() {
+    for timeouts in [1, 5] {
+        for stale in [false, true] {
+            let load = TimedLoad {
+                values: Some(100),
+                timeouts,
+                stale,
+                ..USUAL
+            };
+            let history = load.history_on(TimedStore::Counter);
+            let budget = within(10 * load.calls as u64);
+
+            let decision = decide_recorded(Model::Counter, None, &history, &budget);
+            assert!(!decision.is_undecided(), "{load:?}");
+            assert_eq!(decision.is_illegal(), stale, "{load:?}");
+        }
+    }
+}
+
+#[test]
+fn lagging_reads_of_repeated_values_are_judged_in_linear_steps() {
+    for values in [Some(5), Some(100)] {
+        for (stale, standing) in [(false, Standing::Holds), (true, Standing::Broken)] {
+            let load = TimedLoad {
+                values,
+                stale,
+                timeouts: 1,
+                ..USUAL
+            };
+            let history = load.history_on(TimedStore::LaggingRegister);
+            let inquiry = Inquiry::of(Model::CasRegister, None, &history, &Budget::for_tests());
+
+            let judgement = inquiry.judge(Promise::Sequential);
+            assert_eq!(judgement.verdict.standing(), standing, "{load:?}");
+            assert!(judgement.steps < 5 * load.calls as u64, "{load:?}");
         }
     }
 }

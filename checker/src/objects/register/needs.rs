@@ -21,6 +21,9 @@ pub(super) fn reader(
     Ok(Box::new(Values::of(initial, all, updates)?))
 }
 
+/// A call and its answer.
+type CellExchange = (In, Option<Out>);
+
 /// The updates of one key.
 #[derive(Default)]
 struct Values {
@@ -28,6 +31,9 @@ struct Values {
     updates: Rc<[u32]>,
     writers: FxHashMap<Value, Vec<u32>>,
     speller: RefCell<Speller>,
+    /// The needs with several possible writers, by call and answer. A list for each operation would
+    /// take quadratic memory where values repeat.
+    shared: RefCell<FxHashMap<CellExchange, Rc<Need>>>,
     /// Whether answers cannot be traced to updates: the key has adds, empty appends, or both
     /// appends and values that are not texts.
     is_mixed: bool,
@@ -62,28 +68,28 @@ impl Values {
         Ok(key)
     }
 
-    /// The condition that the updates visible to `op` must meet for its answer to be right, usually
+    /// The condition that the updates that are visible must meet for an answer to be right, usually
     /// which writes may have been the last. `None` if the answer reveals nothing.
-    fn need(&self, op: &Recorded) -> Result<Option<Need>, String> {
-        let (value, is_equal) = match decode_one::<Cell>(op)? {
+    fn need(&self, exchange: CellExchange) -> Option<Need> {
+        let (value, is_equal) = match exchange {
             (In::Append(_) | In::Add(_), Some(_)) if self.is_mixed => {
-                return Ok(Some(Need::Replay));
+                return Some(Need::Replay);
             }
             (In::Cas(old, _), Some(Out::NotSwapped(Some(found)))) if old == found => {
-                return Ok(Some(Need::impossible()));
+                return Some(Need::impossible());
             }
             (_, Some(Out::Value(found) | Out::NotSwapped(Some(found)))) => (found, true),
             (In::Cas(old, _), seen) => (old, seen != Some(Out::NotSwapped(None))),
             (_, Some(Out::Was(present))) => (Value::Null, !present),
-            _ => return Ok(None),
+            _ => return None,
         };
         let writers = self.writers.get(&value).map_or(&[][..], Vec::as_slice);
         let has_appends = self.speller.borrow().has_appends();
         let bases = match (&value, is_equal, has_appends) {
-            _ if self.is_mixed => return Ok(Some(Need::Replay)),
-            (Value::Str(_), false, true) => return Ok(Some(Need::Replay)),
+            _ if self.is_mixed => return Some(Need::Replay),
+            (Value::Str(_), false, true) => return Some(Need::Replay),
             (Value::Str(whole), true, true) if !whole.is_empty() => {
-                return Ok(Some(self.spelling(whole)));
+                return Some(self.spelling(whole));
             }
             (_, true, _) => writers.to_vec(),
             (_, false, _) => {
@@ -94,12 +100,12 @@ impl Values {
         };
         let among = self.updates.clone();
         let from_start = (self.initial == value) == is_equal;
-        Ok(Some(Need::Ending(Ending {
+        Some(Need::Ending(Ending {
             among,
             bases,
             from_start,
             tail: Vec::new(),
-        })))
+        }))
     }
 
     /// The write and the appends that a read of the text `whole` must have seen.
@@ -125,6 +131,24 @@ impl Values {
 
 impl Reader for Values {
     fn needs(&self, op: &Recorded) -> Result<Vec<Rc<Need>>, String> {
-        Ok(Vec::from_iter(self.need(op)?.map(Rc::new)))
+        let mut exchange = decode_one::<Cell>(op)?;
+        if let (In::Cas(_, new), _) = &mut exchange {
+            // The need does not depend on the new value.
+            *new = Value::Null;
+        }
+        if let Some(need) = self.shared.borrow().get(&exchange) {
+            return Ok(vec![Rc::clone(need)]);
+        }
+
+        let Some(need) = self.need(exchange.clone()).map(Rc::new) else {
+            return Ok(Vec::new());
+        };
+        if need
+            .as_ending()
+            .is_some_and(|ending| ending.bases.len() > 1)
+        {
+            self.shared.borrow_mut().insert(exchange, Rc::clone(&need));
+        }
+        Ok(vec![need])
     }
 }

@@ -1,8 +1,8 @@
-//! A register with compare-and-set behind a network, on which a share of the calls times out.
+//! A register or a counter behind a network, on which a share of the calls times out.
 //!
 //! Half of the calls read, a quarter write, and a quarter compare and set. A call and its answer
 //! each travel for about a millisecond. Half of the calls that time out take effect, twenty times
-//! as late.
+//! as late. On a counter, two calls in three add.
 
 use std::collections::BTreeMap;
 
@@ -12,6 +12,7 @@ use testimony_history::{Answer, Builder, Call, Function, History, OpId, Recorded
 
 /// Times are microseconds.
 const TIME_OUT: u64 = 50_000;
+const LONGEST_LAG: u64 = 10_000;
 const LONGEST_PAUSE: u64 = 2_000;
 
 /// The size and shape of such a history.
@@ -27,6 +28,22 @@ pub(crate) struct TimedLoad {
     /// that has timed out could explain any other value.
     pub(crate) stale: bool,
     pub(crate) seed: u64,
+}
+
+/// What the clients call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TimedStore {
+    Register,
+    /// A sequentially consistent register: reads lag, but no client goes back.
+    LaggingRegister,
+    /// A counter whose amounts range from `-values` to `values`.
+    Counter,
+}
+
+/// A value that the store has had.
+struct PastValue {
+    since: u64,
+    value: Value,
 }
 
 enum Happening {
@@ -47,10 +64,19 @@ enum Happening {
 struct Caller {
     process: u64,
     op: OpId,
+    /// The size of the amount, if the call adds.
+    size: i64,
 }
 
 struct Network {
     load: TimedLoad,
+    store: TimedStore,
+    past: Vec<PastValue>,
+    /// The time of the latest state that each process has seen.
+    seen: BTreeMap<u64, u64>,
+    count: i64,
+    /// The sum of the sizes of all adds that are open or have timed out.
+    uncertain: i64,
     rng: ChaCha8Rng,
     history: Builder<Call, Answer>,
     agenda: BTreeMap<u64, Happening>,
@@ -63,7 +89,20 @@ struct Network {
 impl TimedLoad {
     /// The history: the same one every time. It is linearizable exactly if it has no stale read.
     pub(crate) fn history(self) -> RecordedHistory {
+        self.history_on(TimedStore::Register)
+    }
+
+    /// The history of a store. It keeps the store's promise exactly if it has no stale read.
+    pub(crate) fn history_on(self, store: TimedStore) -> RecordedHistory {
         let mut network = Network {
+            store,
+            past: vec![PastValue {
+                since: 0,
+                value: Value::Null,
+            }],
+            seen: BTreeMap::new(),
+            count: 0,
+            uncertain: 0,
             load: self,
             rng: ChaCha8Rng::seed_from_u64(self.seed),
             history: History::builder(),
@@ -90,7 +129,7 @@ impl Network {
             Happening::Call { .. } if self.calls == self.load.calls => {}
             Happening::Call { process } => self.invoke(process),
             Happening::Effect { call, caller } => {
-                let answer = Some(self.apply(call));
+                let answer = Some(self.serve(call, caller));
                 if let Some(caller) = caller {
                     let latency = self.latency();
                     self.plan(latency, Happening::End { caller, answer });
@@ -99,6 +138,7 @@ impl Network {
             Happening::End { caller, answer } => {
                 if let Some(answer) = answer {
                     self.history.complete(caller.op, answer);
+                    self.uncertain -= caller.size;
                     self.pause(caller.process);
                 } else {
                     self.history.unknown(caller.op);
@@ -111,11 +151,19 @@ impl Network {
     fn invoke(&mut self, process: u64) {
         self.calls += 1;
         if self.load.stale && self.calls == self.load.calls * 99 / 100 {
-            self.read_stale();
+            match self.store {
+                TimedStore::Counter => self.read_leap(),
+                TimedStore::Register | TimedStore::LaggingRegister => self.read_stale(),
+            }
         }
         let call = self.draw_call();
         let op = self.history.invoke(process, call.clone());
-        let caller = Caller { process, op };
+        let caller = Caller {
+            process,
+            op,
+            size: amount(&call).abs(),
+        };
+        self.uncertain += caller.size;
         let latency = self.latency();
         if self.rng.random_ratio(self.load.timeouts, 100) {
             self.plan(
@@ -144,11 +192,41 @@ impl Network {
             self.history.complete(op, answer);
         }
         let op = self.history.invoke(0, call(Function::Read, None));
-        let answer = Answer {
-            value: Some(stale),
-            ..Answer::default()
-        };
-        self.history.complete(op, answer);
+        self.history.complete(op, found(stale));
+    }
+
+    /// One more client reads two counts, just too far apart for the uncertain adds to explain.
+    fn read_leap(&mut self) {
+        for count in [self.count, self.count - self.uncertain - 1] {
+            let op = self.history.invoke(0, call(Function::Read, None));
+            self.history.complete(op, found(Value::Int(count)));
+        }
+    }
+
+    fn serve(&mut self, call: Call, caller: Option<Caller>) -> Answer {
+        let is_read = call.f == Function::Read;
+        if self.store == TimedStore::Counter {
+            self.count += amount(&call);
+            return if is_read {
+                found(Value::Int(self.count))
+            } else {
+                Answer::default()
+            };
+        }
+
+        if self.store == TimedStore::LaggingRegister
+            && let Some(caller) = caller
+        {
+            let seen = self.seen.entry(caller.process).or_default();
+            if is_read {
+                let lag = self.rng.random_range(0..LONGEST_LAG);
+                *seen = self.now.saturating_sub(lag).max(*seen);
+                let known = self.past.partition_point(|past| past.since <= *seen);
+                return found(self.past[known - 1].value.clone());
+            }
+            *seen = self.now;
+        }
+        self.apply(call)
     }
 
     fn apply(&mut self, call: Call) -> Answer {
@@ -163,10 +241,25 @@ impl Network {
             }
             Some(value) => self.register = value,
         }
+        self.past.push(PastValue {
+            since: self.now,
+            value: self.register.clone(),
+        });
         answer
     }
 
     fn draw_call(&mut self) -> Call {
+        if self.store == TimedStore::Counter {
+            if self.rng.random_ratio(1, 3) {
+                return call(Function::Read, None);
+            }
+            let most = self.load.values.unwrap_or(1_000_000);
+            return call(
+                Function::Add,
+                Some(Value::Int(self.rng.random_range(-most..=most))),
+            );
+        }
+
         match self.rng.random_range(0..4) {
             0 => call(Function::Write, Some(self.draw_value())),
             1 => {
@@ -206,6 +299,20 @@ impl Network {
             time += 1;
         }
         self.agenda.insert(time, happening);
+    }
+}
+
+fn amount(call: &Call) -> i64 {
+    match (&call.f, &call.value) {
+        (Function::Add, Some(Value::Int(amount))) => *amount,
+        _ => 0,
+    }
+}
+
+fn found(value: Value) -> Answer {
+    Answer {
+        value: Some(value),
+        ..Answer::default()
     }
 }
 

@@ -1,0 +1,414 @@
+//! Interleaves the sessions of registers so that every answer is right, one update at a time.
+//!
+//! A read happens as soon as it is next in its session and its value is there, however long before
+//! its call. That loses nothing, so the only choice is the next update. It must have been called
+//! before any waiting operation returned, give or take some slack.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::hash::BuildHasher;
+use std::rc::Rc;
+
+use rustc_hash::FxBuildHasher;
+
+use crate::decide::timeline::NEVER;
+use crate::search::passes::{Course, Offer};
+
+/// How many spares are tried for a value, and how many values for a chain of spares.
+const SPARES_TRIED: usize = 8;
+/// The prices of using a spare, and of losing a value that only a spare can bring back. A lane that
+/// is on time has a lateness of 32.
+const SPARE_PRICE: u64 = 2;
+const LOSS_PRICE: u64 = 8;
+/// The penalty for trying spares before it is clear that an operation needs one.
+const HASTE_PENALTY: u64 = 64;
+
+/// The head of a lane whose operations have all happened.
+const END: u32 = u32::MAX;
+
+/// An operation on a register. No two keys share the number of a value.
+#[derive(Clone, Copy)]
+pub(super) struct LaneOp {
+    pub(super) key: u32,
+    pub(super) demand: ValueDemand,
+    pub(super) writes: Option<u32>,
+    pub(super) called: u32,
+    /// [`NEVER`] for a *spare*, an update of unknown outcome.
+    pub(super) returned: u32,
+    /// The last completed operation of its session before it.
+    pub(super) follows: Option<u32>,
+}
+
+/// The values on which an operation gives its answer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ValueDemand {
+    Any,
+    Is(u32),
+    IsNot(u32),
+}
+
+/// How far an order may depart from real time, in positions.
+#[derive(Clone, Copy)]
+pub(super) struct Leeway {
+    /// How long after its return an operation may happen.
+    pub(super) slack: u32,
+    /// How long before its call the first read of a session may happen, at least.
+    pub(super) lag: u32,
+}
+
+#[derive(Clone)]
+pub(super) struct LaneState {
+    /// The next operation of each lane.
+    heads: Vec<u32>,
+    /// The value of each key.
+    values: Vec<u32>,
+    /// A bit for each spare that has happened.
+    used: Rc<Vec<u64>>,
+    /// How many completed updates have happened.
+    updates: usize,
+}
+
+/// The operations on one value, in the order of their calls.
+#[derive(Clone, Default)]
+struct ValueUses {
+    readers: Vec<u32>,
+    writers: Vec<u32>,
+    spares: Vec<u32>,
+}
+
+/// The completed operations in *lanes*. A lane holds sessions that are far apart, one after the
+/// other, so that a state stays small although every time-out starts a new session.
+pub(super) struct SessionLanes<'a> {
+    ops: &'a [LaneOp],
+    slack: u32,
+    firsts: Vec<u32>,
+    /// For each completed operation, the next one of its lane.
+    next: Vec<u32>,
+    /// The lane of each completed operation, and the bit of each spare.
+    slots: Vec<usize>,
+    spares: usize,
+    spares_by_key: Vec<Vec<u32>>,
+    uses: Vec<ValueUses>,
+    /// The returns of the completed updates, sorted.
+    clock: Vec<u32>,
+    /// The usual duration of an operation.
+    span: u32,
+    looks: usize,
+    bytes: usize,
+}
+
+impl<'a> SessionLanes<'a> {
+    pub(super) fn new(ops: &'a [LaneOp], keys: usize, values: usize, leeway: Leeway) -> Self {
+        let mut lanes = SessionLanes {
+            ops,
+            slack: leeway.slack,
+            firsts: Vec::new(),
+            next: vec![END; ops.len()],
+            slots: vec![0; ops.len()],
+            spares: 0,
+            spares_by_key: vec![Vec::new(); keys],
+            uses: vec![ValueUses::default(); values],
+            clock: Vec::new(),
+            span: 1,
+            looks: ops.len(),
+            bytes: 0,
+        };
+
+        let mut durations = Vec::new();
+        for (number, op) in (0..).zip(ops) {
+            if op.returned == NEVER {
+                if let Some(value) = op.writes {
+                    lanes.uses[value as usize].spares.push(number);
+                    lanes.slots[number as usize] = lanes.spares;
+                    lanes.spares += 1;
+                    lanes.spares_by_key[op.key as usize].push(number);
+                }
+                continue;
+            }
+            if let ValueDemand::Is(value) = op.demand {
+                lanes.uses[value as usize].readers.push(number);
+            }
+            if let Some(value) = op.writes {
+                lanes.uses[value as usize].writers.push(number);
+                lanes.clock.push(op.returned);
+            }
+            if let Some(before) = op.follows {
+                lanes.next[before as usize] = number;
+            }
+            durations.push(op.returned - op.called);
+        }
+
+        durations.sort_unstable();
+        lanes.span += durations.get(durations.len() / 2).unwrap_or(&0);
+        lanes.clock.sort_unstable();
+        lanes.join_sessions(leeway.lag);
+        lanes
+    }
+
+    /// Puts each session behind one that ended more than `lag` before it, or into a new lane.
+    fn join_sessions(&mut self, lag: u32) {
+        let mut ended = BinaryHeap::<Reverse<(u32, u32)>>::new();
+        for (number, op) in (0..).zip(self.ops) {
+            if op.returned == NEVER {
+                continue;
+            }
+
+            self.slots[number as usize] = if let Some(before) = op.follows {
+                self.slots[before as usize]
+            } else if let Some(&Reverse((end, last))) = ended.peek()
+                && end.saturating_add(lag) < op.called
+            {
+                ended.pop();
+                self.next[last as usize] = number;
+                self.slots[last as usize]
+            } else {
+                self.firsts.push(number);
+                self.firsts.len() - 1
+            };
+
+            if self.next[number as usize] == END {
+                ended.push(Reverse((op.returned, number)));
+            }
+        }
+    }
+
+    /// The state before any update. The reads of the `initial` values are added to `order`.
+    pub(super) fn start(&mut self, initial: &[u32], order: &mut Vec<u32>) -> LaneState {
+        let mut state = LaneState {
+            heads: self.firsts.clone(),
+            values: initial.to_vec(),
+            used: Rc::new(vec![0; self.spares.div_ceil(64)]),
+            updates: 0,
+        };
+        self.read_on(&mut state, order);
+        state
+    }
+
+    /// Lets an update happen, and then all reads that can. Adds them to `order`.
+    pub(super) fn apply(&mut self, state: &mut LaneState, update: u32, order: &mut Vec<u32>) {
+        let op = self.ops[update as usize];
+        let slot = self.slots[update as usize];
+        if op.returned == NEVER {
+            Rc::make_mut(&mut state.used)[slot / 64] |= 1 << (slot % 64);
+        } else {
+            state.heads[slot] = self.next[update as usize];
+            state.updates += 1;
+        }
+
+        state.values[op.key as usize] = op.writes.expect("only updates are offered");
+        order.push(update);
+        self.read_on(state, order);
+    }
+
+    fn read_on(&mut self, state: &mut LaneState, order: &mut Vec<u32>) {
+        self.looks += 8 + state.heads.len() / 2 + state.values.len() / 32;
+        for head in &mut state.heads {
+            while let Some(op) = self.ops.get(*head as usize)
+                && op.writes.is_none()
+                && op.is_legal(&state.values)
+            {
+                order.push(*head);
+                *head = self.next[*head as usize];
+                self.looks += 1;
+            }
+        }
+    }
+
+    fn has_happened(&self, state: &LaneState, op: u32) -> bool {
+        let slot = self.slots[op as usize];
+        if self.ops[op as usize].returned == NEVER {
+            return state.used[slot / 64] >> (slot % 64) & 1 == 1;
+        }
+        op < state.heads[slot]
+    }
+
+    fn heads(&self, state: &LaneState) -> impl Iterator<Item = &LaneOp> {
+        state
+            .heads
+            .iter()
+            .filter_map(|&head| self.ops.get(head as usize))
+    }
+
+    /// The first of some completed operations that has not happened.
+    fn first_waiting(&self, state: &LaneState, among: &[u32]) -> Option<&LaneOp> {
+        let oldest = state.heads.iter().min()?;
+        let recent = &among[among.partition_point(|op| op < oldest)..];
+        let first = recent.iter().find(|&&op| !self.has_happened(state, op))?;
+        Some(&self.ops[*first as usize])
+    }
+
+    /// The latest unused spares among some that were called by `deadline`.
+    fn unused(&self, state: &LaneState, among: &[u32], deadline: u32) -> impl Iterator<Item = u32> {
+        let called = among.partition_point(|&op| self.ops[op as usize].called <= deadline);
+        among[..called]
+            .iter()
+            .rev()
+            .copied()
+            .filter(|&op| !self.has_happened(state, op))
+            .take(SPARES_TRIED)
+    }
+
+    /// The price of having overwritten a value. `None` if a waiting operation needs that value, and
+    /// no update can bring it back in time. The search would notice that only many choices later.
+    fn price_of_losing(&self, state: &LaneState, value: u32) -> Option<u64> {
+        let uses = &self.uses[value as usize];
+        let Some(reader) = self.first_waiting(state, &uses.readers) else {
+            return Some(0);
+        };
+
+        let deadline = reader.returned.saturating_add(self.slack);
+        if self.is_awaiting_writer(state, *reader) {
+            return Some(0);
+        }
+        self.unused(state, &uses.spares, deadline).next()?;
+        Some(LOSS_PRICE)
+    }
+
+    /// Whether a completed update may yet write the value that `reader` needs, in time.
+    fn is_awaiting_writer(&self, state: &LaneState, reader: LaneOp) -> bool {
+        let ValueDemand::Is(value) = reader.demand else {
+            return false;
+        };
+        let writer = self.first_waiting(state, &self.uses[value as usize].writers);
+        writer.is_some_and(|writer| writer.called <= reader.returned.saturating_add(self.slack))
+    }
+
+    /// Adds the spares that can happen now, and help to meet the demand of `blocked`.
+    fn add_spares(
+        &mut self,
+        state: &LaneState,
+        blocked: LaneOp,
+        deadline: u32,
+        updates: &mut Vec<u32>,
+    ) {
+        let mut demands = vec![blocked.demand];
+        for tried in 0..SPARES_TRIED {
+            let among = match demands.get(tried) {
+                Some(&ValueDemand::Is(value)) => &self.uses[value as usize].spares,
+                Some(_) => &self.spares_by_key[blocked.key as usize],
+                None => return,
+            };
+
+            self.looks += 4;
+            for spare in self.unused(state, among, deadline) {
+                let op = self.ops[spare as usize];
+                let is_next = op
+                    .follows
+                    .is_none_or(|before| self.has_happened(state, before));
+                if !is_next {
+                    continue;
+                }
+                if op.is_legal(&state.values) {
+                    updates.push(spare);
+                } else if !demands.contains(&op.demand) {
+                    // An unknown compare-and-set may in turn need another spare.
+                    demands.push(op.demand);
+                }
+            }
+        }
+    }
+
+    /// How far the lanes are behind. The squares make one late lane worse than several that are a
+    /// little late.
+    fn lateness(&self, state: &LaneState) -> u64 {
+        let now = self
+            .clock
+            .get(state.updates)
+            .or(self.clock.last())
+            .unwrap_or(&0);
+        let span = u64::from(self.span);
+        let soon = u64::from(*now) + 2 * span;
+        let mut sum = 0;
+        for op in self.heads(state) {
+            let behind = 8 * soon.saturating_sub(op.returned.into()) / span;
+            sum += behind.min(u16::MAX.into()).pow(2);
+        }
+        sum / 8
+    }
+}
+
+impl LaneOp {
+    fn is_legal(&self, values: &[u32]) -> bool {
+        match self.demand {
+            ValueDemand::Any => true,
+            ValueDemand::Is(value) => values[self.key as usize] == value,
+            ValueDemand::IsNot(value) => values[self.key as usize] != value,
+        }
+    }
+}
+
+impl Course for SessionLanes<'_> {
+    type State = LaneState;
+    type Move = u32;
+
+    fn offer(
+        &mut self,
+        state: &LaneState,
+        effort: u32,
+        offers: &mut Vec<Offer<u32>>,
+    ) -> Option<u64> {
+        let first_return = self.heads(state).map(|op| op.returned).min()?;
+        let deadline = first_return.saturating_add(self.slack);
+        let mut updates = Vec::new();
+        for &head in &state.heads {
+            let Some(&op) = self.ops.get(head as usize) else {
+                continue;
+            };
+            if !op.is_legal(&state.values) {
+                if effort > 0 || op.called <= deadline && !self.is_awaiting_writer(state, op) {
+                    self.add_spares(state, op, deadline, &mut updates);
+                }
+            } else if op.called <= deadline {
+                updates.push(head);
+            }
+        }
+        updates.sort_unstable();
+        updates.dedup();
+
+        let mut order = Vec::new();
+        for update in updates {
+            let op = self.ops[update as usize];
+            let mut next = state.clone();
+            self.apply(&mut next, update, &mut order);
+
+            let old = state.values[op.key as usize];
+            let loss = if op.writes == Some(old) {
+                Some(0)
+            } else {
+                self.price_of_losing(&next, old)
+            };
+            let Some(loss) = loss else { continue };
+            let is_spare = op.returned == NEVER;
+            offers.push(Offer {
+                choice: update,
+                advances: !is_spare,
+                price: loss + if is_spare { SPARE_PRICE } else { 0 },
+                penalty: self.lateness(&next),
+                fingerprint: FxBuildHasher.hash_one((&next.heads, &next.values)),
+            });
+        }
+        (effort == 0 && self.spares > 0).then_some(HASTE_PENALTY)
+    }
+
+    fn after(&mut self, state: &LaneState, update: &u32) -> LaneState {
+        let mut next = state.clone();
+        self.apply(&mut next, *update, &mut Vec::new());
+        self.bytes += size_of_val(&next.heads[..]) + size_of_val(&next.values[..]);
+        if next.updates == state.updates {
+            self.bytes += size_of_val(&next.used[..]);
+        }
+        next
+    }
+
+    fn is_goal(&self, state: &LaneState) -> bool {
+        self.heads(state).next().is_none()
+    }
+
+    fn looks(&self) -> u64 {
+        self.looks as u64
+    }
+
+    fn bytes(&self) -> usize {
+        self.bytes
+    }
+}
