@@ -20,7 +20,9 @@ use crate::shrink::log::ShrinkLog;
 use crate::spec::budget::Budget;
 use crate::spec::decode::{decode, verify_recorded_witness};
 use crate::spec::model::Model;
-use crate::spec::verdict::{Exhausted, Judgement, PartitionWitness, Reason, Verdict, Witness};
+use crate::spec::verdict::{
+    Algorithm, Exhausted, Judgement, PartitionWitness, Reason, Verdict, Witness,
+};
 use crate::spec::witness::WitnessError;
 use recorded::RecordedJudge;
 use typed::TypedJudge;
@@ -142,6 +144,11 @@ impl<'a, I, O> Decision<'a, I, O> {
     /// The steps spent so far, all on finding the verdict; see [`Judgement::steps`].
     pub fn steps(&self) -> u64 {
         self.judgement.steps
+    }
+
+    /// The algorithms that decided the partitions, as in [`Judgement::algorithms`].
+    pub fn algorithms(&self) -> &[Algorithm] {
+        &self.judgement.algorithms
     }
 
     /// Names the operations of the witness, or shrinks and explains the counterexample. The cost is

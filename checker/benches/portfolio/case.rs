@@ -65,6 +65,19 @@ pub(crate) fn all(full: bool) -> Vec<Case> {
     cases.retain(|Case { load, other }| {
         full || other.is_none() || [1_000, 100_000].contains(&load.operations) && load.unknown <= 10
     });
+
+    // Only with thousands of unknown releases does a mutex need an algorithm of its own.
+    cases.push(Case {
+        other: Some(Model::Mutex),
+        load: Load {
+            object: Object::Register,
+            operations: 100_000,
+            processes: 5,
+            unknown: 5_000,
+            stale: true,
+            seed: 1,
+        },
+    });
     cases
 }
 

@@ -20,10 +20,14 @@ mod grid;
 mod load;
 mod measured;
 mod memory;
+mod mixes;
 mod objects;
 #[cfg(feature = "porcupine")]
 mod peer;
 mod recorded;
+#[path = "../../tests/claims/simulated/mod.rs"]
+#[expect(dead_code, reason = "only the tests plant the other faults")]
+mod simulated;
 mod table;
 
 use std::env;
@@ -51,13 +55,26 @@ fn main() {
     {
         table.row(&case.name(), &judge.case(&case));
     }
-    table.heading("The grid");
+
+    table.heading("The grids");
     for cell in grid::cells() {
-        let name = grid::name(&cell);
+        let name = cell.name();
         if wanted(&name) {
             table.row(&name, &judge.cell(&cell));
         }
     }
+
+    table.heading("Other mixes of calls");
+    for row in mixes::ROWS {
+        let name = row.name();
+        if wanted(&name) {
+            table.row(&name, &judge.alone(row.item()));
+        }
+    }
+    if wanted("mix/outnumbered") {
+        table.row("mix/outnumbered", &judge.alone(mixes::outnumbered()));
+    }
+
     table.heading("Recorded histories");
     match recorded::sets() {
         Ok(sets) => {

@@ -1,6 +1,5 @@
 //! Runs both checkers on a history and measures them.
 
-use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::hint::black_box;
 use std::sync::Arc;
@@ -9,15 +8,17 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use testimony_checker::{Budget, Decision, decide_compact};
-use testimony_history::{CompactHistory, Model, Value};
+use testimony_checker::promises::Inquiry;
+use testimony_checker::{Algorithm, Budget, Decision, Standing, decide_compact};
+use testimony_history::{CompactHistory, Model, Promise, Value};
 
 use crate::case::Case;
-use crate::load::timed::TimedLoad;
+use crate::grid::GridCell;
+use crate::load::timed::TimedStore;
+use crate::memory;
 #[cfg(feature = "porcupine")]
 use crate::peer::{self, Prepared};
 use crate::recorded::Set;
-use crate::{grid, memory};
 
 /// The result of one checker on the histories of one row.
 #[derive(Clone, Debug)]
@@ -41,6 +42,8 @@ pub(crate) struct Row {
     /// `linearizable`, `illegal`, or both for several histories.
     pub(crate) verdict: String,
     pub(crate) steps: u64,
+    /// The names of the algorithms that decided.
+    pub(crate) algorithms: Vec<&'static str>,
     pub(crate) ours: Measured,
     /// The time for shrinking and explaining, which the peer does not do.
     pub(crate) concluding: Option<Duration>,
@@ -60,6 +63,8 @@ pub(crate) struct Judge {
 pub(crate) struct Item {
     pub(crate) history: CompactHistory,
     pub(crate) initial: Option<Value>,
+    /// `None` for linearizability.
+    pub(crate) promise: Option<Promise>,
     /// Its verdict, known from elsewhere.
     pub(crate) legal: bool,
 }
@@ -69,15 +74,55 @@ impl Item {
         decide_compact(self.initial.as_ref(), &self.history, budget)
     }
 
-    /// Whether there is a verdict; it must be the right one.
-    fn is_decided(&self, decision: &Decision<'_>) -> bool {
-        let decided = !decision.is_undecided();
+    /// Whether there is a verdict; it must be the right one. Adds the work to `row`.
+    fn is_decided(&self, budget: &Budget, row: &mut Row) -> bool {
+        let is_illegal = if let Some(promise) = self.promise {
+            let inquiry = Inquiry::of_columns(self.initial.as_ref(), &self.history, budget, 0);
+            let judgement = inquiry.judge(promise);
+            row.steps += judgement.steps;
+            if judgement.verdict.standing() == Standing::Undecided {
+                return false;
+            }
+            row.note(&judgement.algorithms);
+            !judgement.verdict.holds()
+        } else {
+            let decision = self.decide(budget);
+            row.steps += decision.steps();
+            if decision.is_undecided() {
+                return false;
+            }
+            row.note(decision.algorithms());
+            decision.is_illegal()
+        };
+
         assert!(
-            !decided || decision.is_illegal() != self.legal,
+            is_illegal != self.legal,
             "a wrong verdict on a {}",
             self.history.model()
         );
-        decided
+        true
+    }
+}
+
+impl Row {
+    fn new(items: &[Item]) -> Self {
+        Row {
+            operations: items.iter().map(|item| item.history.len()).sum(),
+            verdict: verdict(items),
+            steps: 0,
+            algorithms: Vec::new(),
+            ours: Measured::Skipped(SMALLER),
+            concluding: None,
+            peer: Measured::Skipped(SMALLER),
+        }
+    }
+
+    fn note(&mut self, algorithms: &[Algorithm]) {
+        for algorithm in algorithms {
+            if !self.algorithms.contains(&algorithm.name()) {
+                self.algorithms.push(algorithm.name());
+            }
+        }
     }
 }
 
@@ -99,6 +144,7 @@ impl Judge {
         let item = |seed| Item {
             history: case.history(seed),
             initial: case.initial(),
+            promise: None,
             legal: !case.load.stale,
         };
         // The processor learns the branches of one short history that is judged again and again.
@@ -106,30 +152,45 @@ impl Judge {
         self.row(&case.series(), &(1..=count).map(item).collect::<Vec<_>>())
     }
 
-    pub(crate) fn cell(&mut self, cell: &TimedLoad) -> Row {
-        let item = Item {
-            history: CompactHistory::of(Model::CasRegister, &cell.history()),
-            initial: None,
-            legal: !cell.stale,
+    pub(crate) fn cell(&mut self, cell: &GridCell) -> Row {
+        let load = cell.load;
+        let history = match cell.store {
+            TimedStore::Register => CompactHistory::of(Model::CasRegister, &load.history()),
+            TimedStore::LaggingRegister => {
+                CompactHistory::of(Model::CasRegister, &load.history_on(cell.store))
+            }
+            TimedStore::Counter => CompactHistory::of(Model::Counter, &load.history_on(cell.store)),
         };
-        self.row(&grid::series(cell), &[item])
+        let item = Item {
+            history,
+            initial: None,
+            promise: (cell.store == TimedStore::LaggingRegister).then_some(Promise::Sequential),
+            legal: !cell.load.stale,
+        };
+
+        if item.promise.is_some() {
+            return self.alone(item);
+        }
+        self.row(&cell.series(), &[item])
     }
 
     pub(crate) fn recorded(&mut self, set: &Set) -> Row {
         self.row(&set.name, &set.items)
     }
 
+    /// A row without the peer, whose models know neither these calls nor weaker promises.
+    pub(crate) fn alone(&self, item: Item) -> Row {
+        let items = &[item];
+        let mut row = Row::new(items);
+        row.ours = self.ours(items, &mut row);
+        row.peer = Measured::Skipped(MODEL);
+        row
+    }
+
     fn row(&mut self, series: &str, items: &[Item]) -> Row {
-        let mut row = Row {
-            operations: items.iter().map(|item| item.history.len()).sum(),
-            verdict: verdict(items),
-            steps: 0,
-            ours: Measured::Skipped(SMALLER),
-            concluding: None,
-            peer: Measured::Skipped(SMALLER),
-        };
+        let mut row = Row::new(items);
         if !self.given_up.contains(&(series.to_owned(), "ours")) {
-            (row.ours, row.steps) = self.ours(items);
+            row.ours = self.ours(items, &mut row);
         }
         if matches!(row.ours, Measured::Decided { .. }) && items.iter().any(|item| !item.legal) {
             row.concluding = self.concluding(items);
@@ -148,21 +209,15 @@ impl Judge {
         row
     }
 
-    /// Our time to decide, with the steps that it took.
-    fn ours(&self, items: &[Item]) -> (Measured, u64) {
-        let steps = Cell::new(0);
+    /// Our time to decide. The steps and the algorithms go into `row`.
+    fn ours(&self, items: &[Item], row: &mut Row) -> Measured {
         // To start the watchdog's thread takes as long as to decide a thousand operations.
         let watchdog = Watchdog::start(self.time);
         let budget = budget(&watchdog);
-        let measured = self.measure(|| {
-            steps.set(0);
-            items.iter().all(|item| {
-                let decision = item.decide(&budget);
-                steps.set(steps.get() + decision.steps());
-                item.is_decided(&decision)
-            })
-        });
-        (measured, steps.get())
+        self.measure(|| {
+            row.steps = 0;
+            items.iter().all(|item| item.is_decided(&budget, row))
+        })
     }
 
     /// Our time to shrink and explain.
@@ -203,7 +258,7 @@ impl Judge {
             return Measured::Skipped(MODEL);
         };
         // Only the first run needs the peer's timer.
-        let limit = Cell::new(Some(self.time));
+        let mut limit = Some(self.time);
         self.measure(|| {
             let limit = limit.take();
             prepared.iter().all(|(history, legal)| {
@@ -218,14 +273,14 @@ impl Judge {
     }
 
     /// Takes the median time of up to seven calls of `run`, which returns whether it decided.
-    fn measure(&self, run: impl Fn() -> bool) -> Measured {
-        let ((decided, first), peak) = memory::peak(|| timed(&run));
+    fn measure(&self, mut run: impl FnMut() -> bool) -> Measured {
+        let ((decided, first), peak) = memory::peak(|| timed(&mut run));
         if !decided {
             return Measured::OutOfTime(first);
         }
         let mut times = vec![first];
         while times.len() < 7 && times.iter().sum::<Duration>() < Duration::from_millis(200) {
-            let (decided, time) = timed(&run);
+            let (decided, time) = timed(&mut run);
             if !black_box(decided) {
                 return Measured::OutOfTime(time);
             }
@@ -240,6 +295,7 @@ impl Judge {
 fn verdict(items: &[Item]) -> String {
     let legal = items.iter().filter(|item| item.legal).count();
     match (legal, items.len()) {
+        (1, 1) if items[0].promise.is_some() => "legal".to_owned(),
         (legal, all) if legal == all => "linearizable".to_owned(),
         (0, _) => "illegal".to_owned(),
         (legal, all) => format!("{legal} linearizable, {} illegal", all - legal),

@@ -31,7 +31,7 @@ enum Client {
     Answered(OpId, Answer),
 }
 
-fn call(f: Function, value: Option<Value>) -> Call {
+pub(crate) fn call(f: Function, value: Option<Value>) -> Call {
     Call {
         f,
         key: None,

@@ -57,6 +57,7 @@ fn recorded(folder: &Path, line: &str) -> Result<Item, String> {
     Ok(Item {
         history: CompactHistory::of(model, &history),
         initial: Some(initial),
+        promise: None,
         legal: verdict == "linearizable",
     })
 }

@@ -13,7 +13,7 @@ pub(crate) struct Table {
     markdown: bool,
 }
 
-const COLUMNS: [&str; 9] = [
+const COLUMNS: [&str; 10] = [
     "history",
     "verdict",
     "steps",
@@ -23,8 +23,9 @@ const COLUMNS: [&str; 9] = [
     "peer ns/op",
     "peer peak",
     "ratio",
+    "algorithm",
 ];
-const WIDTHS: [usize; 9] = [36, 28, 10, 10, 10, 14, 24, 10, 8];
+const WIDTHS: [usize; 10] = [40, 28, 10, 10, 10, 14, 24, 10, 8, 20];
 
 impl Table {
     pub(crate) fn new(markdown: bool) -> Self {
@@ -57,15 +58,16 @@ impl Table {
             per_op(&row.peer),
             peak(&row.peer),
             ratio(&row.ours, &row.peer),
+            row.algorithms.join(", "),
         ]);
     }
 
-    fn cells(&self, cells: &[String; 9]) {
+    fn cells(&self, cells: &[String; 10]) {
         if self.markdown {
             println!("| {} |", cells.join(" | "));
             return;
         }
-        let mut line = format!("{:<36} {:<28}", cells[0], cells[1]);
+        let mut line = format!("{:<40} {:<28}", cells[0], cells[1]);
         for (cell, width) in cells.iter().zip(WIDTHS).skip(2) {
             line.push_str(&format!(" {cell:>width$}"));
         }
