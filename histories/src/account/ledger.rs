@@ -1,7 +1,7 @@
 //! Counts a file's incomplete records while it is read, and looks up the meaning of outcome words.
 
 use std::cell::RefCell;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::pairing::answers::looks_like_failure;
@@ -87,32 +87,8 @@ pub(crate) struct Ledger {
     unfamiliar: FxHashMap<Arc<str>, Uses>,
     /// The words that the user explained, and that a record has had.
     met: RefCell<Vec<Box<str>>>,
-    pub(crate) operations: MetNames,
-    /// The user-defined event types that occurred in the file. The EDN parser resolves them by
-    /// itself.
-    pub(crate) types: MetNames,
     /// The fields that a reader of records has met.
     pub(crate) fields: Vec<Arc<str>>,
-}
-
-/// The names that the user explained, and that a record on any thread has had.
-#[derive(Clone, Default)]
-pub(crate) struct MetNames(Arc<Mutex<Vec<Box<str>>>>);
-
-impl MetNames {
-    pub(crate) fn note(&self, name: &str) {
-        if !self.has(name)
-            && let Ok(mut names) = self.0.lock()
-        {
-            names.push(name.into());
-        }
-    }
-
-    pub(crate) fn has(&self, name: &str) -> bool {
-        self.0
-            .lock()
-            .is_ok_and(|names| names.iter().any(|met| is_same_word(met, name)))
-    }
 }
 
 impl Ledger {
@@ -127,8 +103,6 @@ impl Ledger {
             groups: FxHashMap::default(),
             unfamiliar: FxHashMap::default(),
             met: RefCell::default(),
-            operations: MetNames::default(),
-            types: MetNames::default(),
             fields: Vec::new(),
         }
     }
@@ -157,7 +131,7 @@ impl Ledger {
     /// Whether a record has had a word that the user explained.
     pub(crate) fn has_met(&self, word: &str) -> bool {
         let met = self.met.borrow();
-        self.types.has(word) || met.iter().any(|known| is_same_word(known, word))
+        met.iter().any(|known| is_same_word(known, word))
     }
 
     /// The meaning of a status or an error, if the user gave one or the word is familiar.

@@ -34,7 +34,7 @@ pub struct Account {
     pub doubts: Vec<Doubt>,
     /// One operation of each function.
     pub examples: Vec<Example>,
-    /// The entries of the user's reading that match no record of the file.
+    /// The entries of the user's reading that cannot be applied to the file.
     pub idle: Vec<Entry>,
     /// The lines on which another run may begin, as where the times of its clients begin anew.
     pub restarts: Vec<u32>,

@@ -23,6 +23,9 @@ struct ExtraField {
     name: Arc<str>,
     /// The field's values that mark an outcome, each as `FIELD=VALUE`.
     marks: Vec<(Arc<str>, Meaning)>,
+    /// Whether the field has a familiar mark, or a record has had one of the user's. Until then the
+    /// field counts as unread, so that a misspelt mark leaves the real one in doubt.
+    tells_outcomes: bool,
     /// Whether the field stays on its events, as a part of the key or a transaction's id.
     is_kept: bool,
     /// Statistics on the field's values, unless the field is read or ignored.
@@ -93,6 +96,7 @@ impl Extras {
         self.fields.push(ExtraField {
             name: Arc::clone(name),
             marks: marks(ledger),
+            tells_outcomes: familiar_mark(name).is_some(),
             is_kept,
             profile: (!is_ignored && !is_kept).then(|| Profile::at(line)),
             usage,
@@ -142,6 +146,7 @@ impl Extras {
                 is_same_word(&mark[name.len() + 1..], &word_of(value))
             };
             let (mark, meaning) = field.marks.iter().find(is_marked).cloned()?;
+            field.tells_outcomes = true;
             Some((
                 Arc::clone(&mark),
                 ledger.told_meaning(&mark).unwrap_or(meaning),
@@ -221,7 +226,7 @@ impl Extras {
 
     /// The fields that hold values, and of which no value is read.
     pub(super) fn unread(&self) -> Vec<(&Arc<str>, &Profile)> {
-        let fields = self.fields.iter().filter(|field| field.marks.is_empty());
+        let fields = self.fields.iter().filter(|field| !field.tells_outcomes);
         let profiles = fields.filter_map(|field| Some((&field.name, field.profile.as_ref()?)));
         profiles
             .filter(|(_, profile)| profile.has_values())

@@ -253,9 +253,6 @@ impl<'a> Raw<'a> {
     fn rename_or_skip(&mut self, event: &mut Event, line: u32) -> bool {
         if self.skips {
             let told = self.ledger.told.function(event.f.name());
-            if told.is_some_and(|f| f != Some(&event.f)) {
-                self.ledger.operations.note(event.f.name());
-            }
             let is_named =
                 |name: &&Arc<str>| name.parse().map(Process::Client).as_ref() == Ok(&event.process);
             let why = match self.conventions.not_clients.iter().find(is_named) {

@@ -96,8 +96,9 @@ impl Rules {
     }
 
     /// Adopts the reading's `Unwrap` and `Absent` entries. An entry of the user that matches no
-    /// answer is noted as unused.
-    pub(super) fn open_answers(&mut self, packed: &Packed, ledger: &mut Ledger) {
+    /// answer is noted as idle. A word for "absent" may go unused, unless the answers have another
+    /// such word, which would then count as a value.
+    pub(super) fn open_answers(&mut self, shapes: &Shapes, packed: &Packed, ledger: &mut Ledger) {
         let mut entries = ledger.account.reading.entries().to_vec();
         entries.sort_by_key(|entry| matches!(entry, Entry::Absent(_)));
         for entry in entries {
@@ -109,7 +110,12 @@ impl Rules {
                 Entry::Absent(value) => value == answer || *value == Value::str(""),
                 _ => true,
             };
-            if matches!(entry, Entry::Unwrap(_) | Entry::Absent(_)) && ledger.told.settles(&entry) {
+            let must_fit = match entry {
+                Entry::Unwrap(_) => true,
+                Entry::Absent(_) => shapes.has_unwritten_stand_in(),
+                _ => false,
+            };
+            if must_fit && ledger.told.settles(&entry) {
                 let mut ends = self
                     .pairs(packed)
                     .flatten()

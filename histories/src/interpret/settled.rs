@@ -20,10 +20,10 @@ use super::unpacking::Events;
 use crate::account::Account;
 use crate::account::order::Disagreements;
 use crate::interpret::packed::{Packed, Placed, TimedEvent};
-use crate::reading::definition::{Entry, UNFAMILIAR};
+use crate::reading::definition::Entry;
 use crate::reading::fields::Part;
 use crate::reading::options::{FailedCas, Format, Keyed};
-use crate::reading::outcomes::{Meaning, familiar_mark};
+use crate::reading::outcomes::familiar_mark;
 
 /// The memory for one transaction's events, and later for its operation.
 const TRANSACTION_BYTES: u64 = 1_500;
@@ -301,49 +301,42 @@ impl Raw<'_> {
         }
     }
 
-    /// Finds the entries of the user's reading that match no record. An entry that only repeats a
-    /// word's default meaning is not reported, so that a printed reading fits the next file too.
+    /// Finds the entries of the user's reading that cannot be applied to this file.
     fn find_idle_entries(&mut self) {
-        let ledger = &self.ledger;
-        let has_field = |name: &Arc<str>| self.extras.has(name) || ledger.fields.contains(name);
-        let applies = |entry: &Entry| match entry {
-            Entry::Outcome(word, _)
-                if word.is_empty() || &**word == UNFAMILIAR || ledger.has_met(word) =>
-            {
-                true
+        for entry in self.ledger.told.entries() {
+            if !self.can_apply(entry) {
+                self.ledger.account.idle.push(entry.clone());
             }
-            Entry::Outcome(word, meaning) => match word.split_once('=') {
-                Some((field, _)) => familiar_mark(field).is_some() && self.extras.has(field),
-                None => {
-                    let is_type = matches!(
-                        (&**word, meaning),
-                        ("fail", Meaning::Failed) | ("info", Meaning::Unknown)
-                    );
-                    (is_type && self.format == Format::Edn)
-                        || Meaning::of_familiar(word) == Some(*meaning)
-                }
-            },
-            Entry::Operation(word, f) => {
-                ledger.operations.has(word) || f.as_ref().is_some_and(|f| f.name() == &**word)
+        }
+    }
+
+    /// Whether the file has the fields that an entry names. A word may go unused, since one reading
+    /// serves the histories of many runs, and some runs meet no error.
+    fn can_apply(&self, entry: &Entry) -> bool {
+        match entry {
+            Entry::Outcome(word, _) => {
+                let Some((field, _)) = word.split_once('=') else {
+                    return true;
+                };
+                // The text of an error may have that sign too, as `rpc error: code = Aborted` does.
+                let is_text = field.contains(char::is_whitespace) || self.ledger.has_met(word);
+                is_text || familiar_mark(field).is_some() || self.has_field(field)
             }
             Entry::Updates(_, names) => {
+                let answers = self.extras.answer();
                 names.is_empty()
-                    || names.iter().any(|name| {
-                        self.extras.has(name) || (*name == self.extras.answer() && has_field(name))
-                    })
+                    || names.iter().any(|name| self.extras.has(name))
+                    || (names.contains(&answers) && self.has_field(&answers))
             }
-            Entry::Ignore(names) => names.is_empty() || names.iter().any(has_field),
+            Entry::Ignore(names) => {
+                names.is_empty() || names.iter().any(|name| self.has_field(name))
+            }
             _ => true,
-        };
-        let idle = Vec::from_iter(
-            ledger
-                .told
-                .entries()
-                .iter()
-                .filter(|entry| !applies(entry))
-                .cloned(),
-        );
-        self.ledger.account.idle.extend(idle);
+        }
+    }
+
+    fn has_field(&self, name: &str) -> bool {
+        self.extras.has(name) || self.ledger.fields.iter().any(|field| **field == *name)
     }
 
     /// Renumbers all events if two share an index, because evidence names events by their index.
@@ -388,7 +381,8 @@ impl Raw<'_> {
         if guesses {
             rules.infer_values(&self.glance.shapes, model, packed, &mut self.ledger)?;
         }
-        rules.open_answers(packed, &mut self.ledger);
+        let shapes = &self.glance.shapes[usize::from(is_keyed)];
+        rules.open_answers(shapes, packed, &mut self.ledger);
         if guesses && model.is_some_and(|model| model.contents() == Contents::Value) {
             self.refuse_other_reads(is_keyed)?;
         }
@@ -407,7 +401,6 @@ impl Raw<'_> {
         if self.shape != RecordShape::Settled {
             // If reads return null for a missing key, their unclear errors do not mean "no such
             // key".
-            let shapes = &self.glance.shapes[usize::from(is_keyed)];
             let unclear = if shapes.reads_null() {
                 Vec::new()
             } else {

@@ -831,12 +831,7 @@ fn a_person_sees_what_was_understood_and_gets_a_draft_of_what_was_not() {
     ];
     check(&history, "", 3, &shown);
     check(&history, "--print-reading", 0, &shown);
-    check(
-        &history,
-        "--outcomes bounce=failed",
-        2,
-        &["applies to no record"],
-    );
+    check(&history, "--outcomes bounce=failed", 3, &["bounced=failed"]);
     let unnamed = "who,op,value,sent,back\n0,put,5,1,2\n";
     check(
         unnamed,

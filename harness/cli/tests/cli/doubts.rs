@@ -453,7 +453,7 @@ fn the_file_of_one_client_is_not_accused_of_what_another_did() {
 }
 
 #[test]
-fn an_entry_that_applies_to_nothing_is_an_error() {
+fn an_entry_for_a_field_that_no_record_has_is_an_error() {
     let folder = tempfile::tempdir().unwrap();
     let at = folder.path();
     let put = r#""op":"put","value":2,"ok":true,"before":{"data":3}"#;
@@ -466,13 +466,9 @@ fn an_entry_that_applies_to_nothing_is_an_error() {
     file(at, "native", native(r#""model":"register""#, &STALE));
     for entry in [
         "updates.previous = 'before.date'",
-        "operations.ping = 'skip'",
-        "operations.stor = 'write'",
         "outcomes.'rc=4' = 'failed'",
-        "outcomes.bounced = 'failed'",
         "ignore = ['zone']",
         "unwrap = 'data'",
-        "absent = 'MISS'",
     ] {
         file(at, "r", entry);
         for name in ["json", "edn", "native"] {
@@ -486,6 +482,39 @@ fn an_entry_that_applies_to_nothing_is_an_error() {
     file(at, "r", "updates.previous = 'before.data'");
     typed(at, "check json --reading r").exits_with(1);
     typed(at, "check edn json --reading r").says(&["PASS", "VIOLATION"]);
+}
+
+#[test]
+fn a_word_may_go_unused_and_a_misspelt_one_leaves_the_real_one_unknown() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    let calm = ["0 write 1", "1 read 1"];
+    file(at, "csv", rows("op,value", "put,1 get,1"));
+    file(at, "edn", edn(&["0 invoke write 1", "0 ok write 1"]));
+    file(at, "native", native(r#""model":"register""#, &calm));
+    let words = [
+        "operations.ping = 'skip'",
+        "operations.store = 'write'",
+        "outcomes.busy = 'failed'",
+        "outcomes.'rpc error: code = Aborted' = 'failed'",
+        "absent = 'MISS'",
+    ];
+    file(at, "r", words.join("\n"));
+    for name in ["csv", "edn", "native"] {
+        typed(at, &format!("check {name} --reading r")).exits_with(0);
+    }
+
+    file(at, "csv", rows("op,value", "put,1 get,NOT_FOUND"));
+    typed(at, "check csv --reading r").exits_with(2);
+    check(
+        &rows("op,value", "store,1"),
+        "--operations stor=write",
+        2,
+        &["store"],
+    );
+    let coded = |code| rows("op,value,rc", &format!("put,1,0 put,2,{code} get,2,0"));
+    check(&coded(0), "--outcomes rc=4=failed", 0, &[]);
+    check(&coded(5), "--outcomes rc=4=failed", 3, &["rc=5"]);
 }
 
 #[test]

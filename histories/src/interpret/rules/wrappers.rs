@@ -173,6 +173,18 @@ impl Shapes {
         })
     }
 
+    /// The answers that may stand for null, and that no update wrote.
+    fn unwritten_stand_ins(&self) -> impl Iterator<Item = &AnswerAt> {
+        self.read
+            .iter()
+            .filter(|seen| !self.written.contains(&seen.value))
+            .chain(self.unfamiliar_stand_in())
+    }
+
+    pub(super) fn has_unwritten_stand_in(&self) -> bool {
+        !self.reads_null && self.unwritten_stand_ins().next().is_some()
+    }
+
     /// Infers which member of a wrapped answer holds the value. Raises a doubt for each candidate
     /// if that is unclear, and for answers that may stand for null. `holds_one` says that an object
     /// holds one value, so that a list is a wrapper unless lists are written.
@@ -212,12 +224,7 @@ impl Shapes {
         if !holds_one || self.reads_null {
             return;
         }
-        let unwritten = self
-            .read
-            .iter()
-            .filter(|seen| !self.written.contains(&seen.value));
-        let unwritten = unwritten.chain(self.unfamiliar_stand_in());
-        for AnswerAt { value, line } in unwritten {
+        for AnswerAt { value, line } in self.unwritten_stand_ins() {
             let question = format!("the answer {value} is never written and may mean \"nothing\"");
             let otherwise = Entry::Absent(value.clone());
             ledger.doubt(Doubt::new(Concern::Violation, *line, question, otherwise));

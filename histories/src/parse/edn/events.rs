@@ -8,7 +8,7 @@ use testimony_core::place::excerpt;
 use testimony_core::{Event, Function, Kind, Process, ReadProblem, Value, Verb};
 
 use super::syntax::{EdnSyntax, Form, FormKind, Parsed, SyntaxError};
-use crate::account::ledger::{Ledger, MetNames};
+use crate::account::ledger::Ledger;
 use crate::interpret::{Pairs, is_transaction, unnamed_process};
 use crate::reading::definition::{Entry, Reading};
 use crate::reading::fields::Part;
@@ -93,7 +93,6 @@ pub(crate) struct Keys {
     told: Vec<RenamedKey>,
     /// The words for outcomes that the user explained.
     outcomes: Reading,
-    met: MetNames,
     pub(super) strings: Strings,
 }
 
@@ -125,7 +124,6 @@ impl Keys {
         Ok(Keys {
             told,
             outcomes: reading.clone(),
-            met: ledger.types.clone(),
             strings: Strings::default(),
         })
     }
@@ -135,7 +133,6 @@ impl Keys {
         Keys {
             told: self.told.clone(),
             outcomes: self.outcomes.clone(),
-            met: self.met.clone(),
             strings: Strings::default(),
         }
     }
@@ -364,14 +361,10 @@ pub(crate) fn error_value(form: Form<'_>) -> Parsed<Value> {
 }
 
 fn kind(form: Form<'_>, keys: &Keys) -> Parsed<Kind> {
-    let explained = |word| {
-        let meaning = keys.outcomes.meaning(word)?;
-        keys.met.note(word);
-        match meaning {
-            Meaning::Completed => Some(Kind::Ok),
-            Meaning::Failed => Some(Kind::Fail),
-            _ => Some(Kind::Info),
-        }
+    let explained = |word| match keys.outcomes.meaning(word)? {
+        Meaning::Completed => Some(Kind::Ok),
+        Meaning::Failed => Some(Kind::Fail),
+        _ => Some(Kind::Info),
     };
     let kind = form
         .word()

@@ -8,7 +8,6 @@ use testimony_core::{Function, Model, Place, Value};
 
 use super::record::{self, Cell, Record};
 use crate::account::DraftReading;
-use crate::account::ledger::MetNames;
 use crate::interpret::{Raw, of_store};
 use crate::reading::definition::{Entry, Reading};
 use crate::reading::fields::{Named, Part, Unit, names_options};
@@ -35,7 +34,6 @@ pub(super) struct Field {
 
 pub(super) struct Layout {
     told: Reading,
-    operations: MetNames,
     pub(super) fields: Vec<Field>,
     numbers: FxHashMap<Arc<str>, u32>,
     members: FxHashMap<(u32, Arc<str>), u32>,
@@ -119,7 +117,6 @@ impl Layout {
             renames_numbers: ["0", "1"].iter().any(|word| told.function(word).is_some()),
             unit: told.unit(),
             told,
-            operations: MetNames::default(),
             fields: Vec::new(),
             numbers: FxHashMap::default(),
             members: FxHashMap::default(),
@@ -134,7 +131,6 @@ impl Layout {
 
     pub(super) fn for_file(self, raw: &Raw<'_>) -> Self {
         Layout {
-            operations: raw.ledger.operations.clone(),
             keeps_names: raw.model() == Some(Model::Own),
             ..self
         }
@@ -148,7 +144,6 @@ impl Layout {
         };
         Layout {
             told: self.told.clone(),
-            operations: self.operations.clone(),
             fields: self.fields.iter().map(field).collect(),
             numbers: self.numbers.clone(),
             members: self.members.clone(),
@@ -270,11 +265,7 @@ impl Layout {
 
     /// The function that a name of an operation means.
     pub(super) fn function(&mut self, word: &Arc<str>) -> Function {
-        let told = self.told.function(word);
-        if told.is_some() {
-            self.operations.note(word);
-        }
-        let f = match told {
+        let f = match self.told.function(word) {
             Some(Some(f)) => f.clone(),
             // A skipped operation keeps its name, by which it is dropped later.
             Some(None) => Function::Other(Arc::clone(word)),
