@@ -48,7 +48,20 @@ impl Account {
     /// Adds the account to its file's warnings. One warning for each reason replaces the one that
     /// counts all incomplete records. Unread fields and unused entries get warnings too.
     pub fn complete(&self, warnings: &mut Vec<Warning>) {
-        warnings.retain(|warning| !matches!(warning, Warning::NoSuccess { .. }));
+        let lacks_clients = self
+            .doubts
+            .iter()
+            .any(|doubt| doubt.concern == Concern::Sessions);
+        warnings.retain(|warning| match warning {
+            Warning::NoSuccess { .. } => false,
+            Warning::LinesSkipped { line, .. } => !self.has_group_from(*line),
+            Warning::FreshProcess { .. } => !lacks_clients,
+            _ => true,
+        });
+        if lacks_clients {
+            warnings.push(Warning::NoClients);
+        }
+
         let unread = self
             .unread_warning()
             .filter(|warning| !warnings.contains(warning));
@@ -58,6 +71,12 @@ impl Account {
                 .iter()
                 .map(|entry| Warning::IdleEntry(entry.to_string().into())),
         );
+    }
+
+    fn has_group_from(&self, first: u32) -> bool {
+        self.groups
+            .iter()
+            .any(|group| matches!(group, Warning::Records { line, .. } if *line == first))
     }
 
     /// The warning that names the first unread fields, if there are any.

@@ -146,7 +146,11 @@ impl Live {
             let pushed = last.map_or(Ok(()), |event| judge.pairing.push(event, &mut judge.paired));
             let flushed = pushed.and_then(|()| judge.pairing.flush(&mut judge.paired));
             self.forward_paired(flushed)?;
-            warning.inspect(|warning| console::tell(&format!("warning: {}: {warning}", self.name)));
+            if let Some(warning) = warning
+                && !testimony_report::understanding::is_said(&warning)
+            {
+                console::tell(&format!("warning: {}: {warning}", self.name));
+            }
         }
         let judge = self.judge.ok_or_else(|| no_model(&self.name))?;
         let (keys, verdict) = match (found, judge.check) {

@@ -89,8 +89,11 @@ pub(crate) fn line(report: &Report<'_>, tally: &Tally) -> String {
     parts.extend(comparisons(report, tally));
     parts.extend(clients(report));
     parts.extend(unread(report));
-    let shows_times = report.outcome() == RunOutcome::Violation;
-    if shows_times && let Some(zero) = time_zero(report.recording) {
+    let shows_operations = report.outcome() == RunOutcome::Violation;
+    if shows_operations && report.recording.warnings.contains(&Warning::NoClients) {
+        parts.push(Warning::NoClients.to_string());
+    }
+    if shows_operations && let Some(zero) = time_zero(report.recording) {
         parts.push(Warning::TimesCountedFrom { zero }.to_string());
     }
     let error = std::time::Duration::from_nanos(report.recording.header.clock_error());
@@ -116,9 +119,41 @@ fn lacks_updates(report: &Report<'_>) -> bool {
 }
 
 /// The records that did not complete, by reason.
-pub(crate) fn groups(recording: &Recording) -> impl Iterator<Item = &Warning> {
+fn groups(recording: &Recording) -> impl Iterator<Item = &Warning> {
     let warnings = recording.warnings.iter();
     warnings.filter(|warning| matches!(warning, Warning::Records { .. }))
+}
+
+/// The lines of the row "records": what did not complete, and then the reader's other remarks.
+pub(crate) fn records(recording: &Recording) -> Vec<String> {
+    let remarks = recording
+        .warnings
+        .iter()
+        .filter(|warning| is_remark(warning));
+    groups(recording)
+        .chain(remarks)
+        .map(ToString::to_string)
+        .collect()
+}
+
+/// Whether a warning only says how records were read, and leaves the user nothing to do. Where the
+/// verdict depends on it, a doubt asks the question.
+fn is_remark(warning: &Warning) -> bool {
+    match warning {
+        Warning::NamedCaller { name, .. } => &**name == "nemesis",
+        Warning::NoFinalNewline { .. }
+        | Warning::IndicesRepeat { .. }
+        | Warning::FreshProcess { .. }
+        | Warning::LinesSkipped { .. }
+        | Warning::NoSuccess { .. }
+        | Warning::SuccessUntold { .. }
+        | Warning::Excerpt { .. }
+        | Warning::TimesWithoutUnit { .. }
+        | Warning::CallsOverlap { .. }
+        | Warning::NotJudged(_)
+        | Warning::IdleEntry(_) => true,
+        _ => false,
+    }
 }
 
 /// One record of each function as written and as understood, line by line.
@@ -245,20 +280,23 @@ pub(crate) fn time_zero(recording: &Recording) -> Option<u64> {
 }
 
 /// Whether the report's own lines already cover this warning, so that it need not be printed.
+/// Every other warning asks the user for an action.
 pub fn is_said(warning: &Warning) -> bool {
-    matches!(
-        warning,
-        Warning::KeyedValues
-            | Warning::StartsAsEmptyString
-            | Warning::NamedClients { .. }
-            | Warning::SilentCas { .. }
-            | Warning::NamesUnread { .. }
-            | Warning::NothingTold
-            | Warning::NoUpdateCompleted
-            | Warning::Records { .. }
-            | Warning::TimesCountedFrom { .. }
-            | Warning::Example { .. }
-    )
+    is_remark(warning)
+        || matches!(
+            warning,
+            Warning::KeyedValues
+                | Warning::StartsAsEmptyString
+                | Warning::NamedClients { .. }
+                | Warning::SilentCas { .. }
+                | Warning::NamesUnread { .. }
+                | Warning::NoClients
+                | Warning::NothingTold
+                | Warning::NoUpdateCompleted
+                | Warning::Records { .. }
+                | Warning::TimesCountedFrom { .. }
+                | Warning::Example { .. }
+        )
 }
 
 /// The JSON object `understood`, which says how a file was read.

@@ -71,8 +71,7 @@ impl Report<'_> {
             page.ranked(Rank::Claim)
                 .entry("read as", &understanding::line(self, tally));
             page.ranked(Rank::Remark);
-            let groups = understanding::groups(self.recording);
-            page.entries("records", &Vec::from_iter(groups.map(ToString::to_string)));
+            page.entries("records", &understanding::records(self.recording));
             page.entries("examples", &understanding::examples(self.recording));
         }
         page.ranked(Rank::Detail);

@@ -255,6 +255,8 @@ pub enum Warning {
         /// How many completions have an answer that is not judged.
         times: u64,
     },
+    /// No field names the client, so the reader has numbered the processes.
+    NoClients,
 }
 
 /// How a record counts that did not complete.
@@ -324,7 +326,11 @@ impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Warning::TornLastLine { line } => {
-                write!(f, "line {line}: the last line breaks off; it was dropped")
+                write!(
+                    f,
+                    "line {line}: the last line breaks off; it was dropped. Make sure that this \
+                     is the whole file"
+                )
             }
             Warning::NoFinalNewline { line } => {
                 write!(
@@ -336,19 +342,16 @@ impl fmt::Display for Warning {
                 f,
                 "line {line}: an index repeats; all events were numbered anew"
             ),
-            Warning::FreshProcess {
-                process,
-                line,
-                times,
-            } => write!(
+            // The process is not named, since the reader may have numbered it.
+            Warning::FreshProcess { line, times, .. } => write!(
                 f,
-                "line {line}: process {process} goes on after an unknown outcome; that call may \
+                "line {line}: a client goes on after an unknown outcome; that call may \
                  still take effect after its later ones ({times} such invocations)"
             ),
             Warning::NamedCaller { name, line, times } => write!(
                 f,
                 "line {line}: process {name:?} calls, but has a name, and only numbered processes \
-                 are checked ({times} such invocations passed over)"
+                 are checked ({times} such invocations passed over); give each client a number"
             ),
             Warning::NamedClients { clients } => {
                 f.write_str("clients with names: ")?;
@@ -372,8 +375,8 @@ impl fmt::Display for Warning {
             Warning::ValueDiffers { line, times } => write!(
                 f,
                 "line {line}: the completion's value differs from the invocation's; the \
-                 invocation's counts \
-                 ({times} such completions)"
+                 invocation's counts ({times} such completions). If that value is an answer, \
+                 record it as \"result\""
             ),
             Warning::KeyedValues => f.write_str(
                 "values were read as pairs [key value] (--keyed no reads them as they are)",
@@ -438,7 +441,7 @@ impl Warning {
             } => write!(
                 f,
                 "the times are too coarse: of {operations} completed operations, {concurrent} seem to be \
-                 concurrent, so that hardly any order was tested"
+                 concurrent, so that hardly any order was tested; record finer times"
             ),
             other => other.fmt_reading(f),
         }
@@ -454,6 +457,9 @@ impl Warning {
             Warning::NoUpdateCompleted => {
                 f.write_str("no update completed, so only reads were tested")
             }
+            Warning::NoClients => {
+                f.write_str("no field names the client, so the processes are not the file's")
+            }
             Warning::NotJudged(what) => write!(f, "not judged: {what}"),
             Warning::IdleEntry(entry) => write!(f, "`{entry}` applies to no record"),
             Warning::Example {
@@ -468,7 +474,7 @@ impl Warning {
             Warning::AnswersUnjudged { line, times } => write!(
                 f,
                 "line {line}: the model gives this function no such answer, so the answer is not \
-                 judged ({times} such completions)"
+                 judged ({times} such completions); leave it out, or judge it with --model-program"
             ),
             Warning::Records {
                 counted,

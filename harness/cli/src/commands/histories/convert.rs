@@ -50,7 +50,13 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
     let name = original.name;
     let mut recording = original.recording;
     for warning in &recording.warnings {
-        console::tell(&format!("warning: {name}: {warning}"));
+        // A conversion has no report that could hold what asks for no action.
+        let label = if testimony_report::understanding::is_said(warning) {
+            "note"
+        } else {
+            "warning"
+        };
+        console::tell(&format!("{label}: {name}: {warning}"));
     }
     for doubt in doubts {
         let fate = match output {
