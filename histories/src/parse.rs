@@ -248,11 +248,25 @@ pub(crate) fn read_window(
     conventions: &Conventions,
 ) -> Result<Settled, ReadError> {
     let mut raw = Raw::new(format, options, conventions)?;
-    match format {
-        Format::Records => records::read_json(text, &mut raw)?,
-        Format::Table => records::read_table(text, &mut raw)?,
-        _ => edn::read(text, options, &mut raw)?,
+    let read_records = match format {
+        Format::Records => records::read_json,
+        Format::Table => records::read_table,
+        _ => {
+            edn::read(text, options, &mut raw)?;
+            return raw.settle();
+        }
+    };
+    let read = read_records(text, &mut raw);
+    if !raw.needs_ids {
+        read?;
+        return raw.settle();
     }
+
+    // Pairing by client is much faster than by id, so ids are used only once that has failed.
+    text.rewind()?;
+    raw = Raw::new(format, options, conventions)?;
+    raw.needs_ids = true;
+    read_records(text, &mut raw)?;
     raw.settle()
 }
 

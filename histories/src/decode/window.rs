@@ -94,6 +94,16 @@ impl<'a> Window<'a> {
         &self.text
     }
 
+    /// Goes back to the beginning of the text, and gives up if that has been dropped.
+    pub(crate) fn rewind(&mut self) -> Result<(), ReadError> {
+        if self.lines.dropped > 0 || self.source.is_some() {
+            return Err(gives_up());
+        }
+        self.lines = LineCounter::default();
+        self.is_unusual_until = 0;
+        Ok(())
+    }
+
     /// Refills the window if fewer than [`AHEAD`] bytes follow `at`, and drops the bytes before it.
     /// Returns the new offset of the byte at `at`.
     pub(crate) fn advance(&mut self, at: usize) -> Result<usize, ReadError> {

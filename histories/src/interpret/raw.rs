@@ -1,5 +1,8 @@
 //! A recording as it stands in a file, while it is read.
 
+mod linked;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use testimony_core::event::Extra;
@@ -17,15 +20,17 @@ use super::outcomes::{Outcomes, SuggestedOutcome, is_answered};
 use super::rules::clients::is_client;
 use super::rules::keys::Pairs;
 use super::rules::synonyms::{is_read, known, of_store, removes, writes};
+use super::transactions::{is_transaction_event, is_unnamed};
 use super::updates::Updates;
 use crate::account::ledger::{Ledger, Why};
 use crate::account::order::Restarts;
 use crate::account::unread::RecordClass;
 use crate::decode::window::PART;
-use crate::interpret::packed::{Packed, Pair, PairEnd, Placed};
+use crate::interpret::packed::{NAMELESS, Packed, Pair, PairEnd, Placed};
 use crate::reading::fields::Part;
 use crate::reading::options::{Format, ReadOptions};
 use crate::reading::outcomes::Meaning;
+use linked::LinkedCall;
 
 /// The size of an operation in columns, in addition to its packed size.
 const COLUMNS_BYTES: u64 = 80;
@@ -55,12 +60,19 @@ pub(crate) struct Raw<'a> {
     pub(crate) ledger: Ledger,
     pub(crate) packed: Packed,
     /// Whether the records say which client called.
-    pub(crate) has_clients: bool,
+    pub(super) has_clients: bool,
+    /// Whether each operation gets a client of its own, as the user asked.
+    pub(crate) separates_clients: bool,
+    /// Whether ids pair the events.
+    pub(super) has_ids: bool,
+    /// Whether a client has called while its earlier call was open, which only ids can sort out.
+    pub(crate) needs_ids: bool,
+    linked: BTreeMap<u64, LinkedCall>,
     /// Whether updates have numbers in a field for answers.
     pub(crate) answers_updates: bool,
     /// Whether reads have the form `[key nil]`, in an otherwise unambiguous format.
     pub(crate) has_keyed_reads: bool,
-    /// The unread members of the JSON object that encloses the operations.
+    /// The unread fields that no event keeps, such as the members beside a list of operations.
     pub(crate) members: Vec<Arc<str>>,
     pub(super) glance: Glance,
     pub(super) extras: Extras,
@@ -110,7 +122,11 @@ impl<'a> Raw<'a> {
             warnings: Vec::new(),
             ledger: Ledger::new(told),
             packed: Packed::default(),
-            has_clients: true,
+            has_clients: false,
+            separates_clients: false,
+            has_ids: false,
+            needs_ids: false,
+            linked: BTreeMap::new(),
             answers_updates: false,
             has_keyed_reads: false,
             members: Vec::new(),
@@ -181,7 +197,8 @@ impl<'a> Raw<'a> {
             .open
             .iter_mut()
             .flatten()
-            .flat_map(|(_, pair)| &mut pair.call);
+            .flat_map(|(_, pair)| &mut pair.call)
+            .chain(self.linked.values_mut().map(|call| &mut call.placed));
         for placed in open.chain(self.unsorted.iter_mut().map(|(placed, _)| placed)) {
             placed.event.time = placed.event.time.map(|time| time.wrapping_sub(zero));
         }
@@ -208,14 +225,7 @@ impl<'a> Raw<'a> {
         said: SuggestedOutcome,
     ) -> Result<(), ReadError> {
         let Some(placed) = slot else { return Ok(()) };
-        self.ledger.account.records += 1;
-        if !self.rename_or_skip(&mut placed.event, placed.line) {
-            return Ok(());
-        }
-        if self.shape != RecordShape::Settled
-            && self.model() != Some(Model::Own)
-            && !self.messages.unwrap(placed, &mut self.ledger)?
-        {
+        if !self.admit(placed)? {
             return Ok(());
         }
         if !self.options.sort_by_time {
@@ -228,6 +238,29 @@ impl<'a> Raw<'a> {
         self.unsorted
             .extend(slot.take().map(|placed| (placed, said)));
         Ok(())
+    }
+
+    /// Counts an event, and gives it the function that the models know. Returns false if it is left
+    /// out.
+    #[inline]
+    fn admit(&mut self, placed: &mut Placed) -> Result<bool, ReadError> {
+        self.ledger.account.records += 1;
+        if !self.rename_or_skip(&mut placed.event, placed.line) {
+            return Ok(false);
+        }
+        if self.shape == RecordShape::Settled || self.model() == Some(Model::Own) {
+            return Ok(true);
+        }
+        self.messages.unwrap(placed, &mut self.ledger)
+    }
+
+    /// The client of the next record, if that names none.
+    pub(crate) fn nameless_client(&self) -> Process {
+        if self.separates_clients {
+            Process::Client(self.ledger.account.records)
+        } else {
+            Process::Client(NAMELESS)
+        }
     }
 
     /// Takes the next whole operation. Its further fields stand on the completion.
@@ -326,6 +359,8 @@ impl<'a> Raw<'a> {
         // Store a call that is still open without a completion. Building the history reports the
         // error later.
         if let Some((number, mut pair)) = open {
+            self.needs_ids |= !is_unnamed(&placed.event.process)
+                && is_client(&placed.event, self.model(), &self.conventions.not_clients);
             self.store(number, &mut pair, None)?;
         }
         let number = self.packed.reserve(code);
@@ -357,7 +392,7 @@ impl<'a> Raw<'a> {
         for (number, mut pair) in std::mem::take(&mut self.open).into_iter().flatten() {
             self.store(number, &mut pair, None)?;
         }
-        Ok(())
+        self.end_linked_calls()
     }
 
     /// Decides an operation's outcome, adds it to the file's statistics, and packs it.
@@ -378,6 +413,12 @@ impl<'a> Raw<'a> {
             let event = &first.event;
             event.is_of_client() || (may_call && is_client(event, self.model(), not_clients))
         });
+        if !self.has_clients && !self.separates_clients {
+            self.has_clients = pair
+                .events()
+                .any(|placed| names_client(&placed.event, is_of_client));
+        }
+
         if is_of_client || said.is_some() {
             self.conclude(number, pair, said);
         }
@@ -503,6 +544,13 @@ impl<'a> Raw<'a> {
             _ => Err(ReadError::of_file(ReadProblem::OutOfMemory)),
         }
     }
+}
+
+/// Whether an event has a client that the file has named. A transaction may lack its call, by
+/// which a named process is otherwise known as a client.
+fn names_client(event: &Event, is_of_client: bool) -> bool {
+    let is_named = event.process != Process::Client(NAMELESS) && !is_unnamed(&event.process);
+    is_named && (is_of_client || is_transaction_event(event))
 }
 
 /// Drops an extra field called `index`, which would clash with our format's own `index`.

@@ -17,8 +17,8 @@ use super::raw::{Raw, RecordShape};
 use super::rules::clients::{ClientNumbers, is_known};
 use super::transactions::{self, rows, start};
 use super::unpacking::Events;
-use crate::account::Account;
 use crate::account::order::Disagreements;
+use crate::account::{Account, Concern, Doubt};
 use crate::interpret::packed::{Packed, Placed, TimedEvent};
 use crate::reading::definition::Entry;
 use crate::reading::fields::Part;
@@ -27,6 +27,9 @@ use crate::reading::outcomes::familiar_mark;
 
 /// The memory for one transaction's events, and later for its operation.
 const TRANSACTION_BYTES: u64 = 1_500;
+
+const LACKS_TIMES: &str = "--clock-error and the order of times need a time on every event, and no \
+                           process that goes back in time";
 
 /// A foreign file, ready to give its events as our format has them.
 pub(crate) struct Settled {
@@ -107,6 +110,7 @@ impl Raw<'_> {
             self.number_clients(&mut events);
         }
         self.doubt_fields(is_keyed, is_txn)?;
+        self.doubt_clients();
         events.rules.carried = self.carried();
         self.infer_functions();
         if is_foreign {
@@ -151,6 +155,33 @@ impl Raw<'_> {
         Ok(settled)
     }
 
+    /// Raises a doubt if no field names the client.
+    fn doubt_clients(&mut self) {
+        if self.has_clients || self.shape == RecordShape::Settled {
+            return;
+        }
+        // Elle's own examples have neither calls nor clients, and mean that there are no sessions.
+        let first_call = self
+            .glance
+            .functions
+            .values()
+            .map(|calls| calls.place)
+            .min();
+        let has_unread = !self.ledger.account.unread.is_empty();
+        let Some(first) = first_call.or(self.glance.transaction.filter(|_| has_unread)) else {
+            return;
+        };
+
+        let question = "no field names the client".to_owned();
+        let otherwise = Entry::Fields(Part::Process, Vec::new(), None);
+        self.ledger.doubt(Doubt::new(
+            Concern::Sessions,
+            first.line,
+            question,
+            otherwise,
+        ));
+    }
+
     /// Orders the events by time or by line, and raises a doubt if times contradict the lines.
     fn order_events(&mut self) -> Result<(), ReadError> {
         let told = self.ledger.told.order();
@@ -163,22 +194,29 @@ impl Raw<'_> {
             ));
         }
         self.find_restarts();
+
+        let not_clients = &self.conventions.not_clients;
+        let locks = [Function::Acquire, Function::Release];
+        let has_holders = locks.iter().any(|f| self.glance.functions.contains_key(f));
         if is_whole {
-            let locks = [Function::Acquire, Function::Release];
-            let has_holders = locks.iter().any(|f| self.glance.functions.contains_key(f));
+            self.warnings
+                .extend(self.packed.sequence(not_clients, has_holders)?);
+        } else if self.has_ids {
+            self.order = told.unwrap_or(Order::Time);
+            let is_by_times = self.order == Order::Time && self.packed.is_timed();
+            if needs_times && !is_by_times {
+                return Err(cannot_obey(LACKS_TIMES));
+            }
             let overlap = self
                 .packed
-                .sequence(&self.conventions.not_clients, has_holders)?;
+                .sequence_events(is_by_times, not_clients, has_holders)?;
             self.warnings.extend(overlap);
         } else if needs_times || (self.shape == RecordShape::Events && told.is_none()) {
             // Lines may be out of order, since a client reads the clock before it gets to write.
             if self.packed.can_be_sorted() {
                 self.packed.sort_by_time();
             } else if needs_times {
-                return Err(cannot_obey(
-                    "--clock-error and the order of times need a time on every event, and no \
-                         process that goes back in time",
-                ));
+                return Err(cannot_obey(LACKS_TIMES));
             }
 
             self.order = Order::Time;
@@ -205,7 +243,7 @@ impl Raw<'_> {
         let restarts = &mut self.ledger.account.restarts;
         if self.ledger.told.order().is_some() {
             restarts.clear();
-        } else if self.shape == RecordShape::Operations {
+        } else if self.shape == RecordShape::Operations || self.has_ids {
             *restarts = self.packed.restarts();
         } else if self.restarts_of_indices.lines.is_empty() {
             restarts.append(&mut self.restarts_of_times.lines);
@@ -322,6 +360,7 @@ impl Raw<'_> {
                 let is_text = field.contains(char::is_whitespace) || self.ledger.has_met(word);
                 is_text || familiar_mark(field).is_some() || self.has_field(field)
             }
+            Entry::Fields(Part::Process, names, _) => !names.is_empty() || !self.has_clients,
             Entry::Updates(_, names) => {
                 let answers = self.extras.answer();
                 names.is_empty()
@@ -469,7 +508,7 @@ impl Raw<'_> {
         names: impl Iterator<Item = &'n Arc<str>>,
         packed: &Packed,
     ) -> Vec<Arc<str>> {
-        if self.shape != RecordShape::Operations {
+        if self.shape != RecordShape::Operations && !self.has_ids {
             return names.cloned().collect();
         }
         let is_client = |name: &str| self.glance.named.contains_key(name);

@@ -21,6 +21,10 @@ pub(crate) fn unnamed_process() -> Process {
     Process::Named(Arc::from(""))
 }
 
+pub(super) fn is_unnamed(process: &Process) -> bool {
+    matches!(process, Process::Named(name) if name.is_empty())
+}
+
 /// Whether an event calls, or completes, a transaction.
 pub(super) fn is_transaction_event(event: &Event) -> bool {
     // A nemesis's events are never judged, so they may hold anything.
@@ -40,8 +44,7 @@ pub(super) fn is_usual(pair: &Pair) -> bool {
             (None | Some(Value::Null), Kind::Fail | Kind::Info) => true,
             (value, _) => value.as_ref().is_some_and(is_transaction),
         };
-        let is_unnamed = matches!(&event.process, Process::Named(name) if name.is_empty());
-        event.f == Function::Txn && event.key.is_none() && has_steps && !is_unnamed
+        event.f == Function::Txn && event.key.is_none() && has_steps && !is_unnamed(&event.process)
     };
     let mut events = pair.events().map(|placed| &placed.event);
     events.all(|event| is_nemesis(event) || (pair.call.is_some() && is_usual(event)))

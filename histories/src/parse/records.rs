@@ -93,8 +93,6 @@ struct RecordCollector<'a, 'r> {
     outcomes: RecordOutcomes,
     /// How many fields the user named as the key.
     key_fields: usize,
-    /// Whether the user said that each operation has a client of its own.
-    separates_clients: bool,
     /// Whether functions are numbers, as in Porcupine's map, in which each key starts as the empty
     /// string.
     are_numbered: bool,
@@ -120,6 +118,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         raw.has_read_the_key();
         raw.order = Order::Time;
         let told = &raw.ledger.told;
+        raw.separates_clients = told.fields(Part::Process).is_some_and(<[_]>::is_empty);
         RecordCollector {
             layout: Layout::new(told.clone()).for_file(raw),
             sample: Some(Vec::new()),
@@ -128,7 +127,6 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             clock: Clock::default(),
             outcomes: RecordOutcomes::default(),
             key_fields: told.fields(Part::Key).map_or(0, <[_]>::len),
-            separates_clients: told.fields(Part::Process).is_some_and(<[_]>::is_empty),
             are_numbered: false,
             has_operations: false,
             are_invoked: false,
@@ -193,7 +191,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             let is_id =
                 |cell: &record::Cell| ids.contains(&cell.field) && cell.value != Value::Null;
             records.retain(|record| !self.is_marker(record) || record.cells.iter().any(is_id));
-            self.returns = Returns::of(&records);
+            self.returns = Returns::infer(&records, self.raw.needs_ids);
         }
         if self.returns.is_some() {
             records = arranged(self);
@@ -315,7 +313,6 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 return Ok(());
             };
             self.raw.shape = shape;
-            self.raw.has_clients = shape == RecordShape::Events;
             self.first = Some(record.start());
             let skipped = self
                 .skipped
@@ -475,12 +472,9 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 raw.ledger.infer(entry.clone());
             }
         }
-        raw.has_clients &= !self.returns.is_some_and(|returns| returns.lacks_clients);
-        if !raw.has_clients {
-            let question = "no field names the client".to_owned();
-            let otherwise = Entry::Fields(Part::Process, Vec::new(), None);
-            let doubt = Doubt::new(Concern::Sessions, first.line, question, otherwise);
-            raw.ledger.doubt(doubt);
+        if let Some(field) = self.returns.and_then(|returns| returns.possible_client()) {
+            let name = &self.layout.fields[field as usize].name;
+            raw.members.insert(0, Arc::clone(name));
         }
         Ok(())
     }

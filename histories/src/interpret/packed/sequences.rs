@@ -23,7 +23,7 @@ impl Slot {
 
     /// When the operation's process can call again: at its end, or at its start if it has no end.
     fn free(&self) -> u64 {
-        self.time(true).unwrap_or(self.start())
+        self.times[1].max(self.start())
     }
 
     fn is_instant(&self) -> bool {
@@ -42,8 +42,10 @@ struct Client {
     latest: Option<u32>,
     /// The latest end of the client's operations so far.
     busy_until: u64,
-    /// The client's processes, with the one that is free soonest on top.
-    free: BinaryHeap<Reverse<BusyProcess>>,
+    /// The client's busy processes, with the one that is free soonest on top.
+    busy: BinaryHeap<Reverse<BusyProcess>>,
+    /// The client's other processes, with the first on top.
+    idle: BinaryHeap<Reverse<u32>>,
     processes: u32,
 }
 
@@ -96,6 +98,41 @@ impl Packed {
         }
         self.steps = self.interleave(&order);
         Ok(warning)
+    }
+
+    /// Does the same for events that ids have paired. Unless `is_by_times`, their lines order them.
+    pub(crate) fn sequence_events(
+        &mut self,
+        is_by_times: bool,
+        not_clients: &[Arc<str>],
+        has_holders: bool,
+    ) -> Result<Option<Warning>, ReadError> {
+        // Positions stand in for times meanwhile, and a note without a call begins where it ends.
+        let recorded: Vec<[u64; 2]> = self.slots.iter().map(|slot| slot.times).collect();
+        for (position, step) in (0..).zip(&self.steps) {
+            let slot = &mut self.slots[step.pair() as usize];
+            if !is_by_times {
+                slot.times[usize::from(step.is_end())] = position;
+            }
+            if slot.kinds[0].is_none() {
+                slot.times[0] = slot.times[1];
+            }
+        }
+
+        let warning = self.sequence(not_clients, has_holders)?;
+
+        for (slot, times) in self.slots.iter_mut().zip(recorded) {
+            slot.times = times;
+        }
+        self.steps.retain(|step| {
+            self.slots[step.pair() as usize].kinds[usize::from(step.is_end())].is_some()
+        });
+        Ok(warning)
+    }
+
+    /// Whether every event has a time.
+    pub(crate) fn is_timed(&self) -> bool {
+        self.steps.iter().all(|step| self.time(*step).is_some())
     }
 
     /// The lines on which the times of whole operations begin anew, for clients that have called
@@ -184,7 +221,8 @@ impl Client {
             is_disordered: false,
             latest: None,
             busy_until: 0,
-            free: BinaryHeap::new(),
+            busy: BinaryHeap::new(),
+            idle: BinaryHeap::new(),
             processes: 0,
         }
     }
@@ -192,22 +230,25 @@ impl Client {
     /// Assigns an operation to a free process of the client, or to a new one. A process that ends
     /// just as the operation begins counts as free, unless the order of the two is uncertain.
     fn process(&mut self, span: &Slot) -> u32 {
-        let free = self.free.peek().map(|Reverse(free)| *free);
-        let follows = free.filter(|busy| {
+        while let Some(&Reverse(busy)) = self.busy.peek() {
             let unclear = self.is_disordered && (busy.was_instant || span.is_instant());
-            busy.until < span.start() || (busy.until == span.start() && !self.is_pool && !unclear)
-        });
-        let process = match follows {
-            Some(BusyProcess { process, .. }) => {
-                self.free.pop();
-                process
+            let has_just_ended = busy.until == span.start() && !self.is_pool && !unclear;
+            if busy.until >= span.start() && !has_just_ended {
+                break;
             }
+            self.busy.pop();
+            self.idle.push(Reverse(busy.process));
+        }
+
+        // The first process is preferred, so that one overlap does not split the session for ever.
+        let process = match self.idle.pop() {
+            Some(Reverse(process)) => process,
             None => {
                 self.processes += 1;
                 self.processes - 1
             }
         };
-        self.free.push(Reverse(BusyProcess {
+        self.busy.push(Reverse(BusyProcess {
             until: span.free(),
             process,
             was_instant: span.is_instant(),

@@ -132,9 +132,10 @@ impl RecordCollector<'_, '_> {
     }
 
     pub(super) fn take_event(&mut self, record: &mut Record) -> Result<(), ReadError> {
-        if let Some(returns) = &mut self.returns {
-            returns.link(record)?;
-        }
+        let link = match &mut self.returns {
+            Some(returns) => returns.link(record)?,
+            None => None,
+        };
         let is_txn = record.has_micros();
         let time = match record.span {
             Some((time, _)) => Some(time),
@@ -155,9 +156,13 @@ impl RecordCollector<'_, '_> {
         self.has_compared |= f == Function::Cas;
         let (kind, mut said) = self.kind(record, &f)?;
         record.spread(&f, &self.layout);
-        let process = record.process().or_else(|| is_txn.then(unnamed_process));
-        let process = process
-            .ok_or_else(|| record.error(Part::Process, ReadProblem::MissingPart("process")))?;
+        let process = match record.process() {
+            Some(process) => process,
+            None if link.is_some() => self.raw.nameless_client(),
+            None if is_txn => unnamed_process(),
+            None => return Err(record.error(Part::Process, ReadProblem::MissingPart("process"))),
+        };
+
         let mut event = Event::new(process, kind, f);
         event.time = time;
         event.key = record.key(self.key_fields);
@@ -191,7 +196,10 @@ impl RecordCollector<'_, '_> {
             columns,
             is_indexed: false,
         };
-        self.raw.event(placed, said)
+        match link {
+            Some(link) => self.raw.linked_event(link, placed, said),
+            None => self.raw.event(placed, said),
+        }
     }
 
     /// The kind of event if its type states one, or else the outcome that the record suggests.

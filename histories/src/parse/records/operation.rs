@@ -1,16 +1,14 @@
 //! Records of whole operations, each with its start and its end.
 
 use testimony_core::pairing::answers::is_plain_ack;
-use testimony_core::{
-    Columns, Event, Function, Kind, Model, Place, Process, ReadError, ReadProblem, Value,
-};
+use testimony_core::{Columns, Event, Function, Kind, Model, Place, ReadError, ReadProblem, Value};
 
 use super::RecordCollector;
 use super::clock::Moment;
 use super::layout::Layout;
 use super::record::Record;
 use crate::account::ledger::Why;
-use crate::interpret::packed::{NAMELESS, Pair, Placed};
+use crate::interpret::packed::{Pair, Placed};
 use crate::interpret::{SuggestedOutcome, removes, writes};
 use crate::reading::fields::Part;
 use crate::reading::outcomes::Meaning;
@@ -30,14 +28,9 @@ impl RecordCollector<'_, '_> {
             None => (Meaning::Unknown, Why::NoEnd),
         });
         record.spread(&f, &self.layout);
-        let process = record.process();
-        self.raw.has_clients |= process.is_some();
-        let nameless = if self.separates_clients {
-            self.raw.ledger.account.records
-        } else {
-            NAMELESS
-        };
-        let process = process.unwrap_or(Process::Client(nameless));
+        let process = record
+            .process()
+            .unwrap_or_else(|| self.raw.nameless_client());
         let placed = |event, value| {
             Some(Placed {
                 event,

@@ -11,7 +11,7 @@ use super::layout::Layout;
 use crate::interpret::{is_read, is_transaction, known, writes};
 use crate::parse::jsonl::is_field;
 use crate::reading::fields::{Named, PARTS, Part};
-use crate::reading::outcomes::{is_zero, truth};
+use crate::reading::outcomes::{is_zero, truth, word_of};
 
 /// The content of one field.
 #[derive(Clone, Debug)]
@@ -275,6 +275,11 @@ impl Record {
     /// process.
     pub(super) fn has_micros(&self) -> bool {
         self.value(Part::Value).is_some_and(is_transaction)
+    }
+
+    pub(super) fn is_of_nemesis(&self) -> bool {
+        self.value(Part::Process)
+            .is_some_and(|process| &*word_of(process) == "nemesis")
     }
 
     /// Whether the record reads a value.

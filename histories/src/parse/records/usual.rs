@@ -418,7 +418,6 @@ impl RecordCollector<'_, '_> {
         returned: Option<u64>,
     ) -> Result<(), ReadError> {
         self.has_ends = true;
-        self.raw.has_clients = true;
         let mut pair = Pair {
             call: record.placed(Kind::Invoke),
             end: record.placed(Kind::Info),

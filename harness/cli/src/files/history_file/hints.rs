@@ -5,7 +5,9 @@ use std::path::Path;
 
 use anyhow::anyhow;
 use testimony_history::account::DraftReading;
-use testimony_history::{CompactError, Entry, HistoryProblem, ReadError, ReadProblem, format};
+use testimony_history::{
+    CompactError, Entry, HistoryProblem, Part, ReadError, ReadProblem, format,
+};
 
 use crate::files::reading::ReadSettings;
 use crate::files::source::Source;
@@ -15,6 +17,7 @@ use crate::shell::failure::Failure;
 const DRAFT_BYTES: u64 = 1 << 20;
 const CONVERT: &str =
     "convert it with a script of ten lines, as `testimony manual recording` shows";
+const NO_CLIENT: Entry = Entry::Fields(Part::Process, Vec::new(), None);
 const OWN_MODEL: &str = "judge it with a model of your own (--model-program)";
 
 /// Guesses what the fields mean in a table or JSON file that could not be read as a history.
@@ -92,6 +95,7 @@ fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
             ReadProblem::MissingPart("f") => vec!["operation"],
             ReadProblem::MissingPart("process") => vec!["client"],
             ReadProblem::MissingPart(part) => vec![*part],
+            ReadProblem::HoldersOverlap if !draft.reading.settles(&NO_CLIENT) => vec!["client"],
             ReadProblem::Expected { .. } | ReadProblem::WrongType { .. } => Vec::new(),
             _ => return None,
         },
@@ -136,6 +140,11 @@ pub(crate) fn unread(name: &str, error: CompactError) -> Failure {
         CompactError::UnknownOperation { name, .. } => Some(unknown(name)),
         CompactError::History(error) => match &error.problem {
             HistoryProblem::UnknownFunction { f, .. } => Some(unknown(f)),
+            HistoryProblem::TwoOpenCalls { .. } => Some(
+                "end a call that timed out with an event of the type info; if another field names \
+                 the client, say --columns client=FIELD"
+                    .to_owned(),
+            ),
             HistoryProblem::WrongAnswer { .. } | HistoryProblem::WrongArgument { .. } => Some(
                 format!("if no bundled model fits this workload, {OWN_MODEL}"),
             ),

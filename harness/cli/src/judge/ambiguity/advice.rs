@@ -35,7 +35,7 @@ pub(super) fn reason(subject: &Doubted<'_>, changed: Changed) -> Result<Exhauste
         Advice::Entries(doubts) => {
             // If a narrower form of the doubt changes the verdict too, name that one.
             if let [doubt] = &doubts[..] {
-                let alone = |narrower: &Doubt| readings::of_doubts(subject, vec![narrower.clone()]);
+                let alone = |narrower: &Doubt| readings::of_doubts(vec![narrower.clone()]);
                 let narrower = doubt.narrower.iter().map(alone).collect();
                 if let Some(changed) = Trial::default().run(subject, narrower) {
                     return reason(subject, changed);

@@ -7,7 +7,7 @@ use testimony_checker::beginning::AnyBeginning;
 use testimony_checker::promises::one_pass::Census;
 use testimony_checker::{Counterexample, Exhausted, Reason, Standing};
 use testimony_history::account::{Concern, Doubt};
-use testimony_history::{Level, Precedence, Promise};
+use testimony_history::{Level, Model, Precedence, Promise};
 
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::options::Reading;
@@ -119,19 +119,34 @@ impl Doubted<'_> {
 
     /// Whether a doubt of this kind may change the verdict.
     pub(super) fn is_concerned(&self, concern: Concern) -> bool {
-        use Promise::{Causal, Lease, MonotonicReads, MonotonicWrites, ReadYourWrites};
-        use Promise::{Sequential, Stale, WritesFollowReads};
-        match (concern, self.file.promise()) {
-            (Concern::Violation, _) => self.standing == Standing::Broken,
-            (Concern::Durations, promise) => promise.is_some_and(|promise| {
-                matches!(promise, Stale(_) | Lease(_)) || promise.quiet_time().is_some()
+        match concern {
+            Concern::Violation => self.standing == Standing::Broken,
+            Concern::Durations => self.file.promise().is_some_and(|promise| {
+                matches!(promise, Promise::Stale(_) | Promise::Lease(_))
+                    || promise.quiet_time().is_some()
             }),
-            (Concern::Sessions, Some(Causal | MonotonicReads | MonotonicWrites)) => true,
-            (Concern::Sessions, Some(ReadYourWrites | Sequential | WritesFollowReads)) => true,
-            (Concern::Sessions, _) => {
-                self.level().map(Level::precedence) == Some(Precedence::Session)
+            // A lock has its holder, and a consumer its place. Under a clock error, only the calls
+            // of one client keep their order.
+            Concern::Sessions => {
+                self.judges_sessions()
+                    || matches!(
+                        self.file.model(),
+                        Model::Mutex | Model::Stream | Model::Watch
+                    )
+                    || self.file.recording.header.clock_error() > 0
             }
             _ => self.standing == Standing::Holds,
+        }
+    }
+
+    /// Whether the property keeps the order of each client's calls in the place of real time.
+    pub(super) fn judges_sessions(&self) -> bool {
+        use Promise::{Causal, MonotonicReads, MonotonicWrites};
+        use Promise::{ReadYourWrites, Sequential, WritesFollowReads};
+        match self.file.promise() {
+            Some(Causal | MonotonicReads | MonotonicWrites) => true,
+            Some(ReadYourWrites | Sequential | WritesFollowReads) => true,
+            _ => self.level().map(Level::precedence) == Some(Precedence::Session),
         }
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use testimony_checker::Standing;
 use testimony_history::account::{Concern, Doubt};
 use testimony_history::compact::ValueId;
-use testimony_history::{Clause, Entry, Level, Meaning, Part, Promise, Reading};
+use testimony_history::{Clause, Entry, Level, Meaning, Model, Part, Promise, Reading};
 
 use super::advice::in_words;
 use super::alternative::{Advice, Alternative, Change, Doubted};
@@ -21,10 +21,49 @@ const KEY_FIELDS_MAX: usize = 3;
 pub(super) fn of_reader(subject: &Doubted<'_>) -> Vec<Alternative> {
     let mut doubts = open_doubts(subject, subject.file);
     doubts.sort_by_key(|doubt| can_combine(doubt.concern));
-    doubts
-        .into_iter()
-        .map(|doubt| of_doubts(subject, vec![doubt]))
-        .collect()
+
+    let mut all = Vec::new();
+    for doubt in doubts {
+        if doubt.concern != Concern::Sessions {
+            all.push(of_doubts(vec![doubt]));
+            continue;
+        }
+        for change in other_clients(subject) {
+            let advice = Advice::Entries(vec![doubt.clone()]);
+            all.push(Alternative::new(Concern::Sessions, change, advice));
+        }
+    }
+    all
+}
+
+/// The changes that a verdict has to outlast if no field names the client.
+fn other_clients(subject: &Doubted<'_>) -> Vec<Change> {
+    // Clients of one call each ask the least of a system, but none could release a lock.
+    if subject.standing != Standing::Holds && subject.file.model() != Model::Mutex {
+        return vec![with_entries(vec![Entry::Fields(
+            Part::Process,
+            Vec::new(),
+            None,
+        )])];
+    }
+
+    // Real time asks the most, since it implies the order of every session.
+    if subject.judges_sessions() {
+        return vec![match subject.level() {
+            Some(_) => Change::options(|reading| {
+                reading.level = vec![Level::StrictSerializable.to_string()]
+            }),
+            None => Change::options(|reading| reading.promised = Some(Promise::Linearizable)),
+        }];
+    }
+
+    // The other properties have no such bound, so each unread field is tried as the client.
+    let mut changes = Vec::new();
+    for field in &subject.file.account.unread {
+        let entry = Entry::Fields(Part::Process, vec![field.clone()], None);
+        changes.push(with_entries(vec![entry]));
+    }
+    changes
 }
 
 /// Whether ambiguities of this kind are also tried in combination with each other.
@@ -57,26 +96,22 @@ pub(super) fn entries(doubts: &[Doubt]) -> Vec<Entry> {
 }
 
 /// The interpretation that resolves all ambiguities in `doubts` the other way.
-pub(super) fn of_doubts(subject: &Doubted<'_>, doubts: Vec<Doubt>) -> Alternative {
+pub(super) fn of_doubts(doubts: Vec<Doubt>) -> Alternative {
     let concern = doubts[0].concern;
     let entries = entries(&doubts);
     let names = Vec::from_iter(entries.iter().map(|entry| format!("`{entry}`")));
-    let change = match (concern, subject.standing) {
-        (Concern::Untested, _) => Change::Unknown,
-        // If the clients are unknown, a pass stands only if the history also respects real-time
-        // order, which implies every session's order.
-        (Concern::Sessions, Standing::Holds) if subject.level().is_some() => {
-            Change::options(|reading| reading.level = vec![Level::StrictSerializable.to_string()])
-        }
-        (Concern::Sessions, Standing::Holds) => {
-            Change::options(|reading| reading.promised = Some(Promise::Linearizable))
-        }
-        _ => Change::to(move |file| reread(file, &entries)),
+    let change = match concern {
+        Concern::Untested => Change::Unknown,
+        _ => with_entries(entries),
     };
     Alternative {
         shown_as: can_combine(concern).then(|| names.join(" and ")),
         ..Alternative::new(concern, change, Advice::Entries(doubts))
     }
+}
+
+fn with_entries(entries: Vec<Entry>) -> Change {
+    Change::to(move |file| reread(file, &entries))
 }
 
 fn reread(file: &HistoryFile, entries: &[Entry]) -> Option<HistoryFile> {
@@ -134,10 +169,7 @@ pub(super) fn extensions(
         }
         extended.push(all);
     }
-    extended
-        .into_iter()
-        .map(|doubts| of_doubts(subject, doubts))
-        .collect()
+    extended.into_iter().map(of_doubts).collect()
 }
 
 /// Whether resolving this ambiguity the other way can only loosen the check, or only tighten it.

@@ -7,7 +7,6 @@ use testimony_core::{Function, ReadError, ReadProblem, Value};
 use super::{EventWord, invokes};
 use crate::parse::records::record::Record;
 use crate::reading::fields::Part;
-use crate::reading::outcomes::word_of;
 
 /// The id by which a completion refers to its call, with the client if completions name it.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -20,23 +19,26 @@ pub(super) struct CallName {
 #[derive(Clone)]
 struct AwaitedCall {
     f: Option<Function>,
-    process: Value,
+    process: Option<Value>,
+    /// How many calls came before this one.
+    number: u64,
 }
 
 /// The calls that wait for their completion.
 #[derive(Clone)]
 pub(in crate::parse::records) struct Returns {
     /// The field by which a completion names its call; that of the client if there is no other.
-    pub(in crate::parse::records) field: u32,
+    field: u32,
     /// Whether completions name their client too, so that each client may count its own calls.
     names_client: bool,
     has_ids: bool,
+    /// Whether another field pairs the events as well, so that this one may be the key.
+    has_rival: bool,
 
     open: FxHashMap<CallName, AwaitedCall>,
-    /// The processes that have an open call.
-    busy: FxHashSet<Value>,
+    calls: u64,
     /// Whether any call names no client.
-    pub(in crate::parse::records) lacks_clients: bool,
+    lacks_clients: bool,
 }
 
 fn is_completion(record: &Record) -> bool {
@@ -54,39 +56,59 @@ fn id(record: &Record, field: u32) -> Option<&Value> {
 
 impl Returns {
     /// How the completions among the first records name their calls, if they do not repeat them.
-    pub(in crate::parse::records) fn of(records: &[Record]) -> Option<Self> {
-        let lacks = |record: &&Record| {
-            record.value(Part::F).is_none() || record.value(Part::Process).is_none()
-        };
-        let ends = || {
-            records
-                .iter()
-                .filter(|record| is_completion(record) && !record.has_micros())
-        };
-        let first = ends().find(lacks)?;
-        let names_client = ends().all(|record| record.value(Part::Process).is_some());
+    /// `needs_ids` says that a client has several open calls somewhere in the file.
+    pub(in crate::parse::records) fn infer(records: &[Record], needs_ids: bool) -> Option<Self> {
+        let ends: Vec<&Record> = records
+            .iter()
+            .filter(|record| is_completion(record))
+            .collect();
+        let first = ends.iter().find(|end| {
+            let has_function = end.value(Part::F).is_some() || end.has_micros();
+            let may_be_linked = needs_ids && !end.is_of_nemesis();
+            may_be_linked || !has_function || end.value(Part::Process).is_none()
+        })?;
+        let names_client = ends.iter().all(|end| end.value(Part::Process).is_some());
+
+        let client = first
+            .cell(Part::Process)
+            .filter(|_| names_client && !needs_ids);
         let ids = first
             .cells
             .iter()
             .filter(|cell| cell.named.is_none_or(|named| named.part == Part::Index));
-        let client = if names_client {
-            first.cell(Part::Process)
-        } else {
-            None
-        };
-        let by = |field| Returns {
-            field,
-            names_client,
-            has_ids: client.is_none_or(|cell| cell.field != field),
-            open: FxHashMap::default(),
-            busy: FxHashSet::default(),
-            lacks_clients: false,
-        };
-        client
+        let mut candidates = client
             .into_iter()
             .chain(ids)
-            .map(|cell| by(cell.field))
-            .find(|returns| returns.pairs(records))
+            .map(|cell| Returns {
+                field: cell.field,
+                names_client,
+                has_ids: client.is_none_or(|client| client.field != cell.field),
+                has_rival: false,
+                open: FxHashMap::default(),
+                calls: 0,
+                lacks_clients: false,
+            })
+            .filter(|returns| returns.pairs(records) && (!needs_ids || returns.is_unique(records)));
+
+        let mut returns = candidates.next()?;
+        returns.has_rival = candidates.next().is_some() && !returns.is_unique(records);
+        Some(returns)
+    }
+
+    /// Whether no two calls have the same name. While a client makes one call at a time, any field
+    /// that a completion repeats seems to pair them.
+    fn is_unique(&self, records: &[Record]) -> bool {
+        let mut seen = FxHashSet::default();
+        records
+            .iter()
+            .filter(|record| invokes(record).is_some())
+            .filter_map(|call| self.name(call))
+            .all(|name| seen.insert(name))
+    }
+
+    /// The field that pairs the events, if it may also be the one that names their clients.
+    pub(in crate::parse::records) fn possible_client(&self) -> Option<u32> {
+        self.lacks_clients.then_some(self.field)
     }
 
     /// Whether each completion names a call that is open, and no two open calls are alike.
@@ -97,7 +119,7 @@ impl Returns {
             .all(|record| match (invokes(record), self.name(record)) {
                 (Some(_), Some(name)) => open.insert(name),
                 (None, Some(name)) if is_completion(record) => open.remove(&name),
-                (Some(_), None) => false,
+                (Some(_), None) => record.is_of_nemesis(),
                 (None, _) => !is_completion(record) || record.value(Part::F).is_some(),
             })
     }
@@ -114,62 +136,58 @@ impl Returns {
         })
     }
 
-    /// Remembers a call, or gives a completion the function and the client of its call.
-    pub(in crate::parse::records) fn link(&mut self, record: &mut Record) -> Result<(), ReadError> {
+    /// Remembers a call, or gives a completion the function and the client of its call. Returns the
+    /// number of the call, if an id pairs the two.
+    pub(in crate::parse::records) fn link(
+        &mut self,
+        record: &mut Record,
+    ) -> Result<Option<u64>, ReadError> {
         let Some(name) = self.name(record) else {
-            return Ok(());
+            return Ok(None);
         };
-        if let Some(at) = record
-            .cells
-            .iter()
-            .position(|cell| cell.field == self.field && cell.named.is_none())
+        let is_call = invokes(record).is_some();
+        let stays_unread = is_call && self.has_rival;
+        if !stays_unread
+            && let Some(at) = record
+                .cells
+                .iter()
+                .position(|cell| cell.field == self.field && cell.named.is_none())
         {
             record.remove(at);
         }
-        if invokes(record).is_some() {
-            let process = self.idle_process(record.value(Part::Process));
-            set_process(record, self.field, &process);
-            self.open.insert(
-                name,
-                AwaitedCall {
-                    f: record.f.clone(),
-                    process,
-                },
-            );
-        } else if let Some(AwaitedCall { f, process }) = self.open.remove(&name) {
-            set_process(record, self.field, &process);
-            self.busy.remove(&process);
-            if record.value(Part::F).is_none() {
-                record.f = f;
+
+        let has_function = record.value(Part::F).is_some();
+        if is_call {
+            let number = self.calls;
+            let process = record.value(Part::Process).cloned();
+            let f = if !has_function && record.has_micros() {
+                Some(Function::Txn)
+            } else {
+                record.f.clone()
+            };
+            self.calls += 1;
+            self.lacks_clients |= process.is_none();
+            self.open.insert(name, AwaitedCall { f, process, number });
+            return Ok(self.has_ids.then_some(number));
+        }
+
+        let Some(call) = self.open.remove(&name) else {
+            if has_function || record.has_micros() {
+                return Ok(None);
             }
-        } else if record.value(Part::F).is_none() {
             let expected = "the id or the client of a call that is open";
             let found = excerpt(&name.id.to_string());
             return Err(record.error(Part::Process, ReadProblem::Expected { expected, found }));
-        }
-        Ok(())
-    }
-
-    /// A process of the client that has no open call. Calls with ids may overlap in one client.
-    fn idle_process(&mut self, client: Option<&Value>) -> Value {
-        self.lacks_clients |= client.is_none();
-        let process = |number: i64| match (client, number) {
-            (None, _) => Value::Int(number),
-            (Some(client), 0) => client.clone(),
-            (Some(client), _) => Value::str(&format!("{}/{}", word_of(client), number + 1)),
         };
-        // Without ids a client gets only one process, so its overlapping calls cause an error
-        // later.
-        let mut processes = (0..if self.has_ids { i64::MAX } else { 1 }).map(process);
-        processes
-            .find(|process| self.busy.insert(process.clone()))
-            .unwrap_or_else(|| process(0))
-    }
-}
-
-fn set_process(record: &mut Record, field: u32, process: &Value) {
-    if record.value(Part::Process) != Some(process) {
-        record.take(Part::Process);
-        record.supply(Part::Process, field, process.clone());
+        if let Some(process) = call.process
+            && record.value(Part::Process) != Some(&process)
+        {
+            record.take(Part::Process);
+            record.supply(Part::Process, self.field, process);
+        }
+        if !has_function {
+            record.f = call.f;
+        }
+        Ok(self.has_ids.then_some(call.number))
     }
 }
