@@ -71,6 +71,13 @@ struct Uses {
     is_of_others: bool,
 }
 
+impl Uses {
+    /// Whether the word is only the error of events whose type says that they failed.
+    fn has_surely_failed(&self) -> bool {
+        self.updates == 0 && !self.is_answered && !self.is_beside_success
+    }
+}
+
 /// The records that did not complete for one reason.
 struct RecordGroup {
     first_line: u32,
@@ -206,6 +213,13 @@ impl Ledger {
         uses.is_of_others |= !can_be_refused;
     }
 
+    /// Notes an unfamiliar error of an event whose type says that it failed.
+    pub(crate) fn note_failure(&mut self, word: &Arc<str>, can_be_refused: bool, line: u32) {
+        let uses = self.uses(word, line);
+        uses.may_refuse |= can_be_refused;
+        uses.is_of_others |= !can_be_refused;
+    }
+
     /// Notes that an unfamiliar word is the answer of an update that succeeded.
     pub(crate) fn note_answer(&mut self, word: &Arc<str>, line: u32) {
         self.uses(word, line).is_beside_success = true;
@@ -217,63 +231,42 @@ impl Ledger {
     pub(crate) fn close(mut self, has_completed: impl Fn(&Function) -> bool) -> Account {
         let mut words: Vec<(Arc<str>, Uses)> = self.unfamiliar.into_iter().collect();
         words.sort_by_key(|(word, uses)| (uses.line, Arc::clone(word)));
-        let doubt = |(word, uses): &(Arc<str>, Uses), meaning| {
-            let question = Why::Unfamiliar(Arc::clone(word)).reason();
-            let entry = |meaning| Entry::Outcome(Arc::clone(word), meaning);
-            let further = [
-                (Meaning::Completed, !looks_like_failure(word)),
-                (Meaning::Refused, uses.may_refuse),
-            ];
-            let further = further
-                .into_iter()
-                .filter(|&(other, is_possible)| is_possible && other != meaning);
-            Doubt {
-                further: further.map(|(other, _)| entry(other)).collect(),
-                ..Doubt::new(Concern::Pass, uses.line, question, entry(meaning))
-                    .confirmed_by(entry(Meaning::Unknown))
-            }
-        };
-        // A history that passes with all of these updates failed passes with any of them failed.
-        let of_updates = words.iter().filter(|(_, uses)| uses.updates > 0);
-        let mut failed: Vec<Doubt> = of_updates
-            .map(|word| doubt(word, Meaning::Failed))
-            .collect();
-        if let [first, _, ..] = &failed[..] {
-            let question = "this and other outcomes are not understood".to_owned();
-            let entry = |meaning| Entry::Outcome(UNFAMILIAR.into(), meaning);
-            let all = Doubt::new(Concern::Pass, first.line, question, entry(Meaning::Failed));
-            failed.truncate(LISTED_MAX);
-            failed = vec![Doubt {
-                narrower: failed,
-                ..all.confirmed_by(entry(Meaning::Unknown))
-            }];
-        }
-        // A word may mean success if it comes with answers, if no call of its functions ever
-        // completed, or if it begins like a success.
-        let may_complete = words.iter().filter(|(word, uses)| {
+
+        let mut completed = Vec::new();
+        let mut refused = Vec::new();
+        let mut failed = Vec::new();
+        for (word, uses) in &words {
+            let is_refusal = uses.may_refuse && looks_like_refusal(word);
+
+            // A word may mean success if it comes with answers, if no call of its functions ever
+            // completed, or if it begins like a success.
             let never_completes = uses.updates > 1 && !uses.functions.iter().any(&has_completed);
             let is_answer = uses.is_answered || uses.is_beside_success;
-            (is_answer || never_completes || begins_as_success(word))
-                && !looks_like_failure(word)
-                && !(uses.may_refuse && looks_like_refusal(word))
-        });
-        let completed = may_complete.take(LISTED_MAX);
-        // A word may be a refusal if it looks like one, or if only refusable updates have it.
-        let may_refuse = words.iter().filter(|(word, uses)| {
-            let is_only_on_refusable =
-                !uses.is_of_others && !begins_as_success(word) && !word.is_empty();
-            uses.may_refuse
-                && !names_system(word)
-                && (is_only_on_refusable || looks_like_refusal(word))
-        });
+            let is_denial = is_refusal || looks_like_failure(word) || uses.has_surely_failed();
+            if (is_answer || never_completes || begins_as_success(word)) && !is_denial {
+                completed.push(doubt_word(word, uses, Meaning::Completed));
+            }
+
+            // A word may be a refusal if it looks like one, or if only refusable updates have it.
+            // So may any of the words that were too many to be told apart.
+            let may_be_success = begins_as_success(word) && !uses.has_surely_failed();
+            let is_only_on_refusable = !uses.is_of_others && !may_be_success && !word.is_empty();
+            let is_plausible = is_refusal || is_only_on_refusable || &**word == UNFAMILIAR;
+            if uses.may_refuse && is_plausible && !names_system(word) {
+                refused.push(doubt_word(word, uses, Meaning::Refused));
+            }
+
+            if uses.updates > 0 {
+                failed.push(doubt_word(word, uses, Meaning::Failed));
+            }
+        }
+
         let doubts = &mut self.account.doubts;
-        doubts.extend(completed.map(|word| doubt(word, Meaning::Completed)));
-        doubts.extend(
-            may_refuse
-                .take(LISTED_MAX)
-                .map(|word| doubt(word, Meaning::Refused)),
-        );
-        doubts.extend(failed);
+        doubts.extend(joined_beyond(LISTED_MAX, completed, Meaning::Completed));
+        doubts.extend(joined_beyond(LISTED_MAX, refused, Meaning::Refused));
+        // A history that passes with all of these updates failed passes with any of them failed.
+        doubts.extend(joined_beyond(1, failed, Meaning::Failed));
+
         let mut groups = Vec::from_iter(self.groups);
         groups.sort_by_cached_key(|((_, why), group)| (group.first_line, why.reason()));
         let groups = groups
@@ -287,4 +280,37 @@ impl Ledger {
         self.account.groups = groups.collect();
         self.account
     }
+}
+
+/// The doubt that an unfamiliar outcome word has this meaning.
+fn doubt_word(word: &Arc<str>, uses: &Uses, meaning: Meaning) -> Doubt {
+    let entry = |meaning| Entry::Outcome(Arc::clone(word), meaning);
+    let question = Why::Unfamiliar(Arc::clone(word)).reason();
+    let mut doubt = Doubt::new(Concern::Pass, uses.line, question, entry(meaning));
+    if uses.has_surely_failed() {
+        return doubt.confirmed_by(entry(Meaning::Failed));
+    }
+
+    if meaning != Meaning::Completed && !looks_like_failure(word) {
+        doubt.further.push(entry(Meaning::Completed));
+    }
+    if meaning != Meaning::Refused && uses.may_refuse {
+        doubt.further.push(entry(Meaning::Refused));
+    }
+    doubt.confirmed_by(entry(Meaning::Unknown))
+}
+
+/// Replaces more than `most` doubts by one about all unfamiliar words, so that none goes untried.
+fn joined_beyond(most: usize, mut doubts: Vec<Doubt>, meaning: Meaning) -> Vec<Doubt> {
+    if doubts.len() <= most {
+        return doubts;
+    }
+    let question = "this and other outcomes are not understood".to_owned();
+    let entry = |meaning| Entry::Outcome(UNFAMILIAR.into(), meaning);
+    let all = Doubt::new(Concern::Pass, doubts[0].line, question, entry(meaning));
+    doubts.truncate(LISTED_MAX);
+    vec![Doubt {
+        narrower: doubts,
+        ..all.confirmed_by(entry(Meaning::Unknown))
+    }]
 }

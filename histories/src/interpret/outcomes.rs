@@ -1,5 +1,7 @@
 //! Determines an operation's outcome from its record, refined by errors, marks and answers.
 
+pub(super) mod swaps;
+
 use std::sync::Arc;
 
 use testimony_core::pairing::answers::{indeterminate_member, looks_like_failure};
@@ -11,9 +13,10 @@ use super::rules::synonyms::{finds, is_read, looks_up, removes, writes};
 use super::rules::wrappers::Shapes;
 use crate::account::ledger::{Ledger, Why};
 use crate::account::{Concern, Doubt};
-use crate::reading::definition::Entry;
+use crate::reading::definition::{Entry, UNFAMILIAR};
 use crate::reading::outcomes::{
-    Meaning, denies_data, is_surely_absent, is_zero, may_be_answer, of_lock, word_of,
+    Meaning, NAMES_THE_VALUE, denies_data, is_no_error, is_surely_absent, is_zero,
+    looks_like_refusal, may_be_answer, of_lock, word_of,
 };
 
 /// The outcome that a record suggests, where its format does not state one. Its completion then has
@@ -40,6 +43,10 @@ pub(super) struct Outcomes {
     pub(super) may_be_steps: bool,
     /// Whether the operation that is being concluded is a write with a condition.
     pub(super) is_conditional: bool,
+    /// Whether additions are those of a set, which may find their element there.
+    pub(super) is_set: bool,
+    /// Whether the user has said what a failed compare-and-set means.
+    pub(super) knows_failed_cas: bool,
     /// The first read that was left out for an unfamiliar outcome word, which may really be its
     /// answer.
     pub(super) misread: Option<WordAt>,
@@ -50,6 +57,8 @@ pub(super) struct Outcomes {
     cas_words: FirstWords,
     /// The timeout errors on events of the type `ok`, each spelt as `ok ERROR`.
     timeouts_of_oks: FirstWords,
+    /// The errors on such events that may be refusals, spelt alike.
+    refusals_of_oks: FirstWords,
     /// The unfamiliar errors of reads.
     read_errors: FirstWords,
     /// The unfamiliar errors of dequeues that may mean "empty".
@@ -235,9 +244,7 @@ impl Outcomes {
         let reads = is_read(&end.f);
         match &why {
             Why::Unfamiliar(word) if !reads || is_answered(end) => {
-                let can_be_refused = matches!(end.f, Function::Cas | Function::Acquire)
-                    || (self.is_conditional && writes(&end.f))
-                    || (answers_no(&end.f, Meaning::Refused) && !self.may_be_steps);
+                let can_be_refused = self.can_be_refused(&end.f);
                 if end.f == Function::Dequeue && may_be_answer(word) && !word.is_empty() {
                     self.dequeue_errors.note(word, line);
                 }
@@ -274,6 +281,19 @@ impl Outcomes {
             };
             ledger.count(counted, why, line);
             self.open.note(line);
+        }
+    }
+
+    /// Whether the operation that is being concluded takes effect only under a condition.
+    fn has_condition(&self, f: &Function) -> bool {
+        matches!(f, Function::Cas | Function::Acquire) || (self.is_conditional && writes(f))
+    }
+
+    /// Whether "no" is an answer to the operation that is being concluded.
+    fn can_be_refused(&self, f: &Function) -> bool {
+        match f {
+            Function::Add => self.is_set,
+            f => self.has_condition(f) || (answers_no(f, Meaning::Refused) && !self.may_be_steps),
         }
     }
 
@@ -321,31 +341,68 @@ impl Outcomes {
             return fits.then_some((meaning, Why::Word(word)));
         }
         let is_step = self.may_be_steps && removes(&end.f);
-        if self.are_ours || end.kind != Kind::Fail || !looks_up(&end.f) || is_step {
+        if self.are_ours || end.kind != Kind::Fail || is_step || is_no_error(error) {
             return None;
         }
+
         match Meaning::of_familiar(&word) {
-            Some(Meaning::Absent) => return Some((ledger.meaning(&word)?, Why::Word(word))),
-            None if finds(&end.f) => self.read_errors.note(&word, line),
-            _ => {}
+            Some(Meaning::Absent) if looks_up(&end.f) => {
+                Some((ledger.meaning(&word)?, Why::Word(word)))
+            }
+            Some(_) => None,
+            None => self.of_unfamiliar_error(word, &end.f, line, ledger),
+        }
+    }
+
+    /// Notes the unfamiliar error of a `:fail` for a doubt. The operation had no effect, but its
+    /// error may be an answer.
+    fn of_unfamiliar_error(
+        &mut self,
+        word: Arc<str>,
+        f: &Function,
+        line: u32,
+        ledger: &mut Ledger,
+    ) -> SuggestedOutcome {
+        if finds(f) {
+            self.read_errors.note(&word, line);
+        }
+        if *f == Function::Cas && (self.knows_failed_cas || NAMES_THE_VALUE.contains(&&*word)) {
+            return None;
+        }
+
+        // All updates of a set can be refused, so it shows nothing that only they have a word.
+        let may_refuse =
+            self.has_condition(f) || (self.can_be_refused(f) && looks_like_refusal(&word));
+        match ledger.told_meaning(UNFAMILIAR) {
+            Some(Meaning::Refused) if may_refuse => {
+                return Some((Meaning::Refused, Why::Word(word)));
+            }
+            Some(_) => {}
+            None => ledger.note_failure(&word, may_refuse, line),
         }
         None
     }
 
-    /// The outcome that the user gave for an `ok` event with a timeout error. Without one, notes
-    /// the event for a doubt, since a client that catches a timeout may forget to change the
+    /// The outcome that the user gave for an `ok` event with a timeout or a refusal. Without one,
+    /// notes the event for a doubt, since a client that catches an error may forget to change the
     /// event's type.
     fn of_error_beside_ok(&mut self, end: &Event, line: u32, ledger: &Ledger) -> SuggestedOutcome {
         if self.are_ours {
             return None;
         }
-        let word = word_of(end.error.as_ref()?);
-        if Meaning::of_familiar(&word) != Some(Meaning::Unknown) {
+        let word = word_of(end.error.as_ref().filter(|error| !is_no_error(error))?);
+        let may_refuse = self.has_condition(&end.f)
+            && end.swapped.is_none()
+            && !matches!(answer(end), Some(Value::Bool(_)))
+            && (looks_like_refusal(&word) || looks_like_failure(&word));
+        if !may_refuse && Meaning::of_familiar(&word) != Some(Meaning::Unknown) {
             return None;
         }
         let mark: Arc<str> = format!("ok {word}").into();
         let told = ledger.told_meaning(&mark);
-        if told.is_none() {
+        if told.is_none() && may_refuse {
+            self.refusals_of_oks.note(&mark, line);
+        } else if told.is_none() {
             self.timeouts_of_oks.note(&mark, line);
         }
         Some((told?, Why::Word(mark)))
@@ -421,15 +478,22 @@ impl Outcomes {
         }
     }
 
-    /// Reports an ambiguity for each `ok` event with a timeout error, and each unfamiliar answer to
+    /// Reports an ambiguity for each `ok` event with an error, and each unfamiliar answer to
     /// an acquire. They may not be real successes.
     pub(super) fn doubt_successes(&self, ledger: &mut Ledger) {
-        for WordAt { word: mark, line } in &self.timeouts_of_oks.words {
-            let question = "the event is of the type ok, and yet has an error".to_owned();
-            let entry = |meaning| Entry::Outcome(Arc::clone(mark), meaning);
-            let doubt = Doubt::new(Concern::Violation, *line, question, entry(Meaning::Unknown));
-            ledger.doubt(doubt.confirmed_by(entry(Meaning::Completed)));
+        for seen in &self.refusals_of_oks.words {
+            ledger.doubt(doubt_of_ok(seen, Concern::Pass, Meaning::Refused));
+            ledger.doubt(doubt_of_ok(seen, Concern::Violation, Meaning::Refused));
         }
+        for seen in self
+            .timeouts_of_oks
+            .words
+            .iter()
+            .chain(&self.refusals_of_oks.words)
+        {
+            ledger.doubt(doubt_of_ok(seen, Concern::Violation, Meaning::Unknown));
+        }
+
         if self.lock_words.words.len() > LOCK_WORDS_MAX {
             return;
         }
@@ -441,4 +505,11 @@ impl Outcomes {
             ledger.doubt(doubt.confirmed_by(entry(Meaning::Completed)));
         }
     }
+}
+
+fn doubt_of_ok(mark: &WordAt, concern: Concern, meaning: Meaning) -> Doubt {
+    let question = "the event is of the type ok, and yet has an error".to_owned();
+    let otherwise = Entry::Outcome(Arc::clone(&mark.word), meaning);
+    Doubt::new(concern, mark.line, question, otherwise)
+        .confirmed_by(Entry::Outcome(Arc::clone(&mark.word), Meaning::Completed))
 }

@@ -16,6 +16,7 @@ use super::Conventions;
 use super::extras::Extras;
 use super::glance::Glance;
 use super::messages::Messages;
+use super::outcomes::swaps::SwapAnswers;
 use super::outcomes::{Outcomes, SuggestedOutcome, is_answered};
 use super::rules::clients::is_client;
 use super::rules::keys::Pairs;
@@ -28,7 +29,7 @@ use crate::account::unread::RecordClass;
 use crate::decode::window::PART;
 use crate::interpret::packed::{NAMELESS, Packed, Pair, PairEnd, Placed};
 use crate::reading::fields::Part;
-use crate::reading::options::{Format, ReadOptions};
+use crate::reading::options::{FailedCas, Format, ReadOptions};
 use crate::reading::outcomes::Meaning;
 use linked::LinkedCall;
 
@@ -77,6 +78,7 @@ pub(crate) struct Raw<'a> {
     pub(super) glance: Glance,
     pub(super) extras: Extras,
     pub(super) outcomes: Outcomes,
+    pub(crate) swaps: SwapAnswers,
     pub(super) updates: Updates,
     /// Whether each key starts as the empty string, as in Porcupine's map.
     pub(crate) starts_as_empty_text: bool,
@@ -133,6 +135,7 @@ impl<'a> Raw<'a> {
             glance: Glance::default(),
             extras,
             outcomes: Outcomes::default(),
+            swaps: SwapAnswers::default(),
             updates: Updates::default(),
             starts_as_empty_text: false,
             messages: Messages::default(),
@@ -476,12 +479,18 @@ impl<'a> Raw<'a> {
             let is_whole = self.shape == RecordShape::Operations;
             Updates::place_answer(pair, is_whole, self.model(), || self.extras.answer());
         }
+        // A user's own model judges the answer of an event by itself.
+        if compares && (said.is_some() || self.model() != Some(Model::Own)) {
+            said = self.swaps.read(pair, said, &mut self.ledger);
+        }
         let expected = if replaces {
             self.prepare_update(pair, &mut said)
         } else {
             None
         };
         self.outcomes.is_conditional = expected.is_some();
+        self.outcomes.is_set = self.model() == Some(Model::Set);
+        self.outcomes.knows_failed_cas = self.options.failed_cas != FailedCas::Detect;
         self.outcomes.may_be_steps = self.extras.transaction.is_some()
             || matches!(self.model(), Some(Model::Txn | Model::Own));
 

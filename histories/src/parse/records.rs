@@ -199,6 +199,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         if !self.outcomes.are_ours {
             let sample = Sample::of(&records);
             sample.correct(&mut self.layout, are_events);
+            self.raw.swaps.are_values = sample.compares_to_values();
             self.reads_into_values = sample.reads_into_values();
             self.outcomes.writes_error_texts = sample.writes_error_texts();
             self.outcomes.has_empty_errors =

@@ -1,21 +1,20 @@
 //! Records of events: calls, and what became of them.
 
-use testimony_core::Model;
 pub(super) mod returns;
 
+use testimony_core::pairing::answers::looks_like_failure;
 use testimony_core::place::excerpt;
-use testimony_core::{Event, Function, Kind, ReadError, ReadProblem, Value};
+use testimony_core::{Event, Function, Kind, Model, ReadError, ReadProblem, Value};
 
 use super::RecordCollector;
 use super::record::Record;
-use crate::account::ledger::Why;
 use crate::interpret::packed::Placed;
 use crate::interpret::{
     SuggestedOutcome, is_known, is_read, names_fault, removes, unnamed_process, writes,
 };
 use crate::reading::definition::is_same_word;
 use crate::reading::fields::Part;
-use crate::reading::outcomes::{Meaning, is_zero, says_swapped, truth, word_of};
+use crate::reading::outcomes::{looks_like_refusal, truth, word_of};
 
 /// The meaning of the word for an event's type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,6 +101,20 @@ pub(super) fn returns(record: &Record) -> bool {
     record.value(Part::Type).and_then(EventWord::of) == Some(EventWord::Return)
 }
 
+/// The status of an event whose type states the outcome, if it may say why an update was refused.
+fn denying_status(record: &Record, event: &Event) -> Option<Value> {
+    let status = record.value(Part::Status)?;
+    let denies = match (event.kind, &event.f) {
+        (Kind::Fail, _) => !matches!(status, Value::Bool(_)),
+        (Kind::Ok, Function::Cas | Function::Acquire) => {
+            let word = word_of(status);
+            looks_like_failure(&word) || looks_like_refusal(&word)
+        }
+        _ => false,
+    };
+    denies.then(|| status.clone())
+}
+
 impl RecordCollector<'_, '_> {
     /// Whether a record only marks a moment, such as a phase of the test: it has no client, no data
     /// and no operation. A damaged operation has one of these, and stays an error.
@@ -154,7 +167,7 @@ impl RecordCollector<'_, '_> {
             Some(_) => record.function()?,
         };
         self.has_compared |= f == Function::Cas;
-        let (kind, mut said) = self.kind(record, &f)?;
+        let (kind, said) = self.kind(record, &f)?;
         record.spread(&f, &self.layout);
         let process = match record.process() {
             Some(process) => process,
@@ -168,11 +181,14 @@ impl RecordCollector<'_, '_> {
         event.key = record.key(self.key_fields);
         event.node = record.node();
         event.error = record.told(Part::Error);
+        if said.is_none() && event.error.is_none() {
+            event.error = denying_status(record, &event);
+        }
         event.actual = record.take(Part::Actual);
         let answer = record.take(Part::Output);
         event.value = record.argument(&event.f);
         if said.is_some() && event.f == Function::Cas {
-            self.compare(record, &mut event, answer.as_ref(), &mut said);
+            self.compare(record, &mut event, answer);
         } else {
             self.answer(&mut event, answer);
             match (record.flag(), &event.f) {
@@ -239,47 +255,20 @@ impl RecordCollector<'_, '_> {
         })
     }
 
-    /// Says whether a compare-and-set that succeeded has matched. An answer that tells neither is
-    /// an outcome that is not understood.
-    pub(super) fn compare(
-        &mut self,
-        record: &mut Record,
-        end: &mut Event,
-        answer: Option<&Value>,
-        said: &mut SuggestedOutcome,
-    ) {
+    /// Puts the flag and the answer of a compare-and-set into its completion.
+    pub(super) fn compare(&mut self, record: &mut Record, end: &mut Event, answer: Option<Value>) {
         self.has_compared = true;
-        let flag = record.flag();
-        let is_empty =
-            |value: &Value| is_zero(value) && *value != Value::Int(0) && *value != Value::Int(-1);
-        let answer = flag.as_ref().or(answer).filter(|answer| !is_empty(answer));
-        end.swapped = match answer {
-            Some(Value::Bool(swapped)) => Some(*swapped),
-            // The meaning of a missing answer is inferred later, from the whole file.
-            None => (self.raw.model() == Some(Model::Own)).then_some(true),
-            Some(_) => None,
-        };
-        let (None, Some((Meaning::Completed, _)), Some(answer)) = (end.swapped, &said, answer)
-        else {
-            return;
-        };
-        let word = word_of(answer);
-        let ledger = &mut self.raw.ledger;
-        let familiar =
-            Meaning::of_familiar(&word).or(says_swapped(&word).then_some(Meaning::Completed));
-        let (meaning, why) = match (familiar, answer) {
-            (Some(meaning), Value::Str(_)) if ledger.told_meaning(&word).is_none() => {
-                (meaning, Why::Word(word))
+        let answer = answer.filter(|answer| *answer != Value::Null && *answer != Value::str(""));
+        match (record.flag(), answer) {
+            (Some(Value::Bool(swapped)), answer) => {
+                end.swapped = Some(swapped);
+                end.result = answer.filter(|answer| !matches!(answer, Value::Bool(_)));
             }
-            _ => ledger.unfamiliar(word),
-        };
-        // Only a string or 1 may mean success. Another number may be the value that the
-        // compare-and-set found.
-        if let (Why::Unfamiliar(word), Value::Str(_) | Value::Int(1)) = (&why, answer) {
-            ledger.note_answer(word, record.line);
+            (None, Some(Value::Bool(swapped))) => end.swapped = Some(swapped),
+            // The meaning of a missing answer is inferred later, from the whole file.
+            (None, None) => end.swapped = (self.raw.model() == Some(Model::Own)).then_some(true),
+            (flag, answer) => end.result = flag.or(answer),
         }
-        end.swapped = (meaning == Meaning::Completed).then_some(true);
-        *said = Some((meaning, why));
     }
 
     /// Puts the answer from a record's answer field into its completion's `value` or `result`.
@@ -299,7 +288,8 @@ impl RecordCollector<'_, '_> {
             f => removes(f) && event.key.is_some() && truth(&answer).is_none(),
         };
         let is_aside = has_no_place && self.raw.model() != Some(Model::Own);
-        if has_value || is_aside || (self.are_invoked && !is_read(&event.f)) {
+        let compares = event.f == Function::Cas && truth(&answer).is_none();
+        if has_value || is_aside || compares || (self.are_invoked && !is_read(&event.f)) {
             event.result = Some(answer);
         } else {
             event.value = Some(answer);

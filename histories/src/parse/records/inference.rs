@@ -118,6 +118,22 @@ impl<'a> Sample<'a> {
             && values.any(|value| !is_zero(value) && self.written.contains(value))
     }
 
+    /// Whether compare-and-sets mostly answer with values that were written, and not only with bits.
+    pub(super) fn compares_to_values(&self) -> bool {
+        let answers: Vec<&Value> = self
+            .records
+            .iter()
+            .filter(|record| record.f == Some(Function::Cas))
+            .filter_map(|record| record.value(Part::Output))
+            .filter(|answer| !is_zero(answer) && truth(answer).is_none())
+            .collect();
+        let written = answers
+            .iter()
+            .filter(|answer| self.written.contains(*answer))
+            .count();
+        written > 0 && 2 * written >= answers.len()
+    }
+
     /// Whether a status is a flag that only comparisons have, beside the status of their call.
     fn tells_swaps(&self, field: usize) -> bool {
         let is_second = |record: &Record| {

@@ -9,7 +9,7 @@ use super::layout::Layout;
 use super::record::Record;
 use crate::account::ledger::Why;
 use crate::interpret::packed::{Pair, Placed};
-use crate::interpret::{SuggestedOutcome, removes, writes};
+use crate::interpret::{removes, writes};
 use crate::reading::fields::Part;
 use crate::reading::outcomes::Meaning;
 
@@ -20,7 +20,7 @@ impl RecordCollector<'_, '_> {
         let f = record.function()?;
         self.are_numbered |=
             matches!(record.called(), Some(Value::Int(_))) && !self.layout.renames_numbers;
-        let mut said = Some(match returned {
+        let said = Some(match returned {
             Some(_) => self
                 .outcomes
                 .of(record, &f, &self.layout, &mut self.raw.ledger),
@@ -49,19 +49,13 @@ impl RecordCollector<'_, '_> {
         if let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
             call.event.time = Some(start);
             end.event.time = returned;
-            self.fill(record, &mut call.event, &mut end.event, &mut said);
+            self.fill(record, &mut call.event, &mut end.event);
         }
         self.raw.operation(&mut pair, said)
     }
 
     /// Moves the parts of a record into its two events, which are too large to be moved often.
-    fn fill(
-        &mut self,
-        record: &mut Record,
-        call: &mut Event,
-        end: &mut Event,
-        said: &mut SuggestedOutcome,
-    ) {
+    fn fill(&mut self, record: &mut Record, call: &mut Event, end: &mut Event) {
         call.key = record
             .key(self.key_fields)
             .filter(|key| *key != Value::Null);
@@ -78,7 +72,7 @@ impl RecordCollector<'_, '_> {
         );
         if call.f == Function::Cas {
             let answer = end.value.take();
-            self.compare(record, end, answer.as_ref(), said);
+            self.compare(record, end, answer);
         } else if let Some(Value::Bool(got)) = record.flag() {
             match &call.f {
                 // A lock that was granted keeps its token.
