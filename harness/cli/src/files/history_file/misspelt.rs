@@ -50,6 +50,8 @@ pub(crate) fn correct(
         }
         ("model", Value::Str(name)) if header.model.is_none() && reading.model.is_none() => {
             reading.model = Some(name.to_string());
+            // A `mode` that names no model is the user's own key.
+            return reading.model().is_ok();
         }
         ("clock-error", _) => reading.clock_error = value.to_u64().map(Duration::from_nanos),
         ("initial" | "model" | "started" | "seed" | "nodes", _) => return false,

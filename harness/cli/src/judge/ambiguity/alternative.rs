@@ -25,9 +25,16 @@ pub(super) struct Alternative {
     pub(super) shown_as: Option<String>,
 }
 
-/// Rewrites a file under an alternative. Returns `None` if that gives no valid history, which makes
-/// the alternative implausible.
-type Rewrite = dyn Fn(&HistoryFile) -> Option<HistoryFile>;
+/// Rewrites a file under an alternative.
+type Rewrite = dyn Fn(&HistoryFile) -> Result<HistoryFile, NoRewrite>;
+
+/// Why an alternative gives no history.
+pub(super) enum NoRewrite {
+    /// The file lacks what the alternative is about, so there is nothing to try.
+    Irrelevant,
+    /// The file cannot be read so. That confirms no verdict.
+    Failed,
+}
 
 /// How an alternative changes the history.
 #[derive(Clone)]
@@ -74,13 +81,15 @@ impl Alternative {
 }
 
 impl Change {
-    pub(super) fn to(rewrite: impl Fn(&HistoryFile) -> Option<HistoryFile> + 'static) -> Self {
+    pub(super) fn to(
+        rewrite: impl Fn(&HistoryFile) -> Result<HistoryFile, NoRewrite> + 'static,
+    ) -> Self {
         Change::To(Rc::new(rewrite))
     }
 
     /// The file is read again with other options.
     pub(super) fn options(adjust: impl Fn(&mut Reading) + 'static) -> Self {
-        Change::to(move |file| file.read_otherwise(&adjust).ok())
+        Change::to(move |file| file.read_otherwise(&adjust).map_err(|_| NoRewrite::Failed))
     }
 }
 

@@ -79,7 +79,7 @@ pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
             let mut other = file.with_history(&file.history.expand());
             other.initial = Some(value.clone());
             other.beginning = Beginning::Known;
-            Some(other)
+            Ok(other)
         });
         Alternative::new(Concern::Violation, change, advice)
     }));

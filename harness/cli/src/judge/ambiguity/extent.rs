@@ -7,7 +7,7 @@ use testimony_history::{
     Answer, Call, Function, Micro, Model, Operation, Outcome, RecordedHistory, Value, Warning,
 };
 
-use super::alternative::{Advice, Alternative, Change, Doubted};
+use super::alternative::{Advice, Alternative, Change, Doubted, NoRewrite};
 use super::outsiders::matters;
 use super::values::{parts, values_of};
 use crate::files::history_file::HistoryFile;
@@ -35,8 +35,8 @@ pub(super) fn question_of_runs(account: &Account) -> Option<String> {
     ))
 }
 
-/// Prefixes each key with the number of its run. `None` if the blocks of the file are not runs.
-fn with_runs_apart(file: &HistoryFile) -> Option<HistoryFile> {
+/// Prefixes each key with the number of its run, unless the blocks of the file are no runs.
+fn with_runs_apart(file: &HistoryFile) -> Result<HistoryFile, NoRewrite> {
     let restarts = &file.account.restarts;
     let mut operations = file.history.expand().into_operations();
     let mut updating = BTreeSet::new();
@@ -54,8 +54,10 @@ fn with_runs_apart(file: &HistoryFile) -> Option<HistoryFile> {
     }
     // If no block has both reads and updates, the file is just sorted by operation, and the blocks
     // are not runs.
-    let are_runs = reading.is_empty() || !reading.is_disjoint(&updating);
-    are_runs.then(|| file.with_history(&RecordedHistory::from_operations(operations)))
+    if !reading.is_empty() && reading.is_disjoint(&updating) {
+        return Err(NoRewrite::Irrelevant);
+    }
+    Ok(file.with_history(&RecordedHistory::from_operations(operations)))
 }
 
 /// Doubts a violation if another file on the command line may hold other clients of the same run.

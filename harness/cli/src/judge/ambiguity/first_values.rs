@@ -61,7 +61,7 @@ pub(super) fn unwritten(subject: &Doubted<'_>) -> Option<Alternative> {
         let mut other = file.with_history(&file.history.expand());
         other.database = Some(database.clone());
         other.beginning = Beginning::Known;
-        Some(other)
+        Ok(other)
     });
     let advice = Advice::undecided(format!(
         "no violation was found if each key started with a value of its own, as key {key} with \

@@ -22,11 +22,11 @@ pub(super) fn named_clients(subject: &Doubted<'_>) -> Option<Alternative> {
     let after = ". Give it a number that no other process has, or name it with --not-client";
     let as_clients = |reading: &mut Reading| reading.has_named_clients = true;
     let is_of_object = call.key.is_some() || !matches!(call.f, Function::Other(_));
-    let change = if is_of_object && subject.file.read_otherwise(as_clients).is_err() {
-        Change::Unknown
-    } else {
-        Change::options(as_clients)
-    };
+    // A process whose calls fit no object injects faults.
+    if !is_of_object && subject.file.read_otherwise(as_clients).is_err() {
+        return None;
+    }
+    let change = Change::options(as_clients);
     let advice = Advice::Compared { before, after };
     Some(Alternative::new(subject.either(), change, advice))
 }

@@ -9,7 +9,7 @@ use testimony_history::compact::ValueId;
 use testimony_history::{Clause, Entry, Level, Meaning, Model, Part, Promise, Reading};
 
 use super::advice::in_words;
-use super::alternative::{Advice, Alternative, Change, Doubted};
+use super::alternative::{Advice, Alternative, Change, Doubted, NoRewrite};
 use crate::files::history_file::{HistoryFile, misspelt};
 use crate::files::reading::Beginning;
 use crate::files::reading::options::{self, YesOrNo};
@@ -114,9 +114,18 @@ fn with_entries(entries: Vec<Entry>) -> Change {
     Change::to(move |file| reread(file, &entries))
 }
 
-fn reread(file: &HistoryFile, entries: &[Entry]) -> Option<HistoryFile> {
-    let other = file.read_otherwise(|reading| reading.entries.extend_from_slice(entries));
-    let mut other = other.ok()?;
+fn reread(file: &HistoryFile, entries: &[Entry]) -> Result<HistoryFile, NoRewrite> {
+    let mut other = file
+        .read_otherwise(|reading| reading.entries.extend_from_slice(entries))
+        .map_err(|_| NoRewrite::Failed)?;
+    // An entry that was not applied leaves the history as it was, which would look like agreement.
+    if entries
+        .iter()
+        .all(|entry| other.account.idle.contains(entry))
+    {
+        return Err(NoRewrite::Failed);
+    }
+
     // If the keys gained fields, any stale read could be excused as the initial value of its new
     // key. So the initial values then count as known.
     let first_key = |file: &HistoryFile| {
@@ -129,7 +138,7 @@ fn reread(file: &HistoryFile, entries: &[Entry]) -> Option<HistoryFile> {
     if has_longer_keys && other.beginning == Beginning::Unstated {
         other.beginning = Beginning::Known;
     }
-    Some(other)
+    Ok(other)
 }
 
 /// Identifies a combination of doubts, regardless of the order of its entries and key fields.

@@ -10,7 +10,7 @@ use std::collections::{HashSet, VecDeque};
 use testimony_checker::{Exhausted, Reason, Standing};
 use testimony_history::Property;
 
-use super::alternative::{Advice, Alternative, Change, Doubted};
+use super::alternative::{Advice, Alternative, Change, Doubted, NoRewrite};
 use super::contradictions::contradictions;
 use super::{beginning, converted, extent, first_values, outsiders, readings, values};
 use crate::files::history_file::HistoryFile;
@@ -138,7 +138,12 @@ impl Trial {
         let Change::To(rewrite) = change else {
             return Some(withheld(advice));
         };
-        let mut file = rewrite(subject.file)?;
+        let mut file = match rewrite(subject.file) {
+            Ok(file) => file,
+            Err(NoRewrite::Irrelevant) => return None,
+            Err(NoRewrite::Failed) => return Some(untried(advice)),
+        };
+
         let limits = Limits {
             verdict_only: true,
             ..subject.limits.clone()
@@ -149,7 +154,10 @@ impl Trial {
         } else if file.property() == Property::Linearizable {
             beginning::linearizability(&file, file.initial.as_ref(), &limits)
         } else {
-            let whole = properties::judge(&mut file, &limits, |_, _, _| Certainty::Certain).ok()?;
+            let Ok(whole) = properties::judge(&mut file, &limits, |_, _, _| Certainty::Certain)
+            else {
+                return Some(untried(advice));
+            };
             judged.insert(whole).judgement.verdict.standing()
         };
         let mut from_any = None;
@@ -161,13 +169,13 @@ impl Trial {
         if let (Some(any), Beginning::Any) = (&from_any, file.beginning) {
             standing = any.judgement.verdict.standing();
         }
-        // Refuse the file only if the alternative gives a definite other verdict, and not if it is
-        // merely undecided.
-        let is_refusal = matches!(advice, Advice::Refusal(_));
         if standing != subject.standing {
-            return (!is_refusal || standing != Standing::Undecided)
-                .then_some(Changed { advice, standing });
+            return Some(match standing {
+                Standing::Undecided => untried(advice),
+                _ => Changed { advice, standing },
+            });
         }
+
         // The verdict is the same, but the rewritten operations may have alternatives of their own.
         let other = Doubted {
             file: &file,
@@ -182,6 +190,7 @@ impl Trial {
             finds_closest: self.finds_closest && shown_as.is_some(),
             ..Trial::default()
         };
+        let is_refusal = matches!(advice, Advice::Refusal(_));
         if !is_refusal && let Some(changed) = further.run(&other, of_operations(&other)) {
             return Some(withheld(match (advice, changed.advice) {
                 (Advice::PassesIf(outer), Advice::PassesIf(inner)) => {
@@ -213,6 +222,14 @@ impl Trial {
             self.closest = rivals.min_by_key(|rival| rival.contradictions);
         }
         None
+    }
+}
+
+/// Withholds the verdict for an alternative that has none. Only another verdict refuses a file.
+fn untried(advice: Advice) -> Changed {
+    match advice {
+        Advice::Refusal(why) => withheld(Advice::undecided(format!("perhaps {why}"))),
+        advice => withheld(advice),
     }
 }
 

@@ -10,7 +10,7 @@ use testimony_history::{
     Warning, spelled_alike,
 };
 
-use super::alternative::{Advice, Alternative, Change, Doubted};
+use super::alternative::{Advice, Alternative, Change, Doubted, NoRewrite};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
 
@@ -37,9 +37,10 @@ pub(super) fn as_text(subject: &Doubted<'_>) -> Vec<Alternative> {
     }
     let advice = |how| Advice::PassesIf(format!("523 and \"523\" are the same: {how}"));
     let change = Change::to(|file| {
-        let mut other = file.with_history(&spelled_alike(&file.history.expand())?);
+        let alike = spelled_alike(&file.history.expand()).ok_or(NoRewrite::Irrelevant)?;
+        let mut other = file.with_history(&alike);
         other.compares_text = true;
-        Some(other)
+        Ok(other)
     });
     let mut all = vec![Alternative {
         shown_as: (file.account.records > 0).then(|| "`--as-text`".to_owned()),
@@ -90,14 +91,14 @@ pub(super) fn earlier_balances(subject: &Doubted<'_>) -> Option<Alternative> {
 
 /// A copy of the file in which each addition's answer is raised by its amount, from the balance
 /// before it to the balance after it.
-fn with_new_balances(file: &HistoryFile) -> Option<HistoryFile> {
+fn with_new_balances(file: &HistoryFile) -> Result<HistoryFile, NoRewrite> {
     let mut operations = file.history.expand().into_operations();
     for Operation { input, outcome, .. } in &mut operations {
         if let (Function::Add, Some(Value::Int(added))) = (&input.f, &input.value)
             && let Outcome::Completed(answer) = outcome
             && let Some(Value::Int(balance)) = &mut answer.result
         {
-            *balance = balance.checked_add(*added)?;
+            *balance = balance.checked_add(*added).ok_or(NoRewrite::Failed)?;
         }
     }
     let mut other = file.with_history(&RecordedHistory::from_operations(operations));
@@ -107,7 +108,7 @@ fn with_new_balances(file: &HistoryFile) -> Option<HistoryFile> {
     if other.promise().is_some() {
         other.recording.header.set_promise(Promise::Linearizable);
     }
-    Some(other)
+    Ok(other)
 }
 
 /// The interpretations in which an update without a recorded argument wrote another value. It timed
@@ -156,7 +157,7 @@ pub(super) fn unrecorded_arguments(subject: &Doubted<'_>) -> Vec<Alternative> {
         let change = Change::to(move |file| {
             let mut operations = of_key.to_vec();
             operations[first].input.value = Some(value.clone());
-            Some(file.with_history(&RecordedHistory::from_operations(operations)))
+            Ok(file.with_history(&RecordedHistory::from_operations(operations)))
         });
         Alternative::new(Concern::Violation, change, advice.clone())
     };
