@@ -129,7 +129,12 @@ impl Updates {
         };
         let call = &call.event;
         let end = &mut end.event;
-        let slot = if is_whole {
+        // A completion that does not repeat the argument of `putIfAbsent` has the answer there.
+        let is_in_value = end.result.is_none()
+            && field(end, PUT_IF_ABSENT).is_some()
+            && matches!(call.value, Some(Value::Int(_) | Value::Str(_)))
+            && end.value != call.value;
+        let slot = if is_whole || is_in_value {
             &mut end.value
         } else {
             &mut end.result

@@ -525,7 +525,9 @@ fn an_update_that_answers_with_its_argument_is_not_dropped_silently() {
     file(at, "h.csv", rows("op,value,result", calls));
     let command = "check h.csv --model cas-register --reading r";
     file(at, "r", "updates.previous = 'result'");
-    typed(at, command).exits_with(3).says(&["its own argument"]);
+    typed(at, command)
+        .exits_with(3)
+        .says(&["that its update found"]);
     file(at, "r", "updates.previous = 'result'\nupdates.answer = []");
     typed(at, command).exits_with(0);
 }

@@ -74,78 +74,111 @@ impl ClauseInference<'_> {
         samples.iter().all(inserts)
     }
 
-    /// Withholds a pass if a conditional write counts as unknown because it echoes its argument.
-    /// That answer shows the key's value, which an unknown outcome does not keep.
-    fn doubt_echo(&mut self) {
-        if self.clauses.echoes_on_success
-            && let Some(line) = self.updates.first_echo
-        {
-            let question = "this update answers with its own argument, which it may have stored or \
-                            found, so the answer is not judged";
-            let none = Entry::Updates(Clause::Answer, Vec::new());
-            let doubt = Doubt::new(Concern::Untested, line, question.to_owned(), none);
-            self.ledger.doubt(doubt);
-        }
-    }
-
-    /// Raises doubts if the answers of conditional writes may be the values that they found, as
-    /// with Java's `putIfAbsent`. Adopts that meaning if the user gave it.
+    /// Doubts the answers of conditional writes that may be the values that they found, as with
+    /// Java's `putIfAbsent`, and may as well tell of success. Adopts the meaning that the user gave.
     pub(super) fn found_values(&mut self, updates: &[Sampled], written: &Written) {
         let name = Arc::clone(&self.clauses.answers);
         let replies = self.updates.conditional;
         if replies.has_yes || self.clauses.tell_found {
             return;
         }
+
         if self.ledger.told.clause_of(&name) == Some(Clause::Previous) {
             self.clauses.tell_found = true;
             self.clauses.are_bits = false;
-            self.clauses.echoes_on_success = replies.silent.is_none();
             self.clauses.silence_refuses_update = false;
-            self.doubt_echo();
+
+            // Unless null tells of success, an update's own argument keeps both meanings: Go's
+            // `LoadOrStore` answers with it whether it stored or found it.
+            if replies.silent.is_none()
+                && let Some(line) = self.updates.first_echo
+            {
+                let unjudged = Entry::Updates(Clause::Answer, Vec::new());
+                self.clauses.echoes_on_success = self.ledger.told.settles(&unjudged);
+                self.ledger
+                    .doubt(two_meanings(Concern::Violation, line, unjudged));
+            }
             return;
         }
-        let echoes = |update: &Sampled| update.call.value.as_ref() == Some(&update.value);
-        let is_written = |update: &&Sampled| {
-            written
-                .values
-                .get(&(update.call.key.clone(), update.value.clone()))
-                == Some(&true)
-        };
-        // A revision may equal a written number by chance, so only a string puts a pass in doubt.
-        let is_text = |update: &&Sampled| matches!(update.value, Value::Str(_));
-        let of_others = updates
-            .iter()
-            .filter(is_written)
-            .filter(is_text)
-            .find(|update| !echoes(update));
-        // What was found may also be the initial value, or the same as the argument. But 1 is yes,
-        // unless something else shows that a key may have held it.
-        let may_be_found = |update: &&Sampled| {
-            if !self.clauses.are_bits {
-                return if is_text(update) {
-                    written.has_texts
-                } else {
-                    written.has_others
-                };
-            }
-            let has_other_writer = self.updates.completed > 0 || !updates.iter().any(echoes);
-            // In a store of numbers that starts with 1, every `putIfAbsent` finds 1.
-            let may_start_filled =
-                self.starts_filled || (self.updates.has_put_if_absent && written.has_others);
-            update.value == Value::Int(1)
-                && (may_start_filled
-                    || written.reads_one
-                    || (is_written(update) && has_other_writer))
-        };
-        let any = updates.iter().find(may_be_found);
-        for (concern, update) in [(Concern::Pass, of_others), (Concern::Violation, any)] {
-            if let Some(Sampled { value, line, .. }) = update {
-                let question =
-                    format!("the answer {value} may be the value that this update found");
-                self.doubt(concern, Clause::Previous, &name, *line, question);
+
+        for concern in [Concern::Pass, Concern::Violation] {
+            if let Some(line) = self.first_with_two_meanings(concern, updates, written) {
+                let found = Entry::Updates(Clause::Previous, vec![Arc::clone(&name)]);
+                let as_read = Entry::Updates(Clause::Previous, Vec::new());
+                self.ledger
+                    .doubt(two_meanings(concern, line, found).confirmed_by(as_read));
             }
         }
     }
+
+    /// The line of the first conditional write whose answer may be what it found.
+    fn first_with_two_meanings(
+        &self,
+        concern: Concern,
+        updates: &[Sampled],
+        written: &Written,
+    ) -> Option<u32> {
+        let replies = self.updates.conditional;
+        let are_bits = self.clauses.are_bits;
+        let mut alike = updates.iter().filter(|update| match update.value {
+            Value::Str(_) => written.has_texts,
+            Value::Bool(_) => false,
+            _ => written.has_others,
+        });
+
+        // Under Java's name, that is any answer of the type of the values, and null. Only 0 beside
+        // 1 is plainly no beside yes, if no update wrote 0.
+        let is_yes_and_no = are_bits
+            && replies.has_bits == [true; 2]
+            && !updates
+                .iter()
+                .any(|update| update.value == Value::Int(0) && was_written(update, written));
+        if self.updates.has_put_if_absent && !(is_yes_and_no && concern == Concern::Pass) {
+            let has_only_nulls = updates.is_empty() && self.clauses.silence_refuses_update;
+            if has_only_nulls {
+                return replies.silent_if_absent;
+            }
+            return alike.next().map(|update| update.line);
+        }
+
+        let first = if concern == Concern::Pass {
+            // A revision may equal a written number by chance, so only a text puts a pass in doubt.
+            alike.find(|update| {
+                matches!(update.value, Value::Str(_))
+                    && was_written(update, written)
+                    && !is_echo(update)
+            })
+        } else if are_bits {
+            // 1 is yes, unless something else shows that a key may have held it.
+            let has_other_writer = self.updates.completed > 0 || !updates.iter().any(is_echo);
+            updates.iter().find(|update| {
+                let is_of_another = has_other_writer && was_written(update, written);
+                update.value == Value::Int(1)
+                    && (self.starts_filled || written.reads_one || is_of_another)
+            })
+        } else {
+            alike.next()
+        };
+        first.map(|update| update.line)
+    }
+}
+
+fn two_meanings(concern: Concern, line: u32, otherwise: Entry) -> Doubt {
+    let question =
+        "this answer may be the value that its update found, or say whether it was stored";
+    Doubt::new(concern, line, question.to_owned(), otherwise)
+}
+
+fn is_echo(update: &Sampled) -> bool {
+    update.call.value.as_ref() == Some(&update.value)
+}
+
+/// Whether any update wrote this one's answer to its key.
+fn was_written(update: &Sampled, written: &Written) -> bool {
+    written
+        .values
+        .get(&(update.call.key.clone(), update.value.clone()))
+        == Some(&true)
 }
 
 /// The first update whose number repeats on its key, or is below one that was returned before.

@@ -402,6 +402,7 @@ impl ClauseInference<'_> {
         self.clauses.tell_found = !self.clauses.are_bits
             && !conditional.has_yes
             && !has_plain_acks
+            && !self.clauses.silence_refuses_update
             && (conditional.has_expected || conditional.silent_if_absent.is_some());
         let name = &self.clauses.answers;
         if self.clauses.fields.iter().any(|(_, field)| *field == *name) {
@@ -458,10 +459,12 @@ impl ClauseInference<'_> {
         if let Some(meaning) = self.ledger.told_meaning(&word) {
             return meaning == Meaning::Refused;
         }
+        let tells_found =
+            self.ledger.told.clause_of(&self.clauses.answers) == Some(Clause::Previous);
         let refuses = replies.omit_no(has_plain_acks);
         let (line, meanings) = if refuses {
             (replies.silent, [Meaning::Completed, Meaning::Refused])
-        } else if has_field && !replies.has_no && !replies.has_values {
+        } else if has_field && !replies.has_no && !tells_found {
             (
                 replies.silent_if_absent,
                 [Meaning::Refused, Meaning::Completed],

@@ -108,6 +108,9 @@ fn offered(entry: &Entry) -> String {
         Entry::Updates(Clause::Expiry, fields) if !fields.is_empty() => {
             ", which checks less: whatever may have met an expired key is left out"
         }
+        Entry::Updates(Clause::Answer, fields) if fields.is_empty() => {
+            ", which checks less: such answers are not judged"
+        }
         Entry::MissingAnswerIsNull(false) => ", which checks less: such reads are left out",
         _ => "",
     };
