@@ -33,6 +33,7 @@ pub(crate) enum Why {
     Skipped(Arc<str>),
     NoClient(Arc<str>),
     NoOperation,
+    Comment,
     Other,
 }
 
@@ -49,6 +50,7 @@ impl Why {
             Why::Skipped(word) => format!("the operation {:?} is skipped", excerpt(word)),
             Why::NoClient(name) => format!("{:?} is no client", excerpt(name)),
             Why::NoOperation => "the record is no operation".to_owned(),
+            Why::Comment => "the line is a comment".to_owned(),
             Why::Stated | Why::Other => "further outcomes".to_owned(),
         }
     }
@@ -179,6 +181,11 @@ impl Ledger {
         });
         group.first_line = line.min(group.first_line);
         group.records += 1;
+    }
+
+    pub(crate) fn count_comment(&mut self, line: u32) {
+        self.account.records += 1;
+        self.count(Counted::LeftOut, Why::Comment, line);
     }
 
     /// The usage statistics of an unfamiliar outcome word. Words beyond [`WORDS_MAX`] share one

@@ -1,5 +1,7 @@
 //! Which format a file has, by its beginning.
 
+use std::borrow::Cow;
+
 use testimony_core::place::excerpt;
 use testimony_core::{Place, ReadError, ReadProblem};
 
@@ -16,6 +18,33 @@ pub(crate) fn content(bytes: &[u8]) -> &[u8] {
 
 /// The format that the content of a file has the look of, if it looks like any.
 pub(crate) fn detect(bytes: &[u8], conventions: &Conventions) -> Option<Format> {
+    // If nothing is known behind the comments, one of them may be the heading of a table.
+    if content(bytes).starts_with(b"#")
+        && let rest @ [_, ..] = behind_comments(bytes)
+        && let Some(format) = detect_from_start(rest, conventions)
+    {
+        return Some(format);
+    }
+    detect_from_start(bytes, conventions)
+}
+
+/// Whether a line is a comment, and no tag or set of EDN.
+pub(crate) fn is_comment(line: &str) -> bool {
+    let text = line.trim_start_matches('#');
+    line.starts_with('#') && (text.starts_with(' ') || !text.contains(['{', '[', '(']))
+}
+
+fn behind_comments(bytes: &[u8]) -> &[u8] {
+    let mut rest = content(bytes);
+    while let Some(end) = memchr::memchr(b'\n', rest)
+        && is_comment(&String::from_utf8_lossy(&rest[..end]))
+    {
+        rest = rest[end..].trim_ascii_start();
+    }
+    rest
+}
+
+fn detect_from_start(bytes: &[u8], conventions: &Conventions) -> Option<Format> {
     let binary = sessions::detect_binary(bytes);
     let bytes = content(bytes);
     let start = String::from_utf8_lossy(&bytes[..bytes.len().min(DETECTION_BYTES)]);
@@ -41,7 +70,7 @@ pub(crate) fn detect(bytes: &[u8], conventions: &Conventions) -> Option<Format> 
         [b'#', next, ..] if !next.is_ascii_whitespace() => Some(Format::Edn),
         _ if jepsen::is_event(line) => Some(Format::JepsenText),
         _ if jepsen::is_log(&start) => Some(Format::JepsenLog),
-        [b'A'..=b'Z', ..] if line.contains("jepsen.") && !is_log(bytes) => {
+        [b'A'..=b'Z', ..] if line.contains("jepsen.") && is_porcupine_log(bytes) => {
             Some(Format::PorcupineLog)
         }
         _ if records::has_columns(&start, conventions) => Some(Format::Table),
@@ -49,13 +78,20 @@ pub(crate) fn detect(bytes: &[u8], conventions: &Conventions) -> Option<Format> 
     }
 }
 
-/// Whether a text logs events of Jepsen's, in another way than Porcupine's test data does.
-fn is_log(bytes: &[u8]) -> bool {
-    let mut lines = bytes
+/// The lines of a text that log an event of Jepsen's.
+fn logged_events(bytes: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
+    bytes
         .split(|byte| *byte == b'\n')
-        .map(String::from_utf8_lossy);
-    let first = lines.find(|line| jepsen::logged(line).is_some());
-    first.is_some_and(|line| porcupine::event_start(&line).is_none())
+        .map(String::from_utf8_lossy)
+        .filter(|line| jepsen::logged(line).is_some())
+}
+
+fn is_log(bytes: &[u8]) -> bool {
+    logged_events(bytes).next().is_some()
+}
+
+fn is_porcupine_log(bytes: &[u8]) -> bool {
+    logged_events(bytes).all(|line| porcupine::has_event(&line))
 }
 
 /// Whether the first line has the one key that every header has.

@@ -10,6 +10,7 @@ use testimony_core::{Columns, Event, Kind, Place, ReadError, ReadProblem, Value,
 use crate::decode::encoding::{TextLine, lines};
 use crate::interpret::Raw;
 use crate::interpret::packed::Placed;
+use crate::parse::detection::is_comment;
 use crate::parse::edn::{self, Form, SyntaxError};
 
 /// Whether a line of a text may be an event of `history.txt`.
@@ -37,6 +38,10 @@ pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> 
         has_newline,
     } in lines(text)
     {
+        if is_comment(line) {
+            events.raw.ledger.count_comment(number);
+            continue;
+        }
         match JepsenLine::of(line, 0) {
             Some(words) => {
                 is_in_error = words.ends_in_free_text();
@@ -57,7 +62,7 @@ pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> 
 /// Whether a line begins with a process and a keyword, as a damaged event does.
 fn begins_as_event(line: &str) -> bool {
     let mut words = line.split_whitespace();
-    let is_process = |word: &str| word == ":nemesis" || word.parse::<u64>().is_ok();
+    let is_process = |word: &str| word == ":nemesis" || word.parse::<i128>().is_ok();
     words.next().is_some_and(is_process) && words.next().is_some_and(|word| word.starts_with(':'))
 }
 
@@ -159,7 +164,7 @@ pub(crate) fn logged(line: &str) -> Option<usize> {
             let before = &line[..process.at];
             let is_quoted = before.matches(['{', '(']).count() > before.matches(['}', ')']).count();
             let is_keyword = process.text.starts_with(':') && process.text != ":type";
-            let is_process = is_keyword || process.text.parse::<u64>().is_ok();
+            let is_process = is_keyword || process.text.parse::<i128>().is_ok();
             let has_function = behind.text.trim_start().starts_with(':');
             let is_event = rest.text.starts_with('\t') || (is_process && has_function);
             return (is_event && !is_quoted).then_some(process.at);

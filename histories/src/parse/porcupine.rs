@@ -60,6 +60,18 @@ pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording,
     gather.finish()
 }
 
+/// Whether a logged event may be one of Porcupine's test data. Jepsen logged other workloads in the
+/// same layout.
+pub(super) fn has_event(line: &str) -> bool {
+    let Some(start) = event_start(line) else {
+        return false;
+    };
+    let mut words = line[start..].split_whitespace();
+    let process = words.next().unwrap_or("");
+    let is_of_register = matches!(words.nth(1), None | Some(":read" | ":write" | ":cas"));
+    process == ":nemesis" || (process.parse::<u64>().is_ok() && is_of_register)
+}
+
 /// Whether an event is the call of a read with `[key nil]`.
 pub(crate) fn asks_for_key(event: &Event) -> bool {
     let is_pair =
@@ -109,7 +121,7 @@ fn shifted(error: SyntaxError, by: usize) -> SyntaxError {
 }
 
 /// Where the event starts in a line such as `INFO  jepsen.util - 3 :ok :read 1`.
-pub(super) fn event_start(line: &str) -> Option<usize> {
+fn event_start(line: &str) -> Option<usize> {
     let rest = line.trim_start();
     let rest = rest
         .trim_start_matches(|next: char| next.is_ascii_uppercase())

@@ -379,6 +379,10 @@ pub(crate) fn function(form: Form<'_>) -> Parsed<Function> {
 
 pub(crate) fn process(form: Form<'_>) -> Parsed<Process> {
     let process = match &form.what {
+        // As in JSON, a number below zero is the name of a client.
+        FormKind::Number(Value::Int(number @ ..0)) => {
+            Some(Process::Named(number.to_string().into()))
+        }
         FormKind::Number(number) => number.to_u64().map(Process::Client),
         _ => form.word().map(|word| Process::Named(word.into())),
     };

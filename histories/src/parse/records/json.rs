@@ -93,11 +93,21 @@ struct Fields {
 }
 
 impl Objects<'_, '_, '_, '_> {
-    /// The next byte that is no white space.
+    /// The next byte that is neither white space nor in a comment.
     fn next(&mut self) -> Result<Option<u8>, ReadError> {
-        self.at = self.text.advance(self.at)?;
-        let next = self.parse(|syntax| Ok(syntax.upcoming()))?;
-        self.text.confirm(self.at).map(|()| next)
+        loop {
+            self.at = self.text.advance(self.at)?;
+            let next = self.parse(|syntax| Ok(syntax.upcoming()))?;
+            self.text.confirm(self.at)?;
+            if next != Some(b'#') {
+                return Ok(next);
+            }
+
+            let line = self.text.place(self.at).line;
+            self.collector.raw.ledger.count_comment(line);
+            let rest = &self.text.text()[self.at..];
+            self.at += rest.find('\n').unwrap_or(rest.len());
+        }
     }
 
     fn parse<T>(

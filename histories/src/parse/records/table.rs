@@ -64,6 +64,16 @@ pub(super) fn read(
             parts.join(" and ").into(),
         )));
     }
+    let above = text[..heading.end]
+        .trim_end()
+        .rsplit_once('\n')
+        .map_or("", |(above, _)| above);
+    for (line, title) in (1..).zip(above.lines()) {
+        if title.starts_with('#') {
+            collector.raw.ledger.count_comment(line);
+        }
+    }
+
     let rows = || Rows {
         heading: &heading,
         fields: &fields,
@@ -78,6 +88,11 @@ pub(super) fn read(
         at = window.advance(at)?;
         if at == window.text().len() {
             return window.confirm(at);
+        }
+        if let Some(end) = heading.comment_end(window.text(), at) {
+            collector.raw.ledger.count_comment(window.place(at).line);
+            at = end;
+            continue;
         }
         let row = rows.read(window, at, &mut record)?;
         at = row.end;
@@ -166,6 +181,9 @@ impl Parser for Rows<'_> {
         _: &mut Layout,
         record: &mut Record,
     ) -> Option<usize> {
+        if self.heading.comment_end(text.text(), at).is_some() {
+            return None;
+        }
         let row = self.read(text, at, record).ok()?;
         (row.has_newline && !row.is_blank && row.surplus.is_none()).then_some(row.end)
     }
@@ -178,6 +196,9 @@ impl Parser for Rows<'_> {
         reader: &mut UsualReader,
         record: &mut UsualRecord,
     ) -> Option<usize> {
+        if self.heading.comment_end(text.text(), start).is_some() {
+            return None;
+        }
         let place = text.place(start);
         reader.begin(record, place);
         let text = text.text();
@@ -266,6 +287,18 @@ impl Heading {
             heading.lacking.is_empty()
         })
         .or_else(|| Heading::first(text, layout, 1, |heading| heading.heads_rows(text)))
+    }
+
+    /// Where the line at `at` ends, if it is a comment. A row may begin with a cell such as `#7`.
+    #[inline]
+    fn comment_end(&self, text: &str, at: usize) -> Option<usize> {
+        if text.as_bytes().get(at) != Some(&b'#') {
+            return None;
+        }
+        let line = text[at..].split_inclusive('\n').next()?;
+        let is_comment = line.trim_start_matches('#').starts_with(' ')
+            || !line.as_bytes().contains(&self.separator);
+        is_comment.then_some(at + line.len())
     }
 
     /// Whether the line has at least three plausible column names, and the next row as many cells.
