@@ -5,8 +5,10 @@ use std::path::Path;
 
 use anyhow::anyhow;
 use testimony_history::account::DraftReading;
+use testimony_history::intake::read_account;
 use testimony_history::{
-    CompactError, Entry, HistoryProblem, Part, ReadError, ReadProblem, format,
+    CompactError, CompactOptions, Entry, HistoryProblem, Model, Part, ReadError, ReadProblem,
+    format, read_compact_by,
 };
 
 use crate::files::reading::ReadSettings;
@@ -44,6 +46,12 @@ pub(super) fn explained(
             "{name}: this run has no operations; its test ended before the first one"
         ));
     }
+    if matches!(error, CompactError::NoModel)
+        && let Some(hint) = about_models(source, understood)
+    {
+        return Failure::usage_with_hint(anyhow!("{name}: {error}; give --model"), Some(&hint));
+    }
+
     let hint = draft(source, understood).and_then(|draft| about_fields(&error, &draft));
     match hint {
         Some(hint) => {
@@ -51,6 +59,34 @@ pub(super) fn explained(
         }
         None => unread(name, error),
     }
+}
+
+/// A hint that names the models under which a file can be read, if there are any.
+fn about_models(source: &Source, understood: &ReadSettings) -> Option<String> {
+    // The functions rule out most models, which saves reading a long file for each.
+    let open = || source.open();
+    let read = read_account(open, &understood.options, &understood.conventions).ok()?;
+    let account = read.map(|(account, _)| account).unwrap_or_default();
+
+    let mut fitting = Vec::new();
+    for &model in Model::all() {
+        let lacks_function = account.reading.entries().iter().any(
+            |entry| matches!(entry, Entry::Operation(_, Some(f)) if model.function(f).is_none()),
+        );
+        if lacks_function || matches!(model, Model::Own | Model::Txn) {
+            continue;
+        }
+        let options = CompactOptions {
+            read: understood.options,
+            model: Some(model),
+            ..CompactOptions::default()
+        };
+        let conventions = understood.conventions.clone().model(model);
+        if read_compact_by(open, &options, &conventions).is_ok() {
+            fitting.push(format!("--model {model}"));
+        }
+    }
+    (!fitting.is_empty()).then(|| format!("its operations fit {}", fitting.join(" or ")))
 }
 
 /// Whether `error` only means that the file is from a Jepsen run without any event.
@@ -75,6 +111,8 @@ fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
              writes a draft for that), or {CONVERT}"
         ));
     }
+
+    let drafted: Vec<&str> = draft.lacking.iter().map(|part| part.name()).collect();
     let lacking = match error {
         CompactError::History(error)
             if matches!(error.problem, HistoryProblem::MissingArgument { .. }) =>
@@ -87,14 +125,20 @@ fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
             vec!["key"]
         }
         CompactError::Read(error) => match &error.problem {
-            ReadProblem::MissingPart(_) | ReadProblem::LacksColumns(_) | ReadProblem::NoRecord
-                if !draft.lacking.is_empty() =>
-            {
-                draft.lacking.iter().map(|part| part.name()).collect()
+            ReadProblem::LacksColumns(_) | ReadProblem::NoRecord if !drafted.is_empty() => drafted,
+            ReadProblem::MissingPart(part) => {
+                let missing = match *part {
+                    "f" => Part::F.name(),
+                    "process" => Part::Process.name(),
+                    other => other,
+                };
+                // A draft that has this part has mistaken the shape of the records.
+                if drafted.contains(&missing) {
+                    drafted
+                } else {
+                    vec![missing]
+                }
             }
-            ReadProblem::MissingPart("f") => vec!["operation"],
-            ReadProblem::MissingPart("process") => vec!["client"],
-            ReadProblem::MissingPart(part) => vec![*part],
             ReadProblem::HoldersOverlap if !draft.reading.settles(&NO_CLIENT) => vec!["client"],
             ReadProblem::Expected { .. } | ReadProblem::WrongType { .. } => Vec::new(),
             _ => return None,
