@@ -132,6 +132,7 @@ pub struct Doubt {
     /// verdict.
     pub narrower: Vec<Doubt>,
     /// Further reading entries that would resolve the ambiguity, but are too unlikely to be tried.
+    /// For [`Concern::Sessions`], they name the fields that may hold the client.
     pub further: Vec<Entry>,
 }
 

@@ -212,6 +212,12 @@ impl Profile {
         self.calls > 0 || !self.values.is_empty()
     }
 
+    /// Whether most of a file's calls have the field, and its values may name their clients.
+    pub(crate) fn may_be_client(&self, calls: u64) -> bool {
+        let repeats = 2 * self.seen.len() as u64 <= self.calls.min(SAMPLED_CALLS);
+        2 * self.calls > calls && (repeats || self.calls < CALLS_TO_TELL)
+    }
+
     /// Whether the name and values of this unread field fit a key, and not a client, a node or a
     /// counter.
     fn may_be_key(&self, name: &str, file: &FileFacts) -> bool {

@@ -62,18 +62,22 @@ pub(crate) struct Raw<'a> {
     pub(crate) packed: Packed,
     /// Whether the records say which client called.
     pub(super) has_clients: bool,
+    /// Whether an event without a client has a field that is not read.
+    pub(super) has_stray_fields: bool,
     /// Whether each operation gets a client of its own, as the user asked.
     pub(crate) separates_clients: bool,
     /// Whether ids pair the events.
     pub(super) has_ids: bool,
     /// Whether a client has called while its earlier call was open, which only ids can sort out.
     pub(crate) needs_ids: bool,
+    /// The field that pairs events which name no client.
+    pub(crate) pairing_field: Option<Arc<str>>,
     linked: BTreeMap<u64, LinkedCall>,
     /// Whether updates have numbers in a field for answers.
     pub(crate) answers_updates: bool,
     /// Whether reads have the form `[key nil]`, in an otherwise unambiguous format.
     pub(crate) has_keyed_reads: bool,
-    /// The unread fields that no event keeps, such as the members beside a list of operations.
+    /// The unread members of the JSON object that encloses the operations.
     pub(crate) members: Vec<Arc<str>>,
     pub(super) glance: Glance,
     pub(super) extras: Extras,
@@ -125,9 +129,11 @@ impl<'a> Raw<'a> {
             ledger: Ledger::new(told),
             packed: Packed::default(),
             has_clients: false,
+            has_stray_fields: false,
             separates_clients: false,
             has_ids: false,
             needs_ids: false,
+            pairing_field: None,
             linked: BTreeMap::new(),
             answers_updates: false,
             has_keyed_reads: false,
@@ -417,6 +423,7 @@ impl<'a> Raw<'a> {
             event.is_of_client() || (may_call && is_client(event, self.model(), not_clients))
         });
         if !self.has_clients && !self.separates_clients {
+            self.has_stray_fields |= pair.events().any(|placed| placed.event.extra.is_some());
             self.has_clients = pair
                 .events()
                 .any(|placed| names_client(&placed.event, is_of_client));

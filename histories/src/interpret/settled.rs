@@ -2,6 +2,7 @@
 //! it was read.
 
 mod examples;
+mod nameless;
 
 use std::sync::Arc;
 
@@ -17,8 +18,8 @@ use super::raw::{Raw, RecordShape};
 use super::rules::clients::{ClientNumbers, is_known};
 use super::transactions::{self, rows, start};
 use super::unpacking::Events;
+use crate::account::Account;
 use crate::account::order::Disagreements;
-use crate::account::{Account, Concern, Doubt};
 use crate::interpret::packed::{Packed, Placed, TimedEvent};
 use crate::reading::definition::Entry;
 use crate::reading::fields::Part;
@@ -110,7 +111,7 @@ impl Raw<'_> {
             self.number_clients(&mut events);
         }
         self.doubt_fields(is_keyed, is_txn)?;
-        self.doubt_clients();
+        self.doubt_clients(&events.packed);
         events.rules.carried = self.carried();
         self.infer_functions();
         if is_foreign {
@@ -153,33 +154,6 @@ impl Raw<'_> {
         }
         settled.account.lacks_initial = !settled.tells_initial;
         Ok(settled)
-    }
-
-    /// Raises a doubt if no field names the client.
-    fn doubt_clients(&mut self) {
-        if self.has_clients || self.shape == RecordShape::Settled {
-            return;
-        }
-        // Elle's own examples have neither calls nor clients, and mean that there are no sessions.
-        let first_call = self
-            .glance
-            .functions
-            .values()
-            .map(|calls| calls.place)
-            .min();
-        let has_unread = !self.ledger.account.unread.is_empty();
-        let Some(first) = first_call.or(self.glance.transaction.filter(|_| has_unread)) else {
-            return;
-        };
-
-        let question = "no field names the client".to_owned();
-        let otherwise = Entry::Fields(Part::Process, Vec::new(), None);
-        self.ledger.doubt(Doubt::new(
-            Concern::Sessions,
-            first.line,
-            question,
-            otherwise,
-        ));
     }
 
     /// Orders the events by time or by line, and raises a doubt if times contradict the lines.

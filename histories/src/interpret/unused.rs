@@ -252,7 +252,7 @@ impl Raw<'_> {
         account
             .unread
             .extend(fields.iter().map(|(name, _)| Arc::clone(name)));
-        for name in &self.members {
+        for name in self.pairing_field.iter().chain(&self.members) {
             if !account.reading.ignores(name) && !account.unread.contains(name) {
                 account.unread.push(Arc::clone(name));
             }

@@ -475,7 +475,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         }
         if let Some(field) = self.returns.and_then(|returns| returns.possible_client()) {
             let name = &self.layout.fields[field as usize].name;
-            raw.members.insert(0, Arc::clone(name));
+            raw.pairing_field = Some(Arc::clone(name));
         }
         Ok(())
     }

@@ -130,6 +130,14 @@ impl Packed {
         Ok(warning)
     }
 
+    /// Whether a call begins at the very time at which another has ended.
+    pub(crate) fn has_ties(&self) -> bool {
+        self.steps.windows(2).any(|steps| {
+            let time = self.time(steps[0]);
+            steps[0].is_end() && !steps[1].is_end() && time.is_some() && time == self.time(steps[1])
+        })
+    }
+
     /// Whether every event has a time.
     pub(crate) fn is_timed(&self) -> bool {
         self.steps.iter().all(|step| self.time(*step).is_some())

@@ -61,12 +61,18 @@ fn about_doubts(subject: &Doubted<'_>, doubts: &[Doubt], other: &str) -> String 
     match (doubt.concern, otherwise, subject.file.model()) {
         (Concern::Untested, ..) => return describe_doubt(doubt, "So this is no pass"),
         (Concern::Sessions, ..) => {
-            let field = subject.file.account.unread.first().cloned();
-            let entry = Entry::Fields(Part::Process, vec![field.unwrap_or("FIELD".into())], None);
+            let mut fields: Vec<String> = doubt.further.iter().map(offered).collect();
+            if fields.is_empty() {
+                fields.push(offered(&Entry::Fields(
+                    Part::Process,
+                    vec!["FIELD".into()],
+                    None,
+                )));
+            }
             return format!(
                 "{questions}, and the verdict depends on which client made each call. Name the \
                  field, as in {}, or say `{otherwise}` if each operation has a client of its own",
-                offered(&entry)
+                fields.join(" or ")
             );
         }
         (_, Entry::Updates(Clause::Expiry, _), Model::Mutex) => {

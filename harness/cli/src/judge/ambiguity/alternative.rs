@@ -142,7 +142,8 @@ impl Doubted<'_> {
                         self.file.model(),
                         Model::Mutex | Model::Stream | Model::Watch
                     )
-                    || self.file.recording.header.clock_error() > 0
+                    || (self.standing == Standing::Broken
+                        && self.file.recording.header.clock_error() > 0)
             }
             _ => self.standing == Standing::Holds,
         }

@@ -28,7 +28,7 @@ pub(super) fn of_reader(subject: &Doubted<'_>) -> Vec<Alternative> {
             all.push(of_doubts(vec![doubt]));
             continue;
         }
-        for change in other_clients(subject) {
+        for change in other_clients(subject, &doubt) {
             let advice = Advice::Entries(vec![doubt.clone()]);
             all.push(Alternative::new(Concern::Sessions, change, advice));
         }
@@ -37,14 +37,10 @@ pub(super) fn of_reader(subject: &Doubted<'_>) -> Vec<Alternative> {
 }
 
 /// The changes that a verdict has to outlast if no field names the client.
-fn other_clients(subject: &Doubted<'_>) -> Vec<Change> {
+fn other_clients(subject: &Doubted<'_>, doubt: &Doubt) -> Vec<Change> {
     // Clients of one call each ask the least of a system, but none could release a lock.
     if subject.standing != Standing::Holds && subject.file.model() != Model::Mutex {
-        return vec![with_entries(vec![Entry::Fields(
-            Part::Process,
-            Vec::new(),
-            None,
-        )])];
+        return vec![with_entries(vec![doubt.otherwise.clone()])];
     }
 
     // Real time asks the most, since it implies the order of every session.
@@ -57,13 +53,12 @@ fn other_clients(subject: &Doubted<'_>) -> Vec<Change> {
         }];
     }
 
-    // The other properties have no such bound, so each unread field is tried as the client.
-    let mut changes = Vec::new();
-    for field in &subject.file.account.unread {
-        let entry = Entry::Fields(Part::Process, vec![field.clone()], None);
-        changes.push(with_entries(vec![entry]));
-    }
-    changes
+    // The other properties have no such bound, so each field that may name the client is tried.
+    doubt
+        .further
+        .iter()
+        .map(|entry| with_entries(vec![entry.clone()]))
+        .collect()
 }
 
 /// Whether ambiguities of this kind are also tried in combination with each other.

@@ -1,0 +1,72 @@
+//! The doubts about a file in which no field names the client, whatever its format and shape.
+
+use std::sync::Arc;
+
+use testimony_core::Order;
+
+use crate::account::{Concern, Doubt};
+use crate::interpret::packed::Packed;
+use crate::interpret::raw::{Raw, RecordShape};
+use crate::reading::definition::Entry;
+use crate::reading::fields::Part;
+
+impl Raw<'_> {
+    pub(super) fn doubt_clients(&mut self, packed: &Packed) {
+        if self.has_clients || self.shape == RecordShape::Settled {
+            return;
+        }
+        let first_call = self
+            .glance
+            .functions
+            .values()
+            .map(|calls| calls.place)
+            .min();
+        let Some(first) = first_call.or(self.glance.transaction) else {
+            return;
+        };
+        // Elle's own examples have neither calls nor clients, and mean that there are no sessions.
+        if first_call.is_none() && !self.has_stray_fields {
+            return;
+        }
+
+        let question = "no field names the client";
+        let separate = Entry::Fields(Part::Process, Vec::new(), None);
+        let named = self.possible_clients();
+
+        // Where times do not order two calls, their client does, and that under every property.
+        if self.clock_error() > 0 || (self.order == Order::Time && packed.has_ties()) {
+            for entry in &named {
+                let doubt = Doubt::new(
+                    Concern::Pass,
+                    first.line,
+                    question.to_owned(),
+                    entry.clone(),
+                );
+                self.ledger.doubt(doubt.confirmed_by(separate.clone()));
+            }
+        }
+
+        self.ledger.doubt(Doubt {
+            further: named,
+            ..Doubt::new(Concern::Sessions, first.line, question.to_owned(), separate)
+        });
+    }
+
+    /// An entry for each unread field that may name the client.
+    fn possible_clients(&self) -> Vec<Entry> {
+        let mut names = Vec::new();
+        for (name, profile) in self.extras.unread() {
+            if profile.may_be_client(self.glance.calls) && self.pairing_field.as_ref() != Some(name)
+            {
+                names.push(name);
+            }
+        }
+        names.extend(&self.pairing_field);
+
+        names
+            .into_iter()
+            .filter(|name| self.ledger.account.unread.contains(name))
+            .map(|name| Entry::Fields(Part::Process, vec![Arc::clone(name)], None))
+            .collect()
+    }
+}
