@@ -35,7 +35,7 @@ pub(crate) use raw::{Raw, RecordShape};
 pub(crate) use rules::clients::{is_known, names_fault};
 pub(crate) use rules::keys::Pairs;
 pub(crate) use rules::roles::is_blank;
-pub(crate) use rules::synonyms::{is_read, known, looks_up, of_store, removes, writes};
+pub(crate) use rules::synonyms::{has_result, is_read, known, looks_up, of_store, removes, writes};
 pub(crate) use settled::Settled;
 pub(crate) use transactions::{is_transaction, unnamed_process};
 pub(crate) use unpacking::{Events, Silent, Unpacker};

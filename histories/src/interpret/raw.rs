@@ -488,7 +488,8 @@ impl<'a> Raw<'a> {
         }
         // A user's own model judges the answer of an event by itself.
         if compares && (said.is_some() || self.model() != Some(Model::Own)) {
-            said = self.swaps.read(pair, said, &mut self.ledger);
+            let field = self.extras.answer.as_deref().unwrap_or("result");
+            said = self.swaps.read(pair, said, field, &mut self.ledger);
         }
         let expected = if replaces {
             self.prepare_update(pair, &mut said)

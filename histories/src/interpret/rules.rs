@@ -89,7 +89,9 @@ impl Rules {
         }
         self.has_versions = has_versions;
         if !has_versions {
-            let holds_one = model.is_some_and(|model| model.contents() == Contents::Value);
+            // The reads of a watched store answer with lists, which wrap nothing.
+            let holds_one = model
+                .is_some_and(|model| model.contents() == Contents::Value && model != Model::Watch);
             shapes[usize::from(self.split.is_keyed)].conclude(holds_one, ledger);
         }
         Ok(())

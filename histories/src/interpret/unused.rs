@@ -239,6 +239,7 @@ impl Raw<'_> {
             refuse_buried_keys(&others, &file)?;
         }
         unread::doubt_all(&others, &file, &mut self.ledger);
+        self.swaps.doubt(self.extras.answer(), &mut self.ledger);
         self.outcomes.doubt_successes(&mut self.ledger);
         if let Some(line) = self.outcomes.unanswered {
             let holders = fields

@@ -19,7 +19,7 @@ use testimony_core::{Event, Function, Kind, Model, Value};
 
 use super::rules::clauses::{field, reply, yes_or_no};
 use super::rules::roles::holds_previous;
-use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, SET_NX, removes, writes};
+use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, SET_NX, has_result, removes, writes};
 use crate::account::words::OF_REMOVALS;
 use crate::interpret::packed::Pair;
 use crate::reading::outcomes::{is_zero, truth};
@@ -184,7 +184,7 @@ impl Updates {
         {
             return;
         }
-        let is_ambiguous = match call.f {
+        let is_ambiguous = match &call.f {
             Function::Add => model == Some(Model::Set),
             Function::Append => {
                 model != Some(Model::Txn) && (is_whole || model == Some(Model::Log))
@@ -197,15 +197,7 @@ impl Updates {
                     .map(|found| truth(&found).map_or(found, Value::Bool));
                 false
             }
-            Function::Send
-            | Function::Poll
-            | Function::CommittedOffset
-            | Function::Echo
-            | Function::Renew
-            | Function::Watch
-            | Function::Batch
-                if is_whole =>
-            {
+            f if is_whole && has_result(f) => {
                 end.result = end.value.take();
                 false
             }

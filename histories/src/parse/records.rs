@@ -36,6 +36,7 @@ use crate::reading::definition::Entry;
 use crate::reading::fields::{Named, Part, Unit};
 use crate::reading::options::Format;
 use clock::{Clock, Moment, WrittenTime};
+use event::actual::Actuals;
 use event::returns::Returns;
 use inference::{SAMPLE, Sample};
 use layout::Layout;
@@ -91,6 +92,7 @@ struct RecordCollector<'a, 'r> {
     skipped: Occurrences,
     clock: Clock,
     outcomes: RecordOutcomes,
+    actuals: Actuals,
     /// How many fields the user named as the key.
     key_fields: usize,
     /// Whether functions are numbers, as in Porcupine's map, in which each key starts as the empty
@@ -126,6 +128,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             skipped: Occurrences::default(),
             clock: Clock::default(),
             outcomes: RecordOutcomes::default(),
+            actuals: Actuals::default(),
             key_fields: told.fields(Part::Key).map_or(0, <[_]>::len),
             are_numbered: false,
             has_operations: false,
@@ -440,6 +443,8 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             let problem = ReadProblem::NoRecord;
             return Err(ReadError { place, problem });
         };
+        self.doubt_actuals();
+
         let raw = self.raw;
         if raw.shape == RecordShape::Operations && !self.has_ends {
             let problem =

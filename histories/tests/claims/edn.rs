@@ -119,7 +119,7 @@ const MALFORMED: &[(&str, &str)] = &[
         "line 1, column 20: \"type\" must be :invoke, :ok,",
     ),
     (
-        "{:process -1, :type :ok, :f :a}",
+        "{:process 1.5, :type :ok, :f :a}",
         "line 1, column 11: \"process\" must be a whole num",
     ),
     (

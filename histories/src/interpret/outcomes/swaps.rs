@@ -1,11 +1,15 @@
 //! Reads an answer of a compare-and-set that is neither true nor false.
 
+use std::sync::Arc;
+
 use testimony_core::pairing::answers::denies;
 use testimony_core::{Event, Kind, Value};
 
 use super::SuggestedOutcome;
 use crate::account::ledger::{Ledger, Why};
+use crate::account::{Concern, Doubt};
 use crate::interpret::packed::{Pair, Placed};
+use crate::reading::definition::{Clause, Entry};
 use crate::reading::outcomes::{
     Meaning, is_zero, looks_like_refusal, says_swapped, truth, word_of,
 };
@@ -18,6 +22,10 @@ pub(crate) struct SwapAnswers {
     /// How many successes were answered with the value that they expected, and how many otherwise.
     as_expected: u64,
     otherwise: u64,
+    /// Whether a success has found 0, which is then no mere default.
+    has_found_zero: bool,
+    /// The first failure whose answer came before any success had shown what answers are.
+    unjudged: Option<u32>,
 }
 
 impl SwapAnswers {
@@ -26,6 +34,7 @@ impl SwapAnswers {
         &mut self,
         pair: &mut Pair,
         said: SuggestedOutcome,
+        field: &str,
         ledger: &mut Ledger,
     ) -> SuggestedOutcome {
         let (Some(call), Some(end)) = (&pair.call, &mut pair.end) else {
@@ -48,9 +57,8 @@ impl SwapAnswers {
             None => end.event.kind == Kind::Ok,
         };
         if !has_succeeded || end.event.swapped == Some(false) {
-            if end.event.actual.is_none() && self.was_found(&answer, &call.event) {
-                end.event.actual = Some(answer);
-            }
+            let is_told = ledger.told.clause_of(field) == Some(Clause::Answer);
+            self.read_failure(answer, &call.event, end, is_told);
             return said;
         }
 
@@ -58,6 +66,7 @@ impl SwapAnswers {
             && ledger.told_meaning(&word_of(&answer)).is_none();
         if is_value && arguments(&call.event).first() == Some(&answer) {
             self.as_expected += 1;
+            self.has_found_zero |= answer == Value::Int(0);
             return said;
         }
         self.otherwise += 1;
@@ -67,21 +76,50 @@ impl SwapAnswers {
         Some(self.read_word(&answer, end, ledger))
     }
 
-    /// Whether the answer of a comparison without success is the value that it found, and no echo,
-    /// default, message or revision.
-    fn was_found(&self, answer: &Value, call: &Event) -> bool {
-        let arguments = arguments(call);
-        let is_shown = match (answer, arguments.last()) {
-            (Value::Str(_), Some(Value::Str(_))) => self.as_expected >= self.otherwise,
-            (Value::Int(_), Some(Value::Int(_))) => self.as_expected > self.otherwise,
-            _ => false,
+    /// Keeps the answer of a comparison without success as the value that it found, unless it may
+    /// be a message, a default, an echo or a revision.
+    fn read_failure(&mut self, answer: Value, call: &Event, end: &mut Placed, is_told: bool) {
+        let [expected, new] = arguments(call) else {
+            return;
         };
-        let is_message = denies(answer) || looks_like_refusal(&word_of(answer));
-        self.are_values
-            && is_shown
-            && !is_message
-            && !is_zero(answer)
-            && !arguments.contains(answer)
+        let is_message = denies(&answer) || looks_like_refusal(&word_of(&answer));
+        let is_default = is_zero(&answer) && !(self.has_found_zero && answer == Value::Int(0));
+
+        // Such an answer suggests that the comparison was made, so it is doubted as an error is.
+        let is_unexplained = end.event.kind == Kind::Fail && end.event.error.is_none();
+        if is_unexplained && (is_message || (answer == *expected && !is_default)) {
+            end.event.error = Some(answer);
+            return;
+        }
+
+        let is_alike = std::mem::discriminant(&answer) == std::mem::discriminant(new);
+        if is_message || is_default || !is_alike || end.event.actual.is_some() {
+            return;
+        }
+        if is_told || (self.tell_found() && answer != *expected) {
+            end.event.actual = Some(answer);
+        } else if answer != *expected {
+            self.unjudged.get_or_insert(end.line);
+        }
+    }
+
+    /// Whether the successes so far answer with the values that they found.
+    fn tell_found(&self) -> bool {
+        self.are_values && self.as_expected > self.otherwise
+    }
+
+    /// Doubts a pass if the whole file suggests that a dropped answer in `field` was a found value.
+    pub(in crate::interpret) fn doubt(&self, field: Arc<str>, ledger: &mut Ledger) {
+        if self.as_expected <= self.otherwise {
+            return;
+        }
+        let Some(line) = self.unjudged else {
+            return;
+        };
+        let question = format!("{field:?} may be the value that this cas found");
+        let found = Entry::Updates(Clause::Answer, vec![field]);
+        let doubt = Doubt::new(Concern::Pass, line, question, found);
+        ledger.doubt(doubt.confirmed_by(Entry::Updates(Clause::Answer, Vec::new())));
     }
 
     /// Reads the answer of a success as a word for its outcome.

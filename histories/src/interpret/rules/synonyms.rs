@@ -133,3 +133,12 @@ pub(crate) fn finds(f: &Function) -> bool {
 pub(crate) fn looks_up(f: &Function) -> bool {
     finds(f) || removes(f) || matches!(f, Function::Cas | Function::Contains)
 }
+
+/// Whether every answer of a function is its `result`, whatever that looks like.
+pub(crate) fn has_result(f: &Function) -> bool {
+    use Function::{Batch, CommittedOffset, Echo, Poll, Renew, Send, Watch};
+    matches!(
+        f,
+        Send | Poll | CommittedOffset | Echo | Renew | Watch | Batch
+    )
+}

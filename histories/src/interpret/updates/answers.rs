@@ -75,7 +75,7 @@ impl ClauseInference<'_> {
     }
 
     /// Doubts the answers of conditional writes that may be the values that they found, as with
-    /// Java's `putIfAbsent`, and may as well tell of success. Adopts the meaning that the user gave.
+    /// Java's `putIfAbsent`, and may as well tell of success. Adopts the user's meaning.
     pub(super) fn found_values(&mut self, updates: &[Sampled], written: &Written) {
         let name = Arc::clone(&self.clauses.answers);
         let replies = self.updates.conditional;

@@ -1,5 +1,6 @@
 //! Records of events: calls, and what became of them.
 
+pub(super) mod actual;
 pub(super) mod returns;
 
 use testimony_core::pairing::answers::looks_like_failure;
@@ -10,7 +11,7 @@ use super::RecordCollector;
 use super::record::Record;
 use crate::interpret::packed::Placed;
 use crate::interpret::{
-    SuggestedOutcome, is_known, is_read, names_fault, removes, unnamed_process, writes,
+    SuggestedOutcome, has_result, is_known, is_read, names_fault, removes, unnamed_process, writes,
 };
 use crate::reading::definition::is_same_word;
 use crate::reading::fields::Part;
@@ -184,7 +185,6 @@ impl RecordCollector<'_, '_> {
         if said.is_none() && event.error.is_none() {
             event.error = denying_status(record, &event);
         }
-        event.actual = record.take(Part::Actual);
         let answer = record.take(Part::Output);
         event.value = record.argument(&event.f);
         if said.is_some() && event.f == Function::Cas {
@@ -205,6 +205,7 @@ impl RecordCollector<'_, '_> {
                 _ => {}
             }
         }
+        event.actual = self.actual(record, &event, &said);
         event.extra = record.rest(&self.layout, true);
         let placed = Placed {
             event,
@@ -285,7 +286,8 @@ impl RecordCollector<'_, '_> {
             .is_some_and(|value| *value != Value::Null);
         let has_no_place = match &event.f {
             f if writes(f) => answer != Value::Bool(false),
-            f => removes(f) && event.key.is_some() && truth(&answer).is_none(),
+            f if removes(f) => event.key.is_some() && truth(&answer).is_none(),
+            f => has_result(f),
         };
         let is_aside = has_no_place && self.raw.model() != Some(Model::Own);
         let compares = event.f == Function::Cas && truth(&answer).is_none();

@@ -118,7 +118,7 @@ impl<'a> Sample<'a> {
             && values.any(|value| !is_zero(value) && self.written.contains(value))
     }
 
-    /// Whether compare-and-sets mostly answer with values that were written, and not only with bits.
+    /// Whether compare-and-sets mostly answer with written values, and not only with bits.
     pub(super) fn compares_to_values(&self) -> bool {
         let answers: Vec<&Value> = self
             .records

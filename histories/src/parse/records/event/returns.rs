@@ -69,9 +69,11 @@ impl Returns {
         })?;
         let names_client = ends.iter().all(|end| end.value(Part::Process).is_some());
 
-        let client = first
-            .cell(Part::Process)
-            .filter(|_| names_client && !needs_ids);
+        let client = if names_client && !needs_ids {
+            first.cell(Part::Process)
+        } else {
+            None
+        };
         let ids = first
             .cells
             .iter()
