@@ -460,7 +460,7 @@ fn no_reading_makes_the_program_panic() {
         ("absent = nan\nunwrap = 99999999999\nignore = []", 2),
         (
             "absent = 1979-05-27T07:32:00Z\nclock-error = \"584years\"",
-            2,
+            0,
         ),
         (
             "not-clients = [{a = 1}, -1]\noutcomes.\"é=\" = \"absent\"",

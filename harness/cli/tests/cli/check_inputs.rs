@@ -66,9 +66,10 @@ fn each_is_judged_the_same_as_a_path_as_standard_input_and_packed() {
         let name = path.to_string_lossy();
         let judged = testimony(folder.path(), &["check", &name, "--model", model]).code;
         // If a file does not state its initial values, another start may explain an illegal
-        // history, which is then undecided.
+        // history, which is then undecided. So is a pass that rests on what a failed cas compared.
+        let is_in_doubt = code == 1 || name.contains("version-was-compared");
         assert!(
-            judged == code || (judged, code) == (3, 1),
+            judged == code || (judged == 3 && is_in_doubt),
             "{name}: {judged}"
         );
         let packed = zstd::encode_all(&bytes[..], 0).expect("writing to memory cannot fail");

@@ -1,5 +1,7 @@
 //! Nothing in a file is dropped or misread without a doubt, and harmless files raise none.
 
+mod shapes;
+
 use crate::check_foreign_files::{check, edn, table};
 use crate::check_foreign_updates::records;
 use crate::program::{file, typed};

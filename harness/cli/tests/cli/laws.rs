@@ -21,6 +21,7 @@ mod history;
 mod readers;
 mod shown;
 mod spelling;
+mod stories;
 mod system;
 mod trial;
 mod twice;

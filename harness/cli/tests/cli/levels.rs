@@ -408,7 +408,7 @@ fn an_excerpt_may_show_what_came_before_it() {
     check(excerpt("[1,3,2]"), "").exits_with(2);
     check(excerpt("[1,3,2]"), told)
         .exits_with(0)
-        .complains(&["before its start: 3"]);
+        .says(&["before its start: 3"]);
     let old = Vec::from_iter((4..99).map(|element| format!("{element},"))).concat();
     check(excerpt(&format!("[1,3,2,{old}99]")), told)
         .exits_with(0)

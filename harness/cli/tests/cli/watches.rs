@@ -165,7 +165,7 @@ fn a_robustness_report_is_judged_and_what_is_not_is_named() {
         .says(&["1 wrong reads"]);
     report(other("compact"), &[2, 3])
         .exits_with(0)
-        .complains(&["not judged: compactions (1, the first at client-1/operations.json:3)"]);
+        .says(&["not judged: compactions (1, the first at client-1/operations.json:3)"]);
     for (lease, code) in [(7, 0), (8, 1)] {
         let input = json!({ "Type": "leaseRevoke", "LeaseRevoke": { "LeaseID": lease } });
         report((input, json!({})), &[2, 3, 4]).exits_with(code);

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::program::file;
 
-const REFUSED: i32 = 2;
+pub(super) const REFUSED: i32 = 2;
 
 /// A row with its reader and its options.
 struct Reading<'a> {
@@ -31,12 +31,7 @@ impl<'a> Reading<'a> {
             .position(|other| other.header() == row.header());
         let turn = number.expect("a row") + usize::try_from(trial.seed).expect("a small seed");
         let mut reader = READERS[turn % READERS.len()];
-        // A log has no times, and no place for the answers of some updates.
-        let fits_log = matches!(
-            row.model,
-            Model::Register | Model::Counter | Model::Queue | Model::Txn
-        );
-        if reader == Reader::Log && (!fits_log || has_duration(row)) {
+        if reader == Reader::Log && !fits_log(row) {
             reader = Reader::Records;
         }
         let options = match trial.chance(&row.header()).index(3) {
@@ -86,6 +81,15 @@ impl<'a> Reading<'a> {
         }
         trial.check("history.jsonl", &options)
     }
+}
+
+/// Whether a log can hold a row's histories. It has no times, and no place for some answers.
+pub(super) fn fits_log(row: Row) -> bool {
+    let has_places = matches!(
+        row.model,
+        Model::Register | Model::Counter | Model::Queue | Model::Txn
+    );
+    has_places && !has_duration(row)
 }
 
 fn has_duration(row: Row) -> bool {

@@ -12,6 +12,11 @@ pub(super) enum Reader {
     Records,
     Table,
     Log,
+    EventTable,
+    /// Calls and returns with an id. A call that timed out has no return.
+    Linked,
+    /// The same, with returns that do not repeat their call.
+    BareReturns,
 }
 
 pub(super) const READERS: [Reader; 6] = [
@@ -22,6 +27,9 @@ pub(super) const READERS: [Reader; 6] = [
     Reader::Table,
     Reader::Log,
 ];
+
+/// Further shapes of the files that `Events` and `Table` stand for.
+pub(super) const SHAPES: [Reader; 3] = [Reader::EventTable, Reader::Linked, Reader::BareReturns];
 
 /// How a file spells the same history.
 #[derive(Clone, Copy, Debug)]
@@ -55,10 +63,42 @@ impl Spelling {
             Reader::Records => records.map(|record| record.to_string()).collect(),
             Reader::Table => [COLUMNS.to_owned()]
                 .into_iter()
-                .chain(records.map(|record| row(&record)))
+                .chain(records.map(|record| row(COLUMNS, &record)))
                 .collect(),
+            Reader::EventTable => [EVENT_COLUMNS.to_owned()]
+                .into_iter()
+                .chain(events.map(|event| row(EVENT_COLUMNS, &event)))
+                .collect(),
+            Reader::Linked | Reader::BareReturns => self.linked(operations, time),
         };
         lines.join("\n") + "\n"
+    }
+
+    fn linked(self, operations: &[Operation], time: &dyn Fn(i64) -> i64) -> Vec<String> {
+        let mut events = Vec::new();
+        for (id, operation) in operations.iter().enumerate() {
+            let mut call = json!({ "id": id, "kind": "call" });
+            let mut end = json!({ "id": id, "kind": "return" });
+            for (name, value) in self.record(operation, time).as_object().expect("a map") {
+                match name.as_str() {
+                    "start" => call["time"] = value.clone(),
+                    "end" => end["time"] = value.clone(),
+                    "client" | "op" | "key" if self.reader == Reader::Linked => {
+                        call[name] = value.clone();
+                        end[name] = value.clone();
+                    }
+                    "client" | "op" | "key" | "value" => call[name] = value.clone(),
+                    _ => end[name] = value.clone(),
+                }
+            }
+
+            events.push((operation.invoked, call));
+            if operation.outcome != Outcome::Unknown {
+                events.push((operation.returned, end));
+            }
+        }
+        events.sort_by_key(|(place, _)| *place);
+        events.iter().map(|(_, event)| event.to_string()).collect()
     }
 
     fn client(self, number: &Value) -> Value {
@@ -101,15 +141,16 @@ impl Spelling {
 }
 
 const COLUMNS: &str = "client,op,key,value,result,swapped,actual,status,start,end";
+const EVENT_COLUMNS: &str = "process,type,f,key,value,result,swapped,actual,time";
 
-fn row(record: &Value) -> String {
+fn row(columns: &str, record: &Value) -> String {
     let cell = |column: &str| match &record[column] {
         Value::Null => String::new(),
         Value::String(word) => word.clone(),
         list @ Value::Array(_) => format!("\"{}\"", list.to_string().replace('"', "\"\"")),
         other => other.to_string(),
     };
-    Vec::from_iter(COLUMNS.split(',').map(cell)).join(",")
+    Vec::from_iter(columns.split(',').map(cell)).join(",")
 }
 
 fn form(value: &Value) -> String {
