@@ -284,9 +284,11 @@ impl RecordCollector<'_, '_> {
             .value
             .as_ref()
             .is_some_and(|value| *value != Value::Null);
+        // A completion that only names its call has the key of that call.
+        let is_bare = self.returns.is_some() && self.raw.model() != Some(Model::Set);
         let has_no_place = match &event.f {
             f if writes(f) => answer != Value::Bool(false),
-            f if removes(f) => event.key.is_some() && truth(&answer).is_none(),
+            f if removes(f) => (event.key.is_some() || is_bare) && truth(&answer).is_none(),
             f => has_result(f),
         };
         let is_aside = has_no_place && self.raw.model() != Some(Model::Own);
