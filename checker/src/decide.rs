@@ -5,6 +5,7 @@ pub(crate) mod equal_timestamps;
 pub(crate) mod hints;
 pub(crate) mod keys;
 pub(crate) mod monotone;
+pub(crate) mod passes;
 pub(crate) mod portfolio;
 mod refutation;
 pub(crate) mod rounds;

@@ -35,7 +35,6 @@ pub(crate) mod found;
 pub(crate) mod lazy;
 pub(crate) mod limits;
 mod lookahead;
-pub(crate) mod passes;
 pub(crate) mod plain;
 mod priced_unknowns;
 pub(crate) mod table;

@@ -80,7 +80,7 @@ impl Found {
 }
 
 /// How many transitions may be looked up at the price of a step.
-pub(super) const LOOKS_PER_STEP: u64 = 32;
+pub(crate) const LOOKS_PER_STEP: u64 = 32;
 
 /// Work done; the same on every machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -11,17 +11,17 @@ mod tests;
 use rustc_hash::FxHashMap;
 use testimony_core::Value;
 
+use crate::decide::passes::Passes;
 use crate::decide::timeline::NEVER;
 use crate::objects::register::model::{Cell, CellInput as In, CellOutput as Out};
 use crate::promises::attempt::{Attempt, Failure, predecessors};
 use crate::search::Limits;
-use crate::search::passes::Passes;
 use crate::spec::decode::{Decode, decode_one, key_of};
 use crate::spec::model::Model;
 use crate::spec::operations::{Recorded, answer};
 use crate::spec::partition::narrow;
 use crate::spec::verdict::Reason;
-use lanes::{LaneOp, Leeway, SessionLanes, ValueDemand};
+use lanes::{InterleavedOp, Leeway, SessionLanes, ValueDemand};
 
 /// The usual store; one with a replica far behind; and one that acknowledges updates early.
 const LEEWAYS: [Leeway; 3] = [
@@ -68,7 +68,7 @@ pub(super) fn is_found(attempt: &Attempt<'_>, all: &[Recorded]) -> Result<bool, 
 /// A history with numbers for its keys and values.
 #[derive(Default)]
 struct NumberedRegisters {
-    ops: Vec<LaneOp>,
+    ops: Vec<InterleavedOp>,
     /// The first value of each key.
     initial: Vec<u32>,
     values: FxHashMap<(u32, Value), u32>,
@@ -94,7 +94,7 @@ impl NumberedRegisters {
                 In::Remove if seen != Some(Out::Was(false)) => Some(&Value::Null),
                 _ => None,
             };
-            let access = LaneOp {
+            let access = InterleavedOp {
                 key,
                 demand: registers.demand(key, &input, seen.as_ref())?,
                 writes: writes.map(|value| registers.number(key, value)),

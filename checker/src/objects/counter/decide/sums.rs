@@ -6,7 +6,7 @@
 //!
 //! A *spare*, an add of unknown outcome, can make up for nearly any wrong guess, but then leaves
 //! the sum wrong for all later readings. So spares have a price, which is lowest for the latest,
-//! and the [passes](crate::search::passes) prefer the paths that have paid least.
+//! and the [passes](crate::decide::passes) prefer the paths that have paid least.
 //!
 //! The search leaves out unlikely choices, so it never refutes a history.
 
@@ -18,9 +18,9 @@ use std::rc::Rc;
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::{CounterOp, added, direction};
+use crate::decide::passes::{Course, Offer, Passes};
 use crate::decide::timeline::NEVER;
 use crate::objects::counter::model::CounterOutput;
-use crate::search::passes::{Course, Offer, Passes};
 use crate::search::{Found, Limits, SearchAnswer, Work};
 use crate::spec::partition::narrow;
 use subsets::{Subsets, Summand, solve};

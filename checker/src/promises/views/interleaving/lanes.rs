@@ -11,8 +11,8 @@ use std::rc::Rc;
 
 use rustc_hash::FxBuildHasher;
 
+use crate::decide::passes::{Course, Offer};
 use crate::decide::timeline::NEVER;
-use crate::search::passes::{Course, Offer};
 
 /// How many spares are tried for a value, and how many values for a chain of spares.
 const SPARES_TRIED: usize = 8;
@@ -28,7 +28,7 @@ const END: u32 = u32::MAX;
 
 /// An operation on a register. No two keys share the number of a value.
 #[derive(Clone, Copy)]
-pub(super) struct LaneOp {
+pub(super) struct InterleavedOp {
     pub(super) key: u32,
     pub(super) demand: ValueDemand,
     pub(super) writes: Option<u32>,
@@ -79,7 +79,7 @@ struct ValueUses {
 /// The completed operations in *lanes*. A lane holds sessions that are far apart, one after the
 /// other, so that a state stays small although every time-out starts a new session.
 pub(super) struct SessionLanes<'a> {
-    ops: &'a [LaneOp],
+    ops: &'a [InterleavedOp],
     slack: u32,
     firsts: Vec<u32>,
     /// For each completed operation, the next one of its lane.
@@ -98,7 +98,12 @@ pub(super) struct SessionLanes<'a> {
 }
 
 impl<'a> SessionLanes<'a> {
-    pub(super) fn new(ops: &'a [LaneOp], keys: usize, values: usize, leeway: Leeway) -> Self {
+    pub(super) fn new(
+        ops: &'a [InterleavedOp],
+        keys: usize,
+        values: usize,
+        leeway: Leeway,
+    ) -> Self {
         let mut lanes = SessionLanes {
             ops,
             slack: leeway.slack,
@@ -222,7 +227,7 @@ impl<'a> SessionLanes<'a> {
         op < state.heads[slot]
     }
 
-    fn heads(&self, state: &LaneState) -> impl Iterator<Item = &LaneOp> {
+    fn heads(&self, state: &LaneState) -> impl Iterator<Item = &InterleavedOp> {
         state
             .heads
             .iter()
@@ -230,7 +235,7 @@ impl<'a> SessionLanes<'a> {
     }
 
     /// The first of some completed operations that has not happened.
-    fn first_waiting(&self, state: &LaneState, among: &[u32]) -> Option<&LaneOp> {
+    fn first_waiting(&self, state: &LaneState, among: &[u32]) -> Option<&InterleavedOp> {
         let oldest = state.heads.iter().min()?;
         let recent = &among[among.partition_point(|op| op < oldest)..];
         let first = recent.iter().find(|&&op| !self.has_happened(state, op))?;
@@ -265,7 +270,7 @@ impl<'a> SessionLanes<'a> {
     }
 
     /// Whether a completed update may yet write the value that `reader` needs, in time.
-    fn is_awaiting_writer(&self, state: &LaneState, reader: LaneOp) -> bool {
+    fn is_awaiting_writer(&self, state: &LaneState, reader: InterleavedOp) -> bool {
         let ValueDemand::Is(value) = reader.demand else {
             return false;
         };
@@ -277,7 +282,7 @@ impl<'a> SessionLanes<'a> {
     fn add_spares(
         &mut self,
         state: &LaneState,
-        blocked: LaneOp,
+        blocked: InterleavedOp,
         deadline: u32,
         updates: &mut Vec<u32>,
     ) {
@@ -327,7 +332,7 @@ impl<'a> SessionLanes<'a> {
     }
 }
 
-impl LaneOp {
+impl InterleavedOp {
     fn is_legal(&self, values: &[u32]) -> bool {
         match self.demand {
             ValueDemand::Any => true,

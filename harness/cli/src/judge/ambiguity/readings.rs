@@ -47,7 +47,7 @@ fn other_clients(subject: &Doubted<'_>, doubt: &Doubt) -> Vec<Change> {
     if subject.judges_sessions() {
         return vec![match subject.level() {
             Some(_) => Change::options(|reading| {
-                reading.level = vec![Level::StrictSerializable.to_string()]
+                reading.level = vec![Level::StrictSerializable.to_string()];
             }),
             None => Change::options(|reading| reading.promised = Some(Promise::Linearizable)),
         }];

@@ -14,8 +14,8 @@ use std::collections::BinaryHeap;
 
 use rustc_hash::FxHashMap;
 
-use super::Limits;
-use super::found::LOOKS_PER_STEP;
+use crate::search::Limits;
+use crate::search::found::LOOKS_PER_STEP;
 use crate::spec::verdict::Reason;
 
 /// How many levels before the furthest one the shortest passes start.
