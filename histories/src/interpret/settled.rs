@@ -334,7 +334,6 @@ impl Raw<'_> {
                 let is_text = field.contains(char::is_whitespace) || self.ledger.has_met(word);
                 is_text || familiar_mark(field).is_some() || self.has_field(field)
             }
-            Entry::Fields(Part::Process, names, _) => !names.is_empty() || !self.has_clients,
             Entry::Updates(_, names) => {
                 let answers = self.extras.answer();
                 names.is_empty()

@@ -51,6 +51,20 @@ fn no_verdict_rests_on_invented_clients() {
 }
 
 #[test]
+fn edn_keeps_its_processes_under_a_reading_without_clients() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    file(at, "r", "fields.client = []");
+
+    for (end, code) in [("0 ok read 4", 0), ("0 ok read nil", 1)] {
+        let story = ["0 invoke write 4", "0 ok write 4", "0 invoke read nil", end];
+        file(at, "h", edn(&story));
+        typed(at, "check h --reading r").exits_with(code);
+        typed(at, "check h --reading r --promise sequential").exits_with(code);
+    }
+}
+
+#[test]
 fn a_session_goes_on_after_a_call_without_a_return() {
     // In the long file, the first records do not show that the ids matter.
     for writes in [1, 1_100] {
