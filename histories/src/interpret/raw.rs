@@ -52,7 +52,7 @@ pub(crate) enum RecordShape {
 /// Takes what a reader finds, pairs calls with completions, and packs them.
 pub(crate) struct Raw<'a> {
     pub(super) conventions: &'a Conventions,
-    pub(super) options: &'a ReadOptions,
+    pub(crate) options: &'a ReadOptions,
     pub(super) format: Format,
     pub(crate) shape: RecordShape,
     pub(crate) header: Header,

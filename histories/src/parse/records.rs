@@ -36,7 +36,6 @@ use crate::reading::definition::Entry;
 use crate::reading::fields::{Named, Part, Unit};
 use crate::reading::options::Format;
 use clock::{Clock, Moment, WrittenTime};
-use event::actual::Actuals;
 use event::returns::Returns;
 use inference::{SAMPLE, Sample};
 use layout::Layout;
@@ -92,7 +91,8 @@ struct RecordCollector<'a, 'r> {
     skipped: Occurrences,
     clock: Clock,
     outcomes: RecordOutcomes,
-    actuals: Actuals,
+    /// The line of the first comparison without a swap whose null in `actual` was dropped.
+    dropped_null: Option<u32>,
     /// How many fields the user named as the key.
     key_fields: usize,
     /// Whether functions are numbers, as in Porcupine's map, in which each key starts as the empty
@@ -128,7 +128,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             skipped: Occurrences::default(),
             clock: Clock::default(),
             outcomes: RecordOutcomes::default(),
-            actuals: Actuals::default(),
+            dropped_null: None,
             key_fields: told.fields(Part::Key).map_or(0, <[_]>::len),
             are_numbered: false,
             has_operations: false,

@@ -259,8 +259,41 @@ fn an_empty_cell_for_the_found_value_accuses_nothing_and_hides_nothing() {
         &[],
     );
 
-    for (found, code) in [("4", 3), ("", 0)] {
+    for found in ["4", ""] {
         let calls = format!("write,,4,, cas,3,5,false,{found} cas,3,6,false,");
-        check(&rows("op,old,value,swapped,actual", &calls), "", code, &[]);
+        let text = rows("op,old,value,swapped,actual", &calls);
+        check(&text, "", 3, &["missing-answer"]);
+    }
+
+    let unwritten = rows("op,old,value,swapped,actual", "cas,3,5,false, write,,4,,");
+    check(&unwritten, "", 0, &[]);
+}
+
+#[test]
+fn an_empty_column_of_found_values_is_doubted_however_the_mismatch_is_told() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    for (end, options) in [
+        ("ok,cas,3,5,false,", ""),
+        ("fail,cas,3,5,,no-match", ""),
+        ("fail,cas,3,5,,", " --failed-cas mismatch"),
+        ("fail,cas,3,5,,nope", " --outcomes nope=refused"),
+    ] {
+        let story = format!("0,invoke,write,,4,,, 0,ok,write,,4,,, 0,invoke,cas,3,5,,, 0,{end},");
+        file(
+            at,
+            "h",
+            lines("client,type,op,old,value,swapped,error,actual", &story),
+        );
+
+        for (reading, code) in [
+            ("", 3),
+            ("missing-answer = 'null'", 1),
+            ("missing-answer = 'skip'", 0),
+        ] {
+            file(at, "r", reading);
+            let answer = typed(at, &format!("check h --reading r{options}"));
+            assert_eq!(answer.code, code, "{end} {reading}: {}", answer.stdout);
+        }
     }
 }

@@ -9,15 +9,8 @@ use crate::parse::records::RecordCollector;
 use crate::parse::records::record::Record;
 use crate::reading::definition::Entry;
 use crate::reading::fields::Part;
-use crate::reading::outcomes::Meaning;
-
-/// What the field of found values holds in a file.
-#[derive(Default)]
-pub(in crate::parse::records) struct Actuals {
-    has_values: bool,
-    /// The first comparison without a swap whose null was dropped.
-    dropped_null: Option<u32>,
-}
+use crate::reading::options::FailedCas;
+use crate::reading::outcomes::{Meaning, NAMES_THE_VALUE, word_of};
 
 impl RecordCollector<'_, '_> {
     /// Takes the value that a completion says was found.
@@ -29,7 +22,6 @@ impl RecordCollector<'_, '_> {
     ) -> Option<Value> {
         let actual = record.take(Part::Actual)?;
         if actual != Value::Null {
-            self.actuals.has_values = true;
             return Some(actual);
         }
 
@@ -38,8 +30,10 @@ impl RecordCollector<'_, '_> {
             Some((meaning, _)) => *meaning != Meaning::Completed && self.layout.spells_null,
             None => end.kind == Kind::Fail && self.layout.spells_null,
         };
-        let is_mismatch = end.swapped == Some(false) || matches!(said, Some((Meaning::Refused, _)));
-        if end.f != Function::Cas || !(is_mismatch || has_failed) || self.outcomes.are_ours {
+        if end.f != Function::Cas
+            || !(has_failed || self.is_mismatch(end, said))
+            || self.outcomes.are_ours
+        {
             return None;
         }
 
@@ -53,26 +47,46 @@ impl RecordCollector<'_, '_> {
         if is_as_in_our_format || is_told {
             return Some(actual);
         }
-        self.actuals.dropped_null.get_or_insert(record.line);
+        self.dropped_null.get_or_insert(record.line);
         None
     }
 
-    /// Doubts a pass if a null was dropped, unless it stood in a column that is always empty.
-    pub(in crate::parse::records) fn doubt_actuals(&mut self) {
-        if let Some(line) = self.actuals.dropped_null
-            && (self.actuals.has_values || self.layout.spells_null)
-        {
-            let question =
-                "this cas may have found nothing, or may not say what it found".to_owned();
-            let doubt = Doubt::new(
-                Concern::Pass,
-                line,
-                question,
-                Entry::MissingAnswerIsNull(true),
-            );
-            self.raw
-                .ledger
-                .doubt(doubt.confirmed_by(Entry::MissingAnswerIsNull(false)));
+    /// Whether a completion says that its comparison found another value than it expected.
+    fn is_mismatch(&self, end: &Event, said: &SuggestedOutcome) -> bool {
+        if end.swapped == Some(false) || matches!(said, Some((Meaning::Refused, _))) {
+            return true;
         }
+        if end.kind != Kind::Fail && !matches!(said, Some((Meaning::Failed, _))) {
+            return false;
+        }
+        if self.raw.options.failed_cas == FailedCas::Mismatch {
+            return true;
+        }
+
+        let Some(error) = &end.error else {
+            return false;
+        };
+        let word = word_of(error);
+        NAMES_THE_VALUE.contains(&&*word)
+            || self.raw.ledger.told_meaning(&word) == Some(Meaning::Refused)
+    }
+
+    /// Doubts a pass if a null was dropped. A column that is always empty is no exception, since a
+    /// store that has lost its keys leaves it so.
+    pub(in crate::parse::records) fn doubt_actuals(&mut self) {
+        let Some(line) = self.dropped_null else {
+            return;
+        };
+
+        let question = "this cas may have found nothing, or may not say what it found".to_owned();
+        let doubt = Doubt::new(
+            Concern::Pass,
+            line,
+            question,
+            Entry::MissingAnswerIsNull(true),
+        );
+        self.raw
+            .ledger
+            .doubt(doubt.confirmed_by(Entry::MissingAnswerIsNull(false)));
     }
 }
