@@ -66,7 +66,7 @@ fn stories(trial: &Trial<'_>) -> Vec<Vec<Operation>> {
 }
 
 /// Judges a text with the options that say what the header of our own format does.
-fn judge(trial: &Trial<'_>, reader: Reader, text: &str) -> Judged {
+fn judge(trial: &Trial<'_>, text: &str, reading: &str) -> Judged {
     let row = trial.row;
     let mut options = vec!["--model", row.model.name(), "--initial", "null"];
     options.extend(["--time-unit", "ns", "--outcomes", "aborted=failed"]);
@@ -78,16 +78,23 @@ fn judge(trial: &Trial<'_>, reader: Reader, text: &str) -> Judged {
         options.extend(["--level", level.name()]);
     }
 
-    // Only our own events say that an empty `actual` is null, and an append's answer its offset.
-    let mut reading = "missing-answer = 'null'\n".to_owned();
-    if row.model == Model::Log && reader != Reader::Edn {
-        reading += "updates.answer = 'result'";
-    }
     file(trial.at, "reading.toml", reading);
     options.extend(["--reading", "reading.toml"]);
 
     file(trial.at, "history.jsonl", text);
     trial.check("history.jsonl", &options)
+}
+
+/// The reading for what a spelling leaves open. A recorder for a correct store may write a null
+/// `actual` because it is never told the value, and an append may answer with a position in bytes.
+fn reading_for(trial: &Trial<'_>, reader: Reader, text: &str) -> &'static str {
+    match reader {
+        Reader::Edn | Reader::Events | Reader::Log => "",
+        _ if text.contains("cas") => "missing-answer = 'null'",
+        Reader::EventTable => "",
+        _ if trial.row.model == Model::Log => "updates.answer = 'result'",
+        _ => "",
+    }
 }
 
 fn keeps_its_verdict(
@@ -97,7 +104,14 @@ fn keeps_its_verdict(
     renaming: Renaming,
     native: &Judged,
 ) -> Law {
-    require_same_verdict(native, "another format", &judge(trial, reader, text))?;
+    // A reading may settle a doubt, but must not be needed to correct a verdict.
+    let mut reading = "";
+    let mut familiar = judge(trial, text, reading);
+    if familiar.code == UNDECIDED {
+        reading = reading_for(trial, reader, text);
+        familiar = judge(trial, text, reading);
+    }
+    require_same_verdict(native, "another format", &familiar)?;
 
     let mut renamed = text.to_owned();
     for usual in renaming.usual {
@@ -106,7 +120,7 @@ fn keeps_its_verdict(
     if renamed == text {
         return Ok(());
     }
-    let judged = judge(trial, reader, &renamed);
+    let judged = judge(trial, &renamed, reading);
     if [UNDECIDED, REFUSED].contains(&judged.code) {
         return Ok(());
     }
