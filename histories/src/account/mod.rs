@@ -5,6 +5,7 @@ pub(crate) mod ledger;
 pub(crate) mod order;
 mod paths;
 mod series;
+mod slips;
 pub(crate) mod unread;
 pub(crate) mod words;
 
@@ -14,6 +15,9 @@ use testimony_core::{Place, Warning};
 
 use crate::reading::definition::{Entry, Reading};
 use crate::reading::fields::Part;
+
+#[doc(hidden)]
+pub use slips::is_within_edits;
 
 /// How a foreign file was read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use testimony_history::account::is_within_edits;
 use testimony_history::{Header, Value};
 
 use crate::files::reading::options::Reading;
@@ -90,22 +91,4 @@ fn is_close(name: &str, known: &str) -> bool {
     has_a_word_more
         || is_cut_short
         || is_within_edits(&name, &known, 1 + usize::from(known.len() > 6))
-}
-
-/// Whether two words differ by at most `most` edits: a letter missing, added, replaced, or swapped
-/// with the next.
-fn is_within_edits(left: &[u8], right: &[u8], most: usize) -> bool {
-    let same = left.iter().zip(right).take_while(|(a, b)| a == b).count();
-    match (&left[same..], &right[same..]) {
-        ([], rest) | (rest, []) => rest.len() <= most,
-        _ if most == 0 => false,
-        ([a, b, left @ ..], [c, d, right @ ..])
-            if (a, b) == (d, c) && is_within_edits(left, right, most - 1) =>
-        {
-            true
-        }
-        (left, right) => [(1, 0), (0, 1), (1, 1)]
-            .iter()
-            .any(|&(a, b)| is_within_edits(&left[a..], &right[b..], most - 1)),
-    }
 }
