@@ -9,6 +9,7 @@ use testimony_core::place::excerpt;
 use testimony_core::recording::Counted;
 use testimony_core::{Function, Warning};
 
+use super::slips::may_mean;
 use super::{Account, Concern, Doubt};
 use crate::reading::definition::{Entry, Reading, UNFAMILIAR, is_same_word};
 use crate::reading::outcomes::{Meaning, begins_as_success, looks_like_refusal, names_system};
@@ -86,6 +87,13 @@ struct RecordGroup {
     records: u64,
 }
 
+/// An outcome word that raises no doubt by itself, and how it was read.
+struct PlainWord {
+    word: Arc<str>,
+    meaning: Meaning,
+    line: u32,
+}
+
 /// Collects the [`Account`] of a file while the file is read.
 pub(crate) struct Ledger {
     /// The user's instructions on how to read the file's fields and words.
@@ -94,6 +102,7 @@ pub(crate) struct Ledger {
     meanings: FxHashMap<Arc<str>, Option<Meaning>>,
     groups: FxHashMap<(Counted, Why), RecordGroup>,
     unfamiliar: FxHashMap<Arc<str>, Uses>,
+    plain: Vec<PlainWord>,
     /// The words that the user explained, and that a record has had.
     met: RefCell<Vec<Box<str>>>,
     /// The fields that a reader of records has met.
@@ -111,6 +120,7 @@ impl Ledger {
             meanings: FxHashMap::default(),
             groups: FxHashMap::default(),
             unfamiliar: FxHashMap::default(),
+            plain: Vec::new(),
             met: RefCell::default(),
             fields: Vec::new(),
         }
@@ -232,10 +242,56 @@ impl Ledger {
         self.uses(word, line).is_beside_success = true;
     }
 
+    /// Notes an outcome word that is familiar, or that the type of its event explains.
+    pub(crate) fn note_plain(&mut self, word: &Arc<str>, meaning: Meaning, line: u32) {
+        if self.told.entries().is_empty() || self.plain.len() == WORDS_MAX {
+            return;
+        }
+        let is_same = |plain: &PlainWord| plain.word == *word && plain.meaning == meaning;
+        if !self.plain.iter().any(is_same) {
+            let word = Arc::clone(word);
+            self.plain.push(PlainWord {
+                word,
+                meaning,
+                line,
+            });
+        }
+    }
+
+    /// Doubts a word if an unused entry resembles it. Nothing else shows that `ECONREFUSED` is
+    /// misspelt, since `ECONNREFUSED` has a meaning without the entry.
+    fn doubt_misspelling(&mut self, plain: &PlainWord) {
+        let unused = self.told.find(|entry| {
+            let Entry::Outcome(told, meaning) = entry else {
+                return None;
+            };
+            let changes = *meaning != plain.meaning && Meaning::of_familiar(told) != Some(*meaning);
+            if !changes || self.has_met(told) || !may_mean(told, &plain.word) {
+                return None;
+            }
+            Some((told, *meaning))
+        });
+        let Some((told, meaning)) = unused else {
+            return;
+        };
+
+        let found = excerpt(&plain.word);
+        let question = format!("no record has the outcome {told:?}, but this one has {found:?}");
+        let entry = |meaning| Entry::Outcome(Arc::clone(&plain.word), meaning);
+        for concern in [Concern::Pass, Concern::Violation] {
+            let doubt = Doubt::new(concern, plain.line, question.clone(), entry(meaning));
+            self.doubt(doubt.confirmed_by(entry(plain.meaning)));
+        }
+    }
+
     /// Finishes the [`Account`]: adds a doubt for the plausible meanings of unfamiliar outcome
     /// words, and a warning for each group of incomplete records. `has_completed` says whether any
     /// call of a function completed.
     pub(crate) fn close(mut self, has_completed: impl Fn(&Function) -> bool) -> Account {
+        for plain in std::mem::take(&mut self.plain) {
+            self.doubt_misspelling(&plain);
+        }
+
         let mut words: Vec<(Arc<str>, Uses)> = self.unfamiliar.into_iter().collect();
         words.sort_by_key(|(word, uses)| (uses.line, Arc::clone(word)));
 

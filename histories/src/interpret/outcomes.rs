@@ -124,6 +124,18 @@ fn answers_no(f: &Function, meaning: Meaning) -> bool {
     }
 }
 
+/// Notes the error of a `:fail` or an `:info` whose type alone has decided the outcome.
+fn note_error(end: &Event, line: u32, ledger: &mut Ledger) {
+    let meaning = match end.kind {
+        Kind::Fail => Meaning::Failed,
+        Kind::Info => Meaning::Unknown,
+        _ => return,
+    };
+    if let Some(error) = &end.error {
+        ledger.note_plain(&word_of(error), meaning, line);
+    }
+}
+
 impl Outcomes {
     /// Decides whether a completion is `ok`, `fail` or `info`. `said` is the outcome that its
     /// status suggests, and `mark` the one that another field of its record suggests.
@@ -156,8 +168,12 @@ impl Outcomes {
             None => None,
         };
         let Some((meaning, why)) = added.or(said) else {
+            note_error(end, line, ledger);
             return;
         };
+        if !is_marked && let Why::Word(word) = &why {
+            ledger.note_plain(word, meaning, line);
+        }
         if let (Meaning::Absent, Why::Word(word)) = (meaning, &why)
             && !is_marked
             && !is_surely_absent(word, &end.f)

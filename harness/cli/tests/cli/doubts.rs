@@ -1,5 +1,6 @@
 //! Nothing in a file is dropped or misread without a doubt, and harmless files raise none.
 
+mod answers;
 mod shapes;
 
 use crate::check_foreign_files::{check, edn, table};

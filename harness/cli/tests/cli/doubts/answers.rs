@@ -1,0 +1,26 @@
+//! An outcome or an answer with two meanings is doubted, and the hint settles the doubt.
+
+use crate::check_foreign_files::{check, edn, table};
+
+#[test]
+fn a_misspelt_entry_for_a_familiar_outcome_is_doubted() {
+    let operations = |word| {
+        table(
+            "op,value,status",
+            &[&format!("write,4,{word}"), "read,4,ok"],
+        )
+    };
+    let events = edn(&[
+        "0 invoke write 4",
+        "0 info write 4 :error :unreachable",
+        "1 invoke read nil",
+        "1 ok read 4",
+    ]);
+    for text in [operations("unreachable"), events] {
+        let said = ["unreachible", "unreachable=failed"];
+        check(&text, "--outcomes unreachible=failed", 3, &said);
+        check(&text, "--outcomes unreachable=failed", 1, &[]);
+        check(&text, "--outcomes busy=failed", 0, &[]);
+    }
+    check(&operations("504"), "--outcomes 503=failed", 0, &[]);
+}
