@@ -85,6 +85,8 @@ pub(crate) struct FileFacts {
     pub(crate) has_overlaps: bool,
     /// Whether a write has no argument.
     pub(crate) lacks_arguments: bool,
+    /// Whether any update has one.
+    pub(crate) has_arguments: bool,
 }
 
 impl Profile {
@@ -487,16 +489,7 @@ pub(crate) fn doubt_all(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledg
         {
             profile.doubt_outcome_marks(name, file, ledger);
         }
-        if file.lacks_arguments
-            && profile.updates > 0
-            && profile.by_class[RecordClass::Answered as usize] == 0
-            && may_name_argument(name, profile)
-        {
-            let question = format!("a write has no argument, and {name:?} is not read");
-            let otherwise = Entry::Fields(Part::Value, vec![Arc::clone(name)], None);
-            let doubt = Doubt::new(Concern::Violation, profile.line, question, otherwise);
-            ledger.doubt(doubt.confirmed_by(Entry::Ignore(vec![Arc::clone(name)])));
-        }
+        doubt_argument(name, profile, file, ledger);
         let is_of_a_part = Named::of(name).is_some_and(|named| named.part != Part::Output);
         let signs = [
             may_name_answer(name),
@@ -520,11 +513,30 @@ pub(crate) fn doubt_all(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledg
     }
 }
 
-/// Whether a field may hold the arguments of writes: only updates have it, and its name suggests no
-/// node or time.
-fn may_name_argument(name: &str, profile: &Profile) -> bool {
+/// Doubts a field that may hold the arguments that writes lack.
+fn doubt_argument(name: &Arc<str>, profile: &Profile, file: &FileFacts, ledger: &mut Ledger) {
     let is_body = words(name).iter().any(|word| lists(OF_BODIES, word));
-    profile.updates == profile.calls && (is_body || may_name_answer(name))
+    if !file.lacks_arguments || profile.updates == 0 || !(is_body || may_name_answer(name)) {
+        return;
+    }
+
+    // If no value was read at all, the field may hold them all, and a pass compared only nulls.
+    let is_only_on_updates =
+        profile.updates == profile.calls && profile.by_class[RecordClass::Answered as usize] == 0;
+    let concerns = if !file.has_answers && !file.has_arguments {
+        &[Concern::Pass, Concern::Violation][..]
+    } else if is_only_on_updates {
+        &[Concern::Violation]
+    } else {
+        return;
+    };
+
+    for &concern in concerns {
+        let question = format!("a write has no argument, and {name:?} is not read");
+        let otherwise = Entry::Fields(Part::Value, vec![Arc::clone(name)], None);
+        let doubt = Doubt::new(concern, profile.line, question, otherwise);
+        ledger.doubt(doubt.confirmed_by(Entry::Ignore(vec![Arc::clone(name)])));
+    }
 }
 
 fn quoted(names: &[Arc<str>]) -> String {

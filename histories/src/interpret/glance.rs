@@ -47,6 +47,8 @@ pub(super) struct Glance {
     pub(super) completed: u64,
     /// Whether any read has an answer other than null.
     pub(super) has_answers: bool,
+    /// Whether any update has an argument other than null.
+    pub(super) has_arguments: bool,
     /// Whether a `get` is answered with anything but a text.
     pub(super) gets_no_text: bool,
     pub(super) locks: LockNames,
@@ -178,6 +180,7 @@ impl Glance {
         let Some(value) = told.or_else(|| end?.value.as_ref()) else {
             return;
         };
+        self.has_arguments |= !lacks_argument(Some(value));
         for (shapes, value) in self.shapes.iter_mut().zip(whole_and_unkeyed(value)) {
             shapes.has_appends |= call.f == Function::Append;
             match value {

@@ -167,6 +167,7 @@ impl Raw<'_> {
             key: has_keys.then(|| key.map_or_else(|| vec!["key".into()], <[_]>::to_vec)),
             has_clients: self.has_clients,
             has_answers: self.glance.has_answers,
+            has_arguments: self.glance.has_arguments,
             has_overlaps: self
                 .warnings
                 .iter()

@@ -1,5 +1,6 @@
 //! An outcome or an answer with two meanings is doubted, and the hint settles the doubt.
 
+use super::rows;
 use crate::check_foreign_files::{check, edn, table};
 
 #[test]
@@ -23,4 +24,21 @@ fn a_misspelt_entry_for_a_familiar_outcome_is_doubted() {
         check(&text, "--outcomes busy=failed", 0, &[]);
     }
     check(&operations("504"), "--outcomes 503=failed", 0, &[]);
+}
+
+#[test]
+fn no_pass_rests_on_values_that_were_not_read() {
+    let operations = rows("op,key,qty,result", "setnx,k,4,1 get,k,7,");
+    let events = "client,type,op,key,qty,result\n0,invoke,setnx,k,4,\n0,ok,setnx,k,4,1\n\
+                  0,invoke,get,k,,\n0,ok,get,k,7,\n";
+    for text in [&operations, events] {
+        check(text, "", 3, &["argument=qty"]);
+        check(text, "--columns argument=qty", 1, &[]);
+    }
+    check(
+        &rows("op,key,value,qty", "put,k,4,1 put,k,,2 get,k,,3"),
+        "",
+        0,
+        &[],
+    );
 }
