@@ -102,6 +102,14 @@ pub(super) fn is_answered(end: &Event) -> bool {
     answer(end).is_some_and(|answer| !is_zero(answer))
 }
 
+/// Whether the status of a completion, or else its type, tells of success.
+pub(super) fn has_succeeded(end: &Event, said: &SuggestedOutcome) -> bool {
+    match said {
+        Some((meaning, _)) => *meaning == Meaning::Completed,
+        None => end.kind == Kind::Ok,
+    }
+}
+
 /// Makes a completion a success with this answer. If the call's value is `[key value]`, the
 /// completion's becomes `[key answer]`.
 fn answer_with(call: &Event, end: &mut Event, answer: Value) {
@@ -149,9 +157,7 @@ impl Outcomes {
         ledger: &mut Ledger,
     ) {
         let is_record = said.is_some();
-        let has_succeeded = said.as_ref().map_or(end.kind == Kind::Ok, |(meaning, _)| {
-            *meaning == Meaning::Completed
-        });
+        let has_succeeded = has_succeeded(end, &said);
         let mark = mark.filter(|(_, meaning)| match meaning {
             Meaning::Absent => has_succeeded && finds(&end.f) && !is_answered(end),
             _ => true,

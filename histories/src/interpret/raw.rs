@@ -126,6 +126,7 @@ impl<'a> Raw<'a> {
             header: Header::default(),
             order: Order::Lines,
             warnings: Vec::new(),
+            updates: Updates::new(&told),
             ledger: Ledger::new(told),
             packed: Packed::default(),
             has_clients: false,
@@ -142,7 +143,6 @@ impl<'a> Raw<'a> {
             extras,
             outcomes: Outcomes::default(),
             swaps: SwapAnswers::default(),
-            updates: Updates::default(),
             starts_as_empty_text: false,
             messages: Messages::default(),
             open: Vec::new(),
@@ -458,7 +458,7 @@ impl<'a> Raw<'a> {
                 model == Some(Model::Own) && pair.events().any(|placed| removes(&placed.event.f));
             if !is_judged {
                 self.updates
-                    .set_answer_aside(pair, is_whole, || self.extras.answer());
+                    .set_answer_aside(pair, is_whole, said, || self.extras.answer());
             }
         }
         let expected = self.extras.condition(pair, &mut self.ledger)?;

@@ -338,6 +338,9 @@ impl Raw<'_> {
                 let answers = self.extras.answer();
                 names.is_empty()
                     || names.iter().any(|name| self.extras.has(name))
+                    || names
+                        .iter()
+                        .any(|name| self.updates.has_answers_in_value(name))
                     || (names.contains(&answers) && self.has_field(&answers))
             }
             Entry::Ignore(names) => {

@@ -9,6 +9,7 @@ mod answers;
 mod conditions;
 mod evidence;
 pub(super) mod inference;
+mod slots;
 mod versions;
 
 use std::sync::Arc;
@@ -17,12 +18,15 @@ use testimony_core::pairing::answers::{denies, is_plain_ack};
 use testimony_core::words::{lists, words};
 use testimony_core::{Event, Function, Kind, Model, Value};
 
+use super::outcomes::{SuggestedOutcome, has_succeeded};
 use super::rules::clauses::{field, reply, yes_or_no};
 use super::rules::roles::holds_previous;
 use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, SET_NX, has_result, removes, writes};
 use crate::account::words::OF_REMOVALS;
 use crate::interpret::packed::Pair;
+use crate::reading::definition::Reading;
 use crate::reading::outcomes::{is_zero, truth};
+use slots::AnswerSlots;
 
 /// How many distinct answers that may mean "this write had no effect" are reported as ambiguous.
 const DENIALS_MAX: usize = 8;
@@ -52,6 +56,7 @@ pub(super) struct Updates {
     conditional_answers: u64,
     /// The first line on which a conditional write is answered with its own argument.
     first_echo: Option<u32>,
+    slots: AnswerSlots,
 }
 
 /// An answer which may mean that an unconditional write had no effect.
@@ -97,6 +102,20 @@ fn has_removed(answer: &Value) -> Option<Value> {
 }
 
 impl Updates {
+    pub(super) fn new(told: &Reading) -> Self {
+        Updates {
+            slots: AnswerSlots::new(told),
+            ..Updates::default()
+        }
+    }
+
+    /// Whether `name` is the field of values, and answers were read from it as the user asked.
+    pub(super) fn has_answers_in_value(&self, name: &str) -> bool {
+        let slots = &self.slots;
+        slots.told.as_deref() == Some(name)
+            && (slots.first_repeat.is_some() || slots.has_other_values)
+    }
+
     /// Rewrites `put-if-absent` and `get-and-set` as a `put` with a flag of that name.
     pub(super) fn spell_out(&mut self, pair: &mut Pair) {
         let Some(Function::Other(name)) = pair.call.as_ref().map(|call| &call.event.f) else {
@@ -122,19 +141,19 @@ impl Updates {
         &mut self,
         pair: &mut Pair,
         is_whole: bool,
+        said: &SuggestedOutcome,
         name: impl FnOnce() -> Arc<str>,
     ) {
         let (Some(call), Some(end)) = (&pair.call, &mut pair.end) else {
             return;
         };
         let call = &call.event;
+        if !is_whole && has_succeeded(&end.event, said) {
+            self.slots.see(call, end);
+        }
+
         let end = &mut end.event;
-        // A completion that does not repeat the argument of `putIfAbsent` has the answer there.
-        let is_in_value = end.result.is_none()
-            && field(end, PUT_IF_ABSENT).is_some()
-            && matches!(call.value, Some(Value::Int(_) | Value::Str(_)))
-            && end.value != call.value;
-        let slot = if is_whole || is_in_value {
+        let slot = if is_whole || self.slots.is_in_value(call, end) {
             &mut end.value
         } else {
             &mut end.result

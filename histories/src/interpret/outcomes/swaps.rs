@@ -5,7 +5,7 @@ use std::sync::Arc;
 use testimony_core::pairing::answers::denies;
 use testimony_core::{Event, Kind, Value};
 
-use super::SuggestedOutcome;
+use super::{SuggestedOutcome, has_succeeded};
 use crate::account::ledger::{Ledger, Why};
 use crate::account::{Concern, Doubt};
 use crate::interpret::packed::{Pair, Placed};
@@ -52,11 +52,7 @@ impl SwapAnswers {
             return said;
         }
 
-        let has_succeeded = match &said {
-            Some((meaning, _)) => *meaning == Meaning::Completed,
-            None => end.event.kind == Kind::Ok,
-        };
-        if !has_succeeded || end.event.swapped == Some(false) {
+        if !has_succeeded(&end.event, &said) || end.event.swapped == Some(false) {
             let is_told = ledger.told.clause_of(field) == Some(Clause::Answer);
             self.read_failure(answer, &call.event, end, is_told);
             return said;

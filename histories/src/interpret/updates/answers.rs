@@ -11,6 +11,7 @@ use crate::account::words::{NOVELTY, OFFSETS};
 use crate::account::{Concern, Doubt};
 use crate::interpret::rules::roles::Role;
 use crate::reading::definition::{Clause, Entry};
+use crate::reading::fields::Part;
 use crate::reading::outcomes::truth;
 
 impl ClauseInference<'_> {
@@ -77,7 +78,9 @@ impl ClauseInference<'_> {
     /// Doubts the answers of conditional writes that may be the values that they found, as with
     /// Java's `putIfAbsent`, and may as well tell of success. Adopts the user's meaning.
     pub(super) fn found_values(&mut self, updates: &[Sampled], written: &Written) {
-        let name = Arc::clone(&self.clauses.answers);
+        self.doubt_repeats();
+
+        let name = Arc::clone(self.field_of_answers());
         let replies = self.updates.conditional;
         if replies.has_yes || self.clauses.tell_found {
             return;
@@ -95,19 +98,61 @@ impl ClauseInference<'_> {
             {
                 let unjudged = Entry::Updates(Clause::Answer, Vec::new());
                 self.clauses.echoes_on_success = self.ledger.told.settles(&unjudged);
-                self.ledger
-                    .doubt(two_meanings(Concern::Violation, line, unjudged));
+                // That would excuse any `putIfAbsent` of a file that merely repeats arguments.
+                if !self.updates.slots.has_only_repeats() {
+                    self.ledger
+                        .doubt(two_meanings(Concern::Violation, line, unjudged));
+                }
             }
             return;
         }
 
         for concern in [Concern::Pass, Concern::Violation] {
             if let Some(line) = self.first_with_two_meanings(concern, updates, written) {
-                let found = Entry::Updates(Clause::Previous, vec![Arc::clone(&name)]);
-                let as_read = Entry::Updates(Clause::Previous, Vec::new());
-                self.ledger
-                    .doubt(two_meanings(concern, line, found).confirmed_by(as_read));
+                self.doubt_found(concern, line, Arc::clone(&name));
             }
+        }
+    }
+
+    /// Doubts a completion of `putIfAbsent` that repeats its argument. It counts as a success, but
+    /// may have found an equal value.
+    fn doubt_repeats(&mut self) {
+        let slots = &self.updates.slots;
+        let replies = self.updates.conditional;
+        let Some(line) = slots.first_repeat else {
+            return;
+        };
+        let has_other_answers =
+            replies.has_yes || replies.has_no || (slots.has_results && !slots.has_other_values);
+        if !self.updates.has_put_if_absent || has_other_answers {
+            return;
+        }
+
+        self.doubt_found(Concern::Violation, line, self.field_of_values());
+        if slots.has_other_values && !(self.clauses.are_bits && replies.has_bits[0]) {
+            self.doubt_found(Concern::Pass, line, self.field_of_values());
+        }
+    }
+
+    fn doubt_found(&mut self, concern: Concern, line: u32, name: Arc<str>) {
+        let found = Entry::Updates(Clause::Previous, vec![name]);
+        let as_read = Entry::Updates(Clause::Previous, Vec::new());
+        let doubt = two_meanings(concern, line, found).confirmed_by(as_read);
+        self.ledger.doubt(doubt);
+    }
+
+    /// The name by which a reading refers to the answers of conditional writes.
+    pub(super) fn field_of_answers(&self) -> &Arc<str> {
+        match &self.updates.slots.told {
+            Some(name) if self.updates.has_answers_in_value(name) => name,
+            _ => &self.clauses.answers,
+        }
+    }
+
+    pub(super) fn field_of_values(&self) -> Arc<str> {
+        match self.ledger.account.reading.fields(Part::Value) {
+            Some([name, ..]) => Arc::clone(name),
+            _ => "value".into(),
         }
     }
 

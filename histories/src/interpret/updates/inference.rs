@@ -395,9 +395,22 @@ impl ClauseInference<'_> {
             has_plain_acks,
             ..
         } = self.updates;
-        self.clauses.silence_refuses_cas = self.silence_refuses(comparisons, false, has_field);
+        // The value of a `cas` is its pair, so an entry about empty values says nothing of it.
+        let answers = Arc::clone(&self.clauses.answers);
+        self.clauses.silence_refuses_cas =
+            self.silence_refuses(comparisons, false, &answers, has_field);
+
+        let slots = &self.updates.slots;
+        let has_field = has_field || slots.has_results;
+        let answers = if !has_field && slots.has_null_values && !has_plain_acks {
+            self.field_of_values()
+        } else {
+            Arc::clone(self.field_of_answers())
+        };
+        let has_field = has_field || slots.has_null_values;
         self.clauses.silence_refuses_update =
-            self.silence_refuses(conditional, *has_plain_acks, has_field);
+            self.silence_refuses(conditional, *has_plain_acks, &answers, has_field);
+
         self.clauses.are_bits = conditional.are_bits();
         self.clauses.tell_found = !self.clauses.are_bits
             && !conditional.has_yes
@@ -445,6 +458,7 @@ impl ClauseInference<'_> {
         &mut self,
         replies: &Replies,
         has_plain_acks: bool,
+        answers: &Arc<str>,
         has_field: bool,
     ) -> bool {
         let flag = self
@@ -455,12 +469,11 @@ impl ClauseInference<'_> {
             .and_then(<[_]>::first);
         // If the file has no field for answers, a missing answer means nothing.
         let has_field = has_field || flag.is_some();
-        let word: Arc<str> = format!("{}=", flag.unwrap_or(&self.clauses.answers)).into();
+        let word: Arc<str> = format!("{}=", flag.unwrap_or(answers)).into();
         if let Some(meaning) = self.ledger.told_meaning(&word) {
             return meaning == Meaning::Refused;
         }
-        let tells_found =
-            self.ledger.told.clause_of(&self.clauses.answers) == Some(Clause::Previous);
+        let tells_found = self.ledger.told.clause_of(answers) == Some(Clause::Previous);
         let refuses = replies.omit_no(has_plain_acks);
         let (line, meanings) = if refuses {
             (replies.silent, [Meaning::Completed, Meaning::Refused])

@@ -2,6 +2,36 @@
 
 use super::rows;
 use crate::check_foreign_files::{check, edn, table};
+use crate::program::{file, typed};
+
+/// The events of calls such as `setnx,4,1`, as a table and as EDN. The third item is the `value` of
+/// the completion.
+fn answered_in_value(calls: &str) -> [String; 2] {
+    let mut csv = "client,type,op,val\n".to_owned();
+    let mut maps = String::new();
+    for call in calls.split(' ') {
+        let parts = Vec::from_iter(call.split(','));
+        let f = parts[0];
+        for (kind, value) in [("invoke", parts[1]), ("ok", parts[2])] {
+            csv += &format!("0,{kind},{f},{value}\n");
+            let value = if value.is_empty() { "nil" } else { value };
+            maps += &edn(&[&format!("0 {kind} {f} {value}")]);
+        }
+    }
+    [csv, maps]
+}
+
+/// Expects a doubt whose hint names each of `entries`, and the exit code `code` with them.
+#[track_caller]
+fn settles(text: &str, model: &str, entries: &[&str], code: i32) {
+    check(text, &format!("--model {model}"), 3, entries);
+
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    file(at, "h", text);
+    file(at, "r", entries.join("\n"));
+    typed(at, &format!("check h --model {model} --reading r")).exits_with(code);
+}
 
 #[test]
 fn a_misspelt_entry_for_a_familiar_outcome_is_doubted() {
@@ -40,5 +70,57 @@ fn no_pass_rests_on_values_that_were_not_read() {
         "",
         0,
         &[],
+    );
+}
+
+#[test]
+fn an_event_that_repeats_its_argument_may_have_found_it() {
+    for (calls, code) in [
+        ("putIfAbsent,4, putIfAbsent,4,4 putIfAbsent,6,4", 0),
+        ("write,4,4 putIfAbsent,4,4", 0),
+        ("putIfAbsent,4, write,, putIfAbsent,6,6", 1),
+    ] {
+        let [csv, maps] = answered_in_value(calls);
+        settles(&csv, "cas-register", &[r#"updates.previous = "val""#], code);
+        settles(
+            &maps,
+            "cas-register",
+            &[r#"updates.previous = "value""#],
+            code,
+        );
+    }
+    for (calls, code) in [
+        ("putIfAbsent,4,4 read,,4", 0),
+        ("putIfAbsent,4,4 putIfAbsent,6,6", 1),
+    ] {
+        for text in answered_in_value(calls) {
+            check(&text, "--model cas-register", code, &[]);
+        }
+    }
+}
+
+#[test]
+fn null_may_be_a_refusal_although_no_answer_is_yes() {
+    for calls in ["write,4,4 setnx,6, read,,4", "setnx,4,4 setnx,6, read,,4"] {
+        let [csv, maps] = answered_in_value(calls);
+        settles(&csv, "cas-register", &[r#"outcomes."val=" = "refused""#], 0);
+        settles(
+            &maps,
+            "cas-register",
+            &[r#"outcomes."value=" = "refused""#],
+            0,
+        );
+    }
+    let maps = edn(&[
+        "0 invoke write 4",
+        "0 ok write 4",
+        "0 invoke setnx 6",
+        "0 ok setnx 6 :result nil",
+    ]);
+    settles(
+        &maps,
+        "cas-register",
+        &[r#"outcomes."result=" = "refused""#],
+        0,
     );
 }
