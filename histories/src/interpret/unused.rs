@@ -37,6 +37,7 @@ impl Raw<'_> {
             ledger: &mut self.ledger,
             clock_error: self.conventions.clock_error,
             starts_filled: self.outcomes.starts_filled,
+            has_answers: self.glance.has_answers,
             clauses: Clauses {
                 compares,
                 model,
@@ -222,6 +223,8 @@ impl Raw<'_> {
                 .extras
                 .usages()
                 .find(|&(field, _)| field == name)
+                // A field such as `was` may hold the answers that reads lack.
+                .filter(|(_, usage)| file.has_answers || !usage.is_on_reads)
                 .map(|(_, usage)| usage.role);
             matches!(
                 role,

@@ -137,6 +137,8 @@ pub(in crate::interpret) struct Usage {
     pub(in crate::interpret) writes: u64,
     /// Whether a read has a value in the field, which is then not specific to updates.
     pub(in crate::interpret) is_on_reads: bool,
+    /// Whether a read has a placeholder in the field, such as 0 or false.
+    pub(in crate::interpret) is_blank_on_reads: bool,
     /// Whether any write uses the field to say "only if absent".
     pub(in crate::interpret) says_if_absent: bool,
     /// Whether the field ever holds a map with a member for the value that an update replaced.
@@ -158,6 +160,7 @@ impl Usage {
             samples: Vec::new(),
             writes: 0,
             is_on_reads: false,
+            is_blank_on_reads: false,
             says_if_absent: false,
             holds_previous: false,
             latest: None,
@@ -183,8 +186,9 @@ impl Usage {
     #[inline]
     pub(in crate::interpret) fn note(&mut self, pair: u32, f: &Function, value: &Value) {
         if is_read(f) {
-            self.is_on_reads =
-                self.is_on_reads || !(is_blank(value) || *value == Value::Bool(false));
+            let is_placeholder = is_blank(value) || *value == Value::Bool(false);
+            self.is_on_reads |= !is_placeholder;
+            self.is_blank_on_reads |= is_placeholder;
         } else if self.latest.replace(pair) != Some(pair) {
             self.writes += u64::from(writes(f));
             self.holds_previous = self.holds_previous || holds_previous(value);

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
+use testimony_core::pairing::answers::looks_like_failure;
 use testimony_core::words::words;
 use testimony_core::{Function, Kind, Model, ReadError, Value};
 
@@ -26,7 +27,7 @@ use crate::interpret::rules::synonyms::{
 };
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::fields::Part;
-use crate::reading::outcomes::{Meaning, is_zero, truth, word_of};
+use crate::reading::outcomes::{Meaning, is_zero, looks_like_refusal, truth, word_of};
 
 /// The state for inferring which fields hold the conditions, replaced values and answers of
 /// updates.
@@ -38,6 +39,8 @@ pub(in crate::interpret) struct ClauseInference<'a> {
     pub(in crate::interpret) clauses: Clauses,
     pub(in crate::interpret) clock_error: u64,
     pub(in crate::interpret) starts_filled: bool,
+    /// Whether any read has an answer other than null.
+    pub(in crate::interpret) has_answers: bool,
 }
 
 /// A field that may be a clause, with its values on the first updates.
@@ -308,8 +311,8 @@ impl ClauseInference<'_> {
         evidence: &Evidence,
     ) {
         let line = samples[0].line;
-        if role == Role::None && !usage.is_on_reads {
-            self.doubt_flag(name, samples);
+        if matches!(role, Role::None | Role::Named(Clause::Previous)) {
+            self.doubt_flag(name, usage, samples);
         }
         if matches!(
             self.clauses.model,
@@ -363,8 +366,8 @@ impl ClauseInference<'_> {
         }
     }
 
-    /// Doubts a violation if conditional updates lack an answer, and have a flag that is not read.
-    fn doubt_flag(&mut self, name: &Arc<str>, samples: &[Sampled]) {
+    /// Doubts a verdict if conditional updates lack an answer, and have a flag that is not read.
+    fn doubt_flag(&mut self, name: &Arc<str>, usage: &Usage, samples: &[Sampled]) {
         let may_tell = |sample: &Sampled| {
             let replies = if sample.call.f == Function::Cas {
                 &self.updates.comparisons
@@ -373,14 +376,42 @@ impl ClauseInference<'_> {
             };
             replies.silent.is_some() && truth(&sample.value).is_some()
         };
-        if samples.iter().all(may_tell)
-            && samples
-                .iter()
-                .any(|sample| truth(&sample.value) == Some(true))
-        {
+        if !samples.iter().all(may_tell) || (usage.is_on_reads && self.has_answers) {
+            return;
+        }
+
+        // `false` denies nothing in a field such as `conflict`, or as the default of all records.
+        let is_default = usage.is_blank_on_reads && !usage.is_on_reads;
+        let may_deny = !is_default && !looks_like_failure(name) && !looks_like_refusal(name);
+        let denies = |sample: &Sampled| {
+            may_deny && sample.end.is_some() && truth(&sample.value) == Some(false)
+        };
+        let affirms = |sample: &Sampled| truth(&sample.value) == Some(true);
+        // A `prev` of 0 may be the value that a successful comparison expected.
+        let denies_swap = |sample: &Sampled| match (&sample.call.f, &sample.call.value) {
+            (Function::Cas, Some(Value::List(pair))) => {
+                denies(sample) && !pair.contains(&sample.value)
+            }
+            _ => false,
+        };
+
+        let mut concerns = Vec::new();
+        if samples.iter().any(affirms) || samples.iter().any(denies) {
+            concerns.push(Concern::Violation);
+        }
+        if !self.updates.comparisons.has_no && samples.iter().any(denies_swap) {
+            concerns.push(Concern::Pass);
+        }
+
+        let part = if usage.is_on_reads {
+            Part::Output
+        } else {
+            Part::Swapped
+        };
+        for concern in concerns {
             let question = format!("the unread field {name:?} may say whether a condition held");
-            let otherwise = Entry::Fields(Part::Swapped, vec![Arc::clone(name)], None);
-            let doubt = Doubt::new(Concern::Violation, samples[0].line, question, otherwise);
+            let otherwise = Entry::Fields(part, vec![Arc::clone(name)], None);
+            let doubt = Doubt::new(concern, samples[0].line, question, otherwise);
             self.ledger
                 .doubt(doubt.confirmed_by(Entry::Ignore(vec![Arc::clone(name)])));
         }

@@ -124,3 +124,30 @@ fn null_may_be_a_refusal_although_no_answer_is_yes() {
         0,
     );
 }
+
+#[test]
+fn an_unread_flag_may_say_whether_a_cas_swapped() {
+    for name in ["was", "prev", "found", "zz"] {
+        for (calls, part, code) in [
+            ("write,,4, cas,5,6,false cas,4,7,true", "swapped", 0),
+            ("write,,4, cas,5,6,false", "swapped", 0),
+            ("write,,4, cas,4,6,false read,,6,", "swapped", 1),
+            ("write,,4, cas,5,6,false cas,4,7,true read,,,7", "answer", 0),
+        ] {
+            let text = rows(&format!("op,old,value,{name}"), calls);
+            settles(
+                &text,
+                "cas-register",
+                &[&format!("fields.{part} = {name:?}")],
+                code,
+            );
+        }
+    }
+    for (name, calls) in [
+        ("slow", "write,,4,false cas,4,6,false read,,6,false"),
+        ("conflict", "write,,4, cas,4,6,false"),
+        ("prev", "write,,0, cas,0,6,0"),
+    ] {
+        check(&rows(&format!("op,old,value,{name}"), calls), "", 0, &[]);
+    }
+}
