@@ -485,6 +485,9 @@ impl<'a> Raw<'a> {
         if f.is_some() && !replaces {
             let is_whole = self.shape == RecordShape::Operations;
             Updates::place_answer(pair, is_whole, self.model(), || self.extras.answer());
+            if matches!(self.model(), None | Some(Model::Log)) {
+                self.updates.see_offset(number, pair, &self.ledger.told);
+            }
         }
         // A user's own model judges the answer of an event by itself.
         if compares && (said.is_some() || self.model() != Some(Model::Own)) {

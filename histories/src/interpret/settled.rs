@@ -336,12 +336,13 @@ impl Raw<'_> {
             }
             Entry::Updates(_, names) => {
                 let answers = self.extras.answer();
+                let has_answers = self.has_field(&answers) || !self.updates.offsets.is_empty();
                 names.is_empty()
                     || names.iter().any(|name| self.extras.has(name))
                     || names
                         .iter()
                         .any(|name| self.updates.has_answers_in_value(name))
-                    || (names.contains(&answers) && self.has_field(&answers))
+                    || (names.contains(&answers) && has_answers)
             }
             Entry::Ignore(names) => {
                 names.is_empty() || names.iter().any(|name| self.has_field(name))

@@ -20,11 +20,11 @@ use testimony_core::{Event, Function, Kind, Model, Value};
 
 use super::outcomes::{SuggestedOutcome, has_succeeded};
 use super::rules::clauses::{field, reply, yes_or_no};
-use super::rules::roles::holds_previous;
+use super::rules::roles::{SAMPLES_MAX, holds_previous};
 use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, SET_NX, has_result, removes, writes};
 use crate::account::words::OF_REMOVALS;
 use crate::interpret::packed::Pair;
-use crate::reading::definition::Reading;
+use crate::reading::definition::{Clause, Reading};
 use crate::reading::outcomes::{is_zero, truth};
 use slots::AnswerSlots;
 
@@ -57,6 +57,8 @@ pub(super) struct Updates {
     /// The first line on which a conditional write is answered with its own argument.
     first_echo: Option<u32>,
     slots: AnswerSlots,
+    /// The numbers in the `result` of the first appends, each behind the number of its operation.
+    pub(super) offsets: Vec<(u32, Value)>,
 }
 
 /// An answer which may mean that an unconditional write had no effect.
@@ -230,6 +232,22 @@ impl Updates {
             .take_if(|answer| is_ambiguous && has_argument && !matches!(answer, Value::Bool(_)))
         {
             push(end, name(), answer);
+        }
+    }
+
+    /// Samples the `result` that the model takes for the offset of an append, or drops it if the
+    /// user says that it is none.
+    pub(super) fn see_offset(&mut self, number: u32, pair: &mut Pair, told: &Reading) {
+        let Some(end) = &mut pair.end else { return };
+        let end = &mut end.event;
+        let (Function::Append, Some(offset @ Value::Int(_))) = (&end.f, &end.result) else {
+            return;
+        };
+
+        if matches!(told.clause(Clause::Answer), Some([])) {
+            end.result = None;
+        } else if self.offsets.len() < SAMPLES_MAX {
+            self.offsets.push((number, offset.clone()));
         }
     }
 

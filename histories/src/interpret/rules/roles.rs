@@ -14,7 +14,7 @@ use crate::reading::fields::{Named, Part};
 use crate::reading::outcomes::{is_zero, truth};
 
 /// How many updates are sampled to find out what a field holds.
-const SAMPLES_MAX: usize = 500;
+pub(in crate::interpret) const SAMPLES_MAX: usize = 500;
 
 /// A field's possible role in an update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

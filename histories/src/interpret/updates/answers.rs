@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_core::{Function, Value};
+use testimony_core::{Function, Model, ReadError, Value};
 
 use super::evidence::{Sampled, Written, ends_in};
 use super::inference::ClauseInference;
 use crate::account::words::{NOVELTY, OFFSETS};
 use crate::account::{Concern, Doubt};
-use crate::interpret::rules::roles::Role;
+use crate::interpret::rules::roles::{Role, Usage};
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::fields::Part;
 use crate::reading::outcomes::truth;
@@ -52,13 +52,17 @@ impl ClauseInference<'_> {
                 updates.len() > 2
             };
         let is_named = is_answer || ends_in(name, if is_set { NOVELTY } else { OFFSETS });
-        if !is_named || is_code || (is_answer && echoes && !is_constant) {
+        // Codes and positions in bytes that begin at 0 may as well be wrong offsets.
+        let begins_as_offsets = is_answer
+            && first.call.f == Function::Append
+            && updates.iter().any(|update| update.value == Value::Int(0));
+        if !is_named || (is_code && !begins_as_offsets) || (is_answer && echoes && !is_constant) {
             return samples.iter().all(inserts);
         }
         let fits_model = if is_set {
             updates.iter().all(|update| truth(&update.value).is_some())
         } else {
-            count_elements(&updates) || first.call.f == Function::Send
+            begins_as_offsets || count_elements(&updates) || first.call.f == Function::Send
         };
         if fits_model {
             let question = format!("{name:?} is not read here, and may be the answer of an update");
@@ -73,6 +77,34 @@ impl ClauseInference<'_> {
                 .doubt(Doubt::new(Concern::Untested, update.line, question, none));
         }
         samples.iter().all(inserts)
+    }
+
+    /// Doubts a violation if answers were judged as offsets, and may be codes, echoes or other
+    /// positions. [`Self::doubt_insertions`] asks the same of answers that were not judged.
+    pub(super) fn doubt_offsets(&mut self) -> Result<(), ReadError> {
+        if self.clauses.model != Some(Model::Log) {
+            return Ok(());
+        }
+        let name = Arc::clone(&self.clauses.answers);
+        let usage = Usage::new(&name, Role::Answers);
+        let samples = self.sampled(&name, &usage, &self.updates.offsets)?;
+        let updates = Vec::from_iter(samples.iter().filter(|update| update.end.is_some()));
+        let Some(first) = updates.first() else {
+            return Ok(());
+        };
+
+        let is_constant = updates.iter().all(|update| update.value == first.value);
+        let echoes = updates.iter().copied().all(is_echo);
+        if count_elements(&updates) && !is_constant && !echoes {
+            return Ok(());
+        }
+
+        let question = format!("{name:?} may be an offset, a code or another kind of position");
+        let unjudged = Entry::Updates(Clause::Answer, Vec::new());
+        let as_read = Entry::Updates(Clause::Answer, vec![name]);
+        let doubt = Doubt::new(Concern::Violation, first.line, question, unjudged);
+        self.ledger.doubt(doubt.confirmed_by(as_read));
+        Ok(())
     }
 
     /// Doubts the answers of conditional writes that may be the values that they found, as with

@@ -123,6 +123,7 @@ impl ClauseInference<'_> {
         }
         self.answers(extras.answer.is_some() || extras.has(&extras.answer()));
         self.found_values(&conditional, &written);
+        self.doubt_offsets()?;
         Ok(self.clauses)
     }
 

@@ -151,3 +151,29 @@ fn an_unread_flag_may_say_whether_a_cas_swapped() {
         check(&rows(&format!("op,old,value,{name}"), calls), "", 0, &[]);
     }
 }
+
+#[test]
+fn a_code_or_a_position_in_bytes_may_be_a_wrong_offset() {
+    let spellings = |results: [u8; 3]| {
+        let mut calls = Vec::new();
+        let mut csv = "client,type,op,value,result\n".to_owned();
+        let mut maps = String::new();
+        for (value, result) in (5..).zip(results) {
+            calls.push(format!("append,{value},{result}"));
+            csv += &format!("0,invoke,append,{value},\n0,ok,append,{value},{result}\n");
+            maps += &edn(&[
+                &format!("0 invoke append {value}"),
+                &format!("0 ok append {value} :result {result}"),
+            ]);
+        }
+        [rows("op,value,result", &calls.join(" ")), csv, maps]
+    };
+    for text in [spellings([0, 0, 0]), spellings([0, 16, 48])].concat() {
+        settles(&text, "log", &["updates.answer = []"], 0);
+        settles(&text, "log", &[r#"updates.answer = "result""#], 1);
+    }
+    for text in spellings([0, 1, 2]) {
+        check(&text, "--model log", 0, &[]);
+    }
+    check(&spellings([0, 1, 1])[1], "--model log", 1, &[]);
+}

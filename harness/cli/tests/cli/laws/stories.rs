@@ -89,10 +89,9 @@ fn judge(trial: &Trial<'_>, text: &str, reading: &str) -> Judged {
 /// `actual` because it is never told the value, and an append may answer with a position in bytes.
 fn reading_for(trial: &Trial<'_>, reader: Reader, text: &str) -> &'static str {
     match reader {
+        _ if trial.row.model == Model::Log => "updates.answer = 'result'",
         Reader::Edn | Reader::Events | Reader::Log => "",
         _ if text.contains("cas") => "missing-answer = 'null'",
-        Reader::EventTable => "",
-        _ if trial.row.model == Model::Log => "updates.answer = 'result'",
         _ => "",
     }
 }
