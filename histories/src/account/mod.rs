@@ -136,7 +136,8 @@ pub struct Doubt {
     /// verdict.
     pub narrower: Vec<Doubt>,
     /// Further reading entries that would resolve the ambiguity, but are too unlikely to be tried.
-    /// For [`Concern::Sessions`], they name the fields that may hold the client.
+    /// For [`Concern::Sessions`], they name the fields that may hold the client. Beside an entry
+    /// for previous values, they are additions to it.
     pub further: Vec<Entry>,
 }
 

@@ -169,7 +169,17 @@ impl ClauseInference<'_> {
     fn doubt_found(&mut self, concern: Concern, line: u32, name: Arc<str>) {
         let found = Entry::Updates(Clause::Previous, vec![name]);
         let as_read = Entry::Updates(Clause::Previous, Vec::new());
-        let doubt = two_meanings(concern, line, found).confirmed_by(as_read);
+        let mut doubt = two_meanings(concern, line, found).confirmed_by(as_read);
+
+        // A store that answers with the current value needs a second entry.
+        let updates = self.updates;
+        let echoes = updates.first_echo.is_some() && updates.conditional.silent.is_none();
+        let repeats = updates.slots.first_repeat.is_some() && !updates.slots.has_null_values;
+        if echoes || repeats {
+            doubt
+                .further
+                .push(Entry::Updates(Clause::Answer, Vec::new()));
+        }
         self.ledger.doubt(doubt);
     }
 

@@ -95,6 +95,13 @@ pub(super) fn describe_doubt(doubt: &Doubt, consequence: &str) -> String {
         Entry::Ignore(_) if is_of_pass => {
             format!("`{entry}`, which checks less: that field is not judged,")
         }
+        Entry::Updates(Clause::Answer, _)
+            if matches!(doubt.otherwise, Entry::Updates(Clause::Previous, _)) =>
+        {
+            let found = &doubt.otherwise;
+            let unjudged = offered(entry);
+            format!("(if answers are the current value) both `{found}` and {unjudged}")
+        }
         _ => offered(entry),
     };
     let entries: Vec<String> = entries.map(offer).collect();

@@ -177,3 +177,14 @@ fn a_code_or_a_position_in_bytes_may_be_a_wrong_offset() {
     }
     check(&spellings([0, 1, 1])[1], "--model log", 1, &[]);
 }
+
+#[test]
+fn the_hint_fits_a_store_that_answers_with_the_current_value() {
+    let calls = "putIfAbsent,4,4 putIfAbsent,4,4 putIfAbsent,6,4 read,,4";
+    let [csv, maps] = answered_in_value(calls);
+    let operations = rows("op,value,result", calls);
+    for (text, name) in [(operations, "result"), (csv, "val"), (maps, "value")] {
+        let found = format!("updates.previous = {name:?}");
+        settles(&text, "cas-register", &[&found, "updates.answer = []"], 0);
+    }
+}
