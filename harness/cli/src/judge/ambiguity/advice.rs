@@ -51,7 +51,17 @@ pub(super) fn reason(subject: &Doubted<'_>, changed: Changed) -> Result<Exhauste
 fn about_doubts(subject: &Doubted<'_>, doubts: &[Doubt], other: &str) -> String {
     let now = in_words(subject.standing);
     let question = |doubt: &Doubt| format!("line {}: {}", doubt.line, doubt.question);
-    let questions = Vec::from_iter(doubts.iter().map(question)).join("; ");
+    let mut questions = Vec::new();
+    for (at, doubt) in doubts.iter().enumerate() {
+        if doubts[..at]
+            .iter()
+            .all(|earlier| earlier.question != doubt.question)
+        {
+            questions.push(question(doubt));
+        }
+    }
+    let questions = questions.join("; ");
+
     let [doubt] = doubts else {
         let entries = Vec::from_iter(readings::entries(doubts).iter().map(offered)).join(" and ");
         return format!("{questions}. As it was read, {now}; with {entries} together, {other}");

@@ -188,3 +188,16 @@ fn the_hint_fits_a_store_that_answers_with_the_current_value() {
         settles(&text, "cas-register", &[&found, "updates.answer = []"], 0);
     }
 }
+
+#[test]
+fn two_doubts_with_one_question_ask_it_once() {
+    let text = rows("op,value,result", "putIfAbsent,4,4 putIfAbsent,4,4");
+    let once = "Line 2: this answer may be the value that its update found, or say whether it was \
+                stored. As";
+    check(
+        &text,
+        "--model cas-register --initial null",
+        3,
+        &[once, "together"],
+    );
+}
