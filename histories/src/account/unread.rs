@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::pairing::answers::{is_plain_ack, looks_like_failure};
 use testimony_core::words::{lists, words};
-use testimony_core::{Event, Process, Value};
+use testimony_core::{Event, Kind, Process, Value};
 
 use super::doubtful::{Doubtful, Look, Movement};
 use super::ledger::Ledger;
@@ -68,6 +68,8 @@ pub(crate) struct Profile {
     updates: u64,
     of_clients: FxHashMap<Process, Value>,
     varies_in_a_client: bool,
+    /// How many events of invocation have a positive number in the field.
+    numbered_invocations: u64,
     movement: Movement,
     series: Series,
 }
@@ -112,6 +114,8 @@ impl Profile {
     #[inline]
     pub(crate) fn note_event(&mut self, value: &Value, event: &Event, is_call: bool) {
         self.series.note(value, event, is_call);
+        self.numbered_invocations +=
+            u64::from(event.kind == Kind::Invoke && matches!(value, Value::Int(1..)));
     }
 
     /// Whether the field has a value other than a default, a boolean or an acknowledgement.
@@ -323,6 +327,13 @@ impl Profile {
         self.written.iter().all(is_zero)
     }
 
+    /// Whether each invocation has a number of its own in the field, as a time or an id does. No
+    /// answer is known that early.
+    fn numbers_invocations(&self, file: &FileFacts) -> bool {
+        let never_repeats = self.seen.len() as u64 == self.calls.min(SAMPLED_CALLS);
+        self.numbered_invocations == file.calls && never_repeats && file.has_arguments
+    }
+
     fn is_on_unanswered_reads(&self) -> bool {
         let is_flag = |counted: &CountedValue| matches!(counted.value, Value::Bool(_));
         self.by_class[RecordClass::Unanswered as usize] > 0
@@ -490,7 +501,8 @@ pub(crate) fn doubt_all(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledg
             profile.doubt_outcome_marks(name, file, ledger);
         }
         doubt_argument(name, profile, file, ledger);
-        let is_of_a_part = Named::of(name).is_some_and(|named| named.part != Part::Output);
+        let is_of_a_part = Named::of(name).is_some_and(|named| named.part != Part::Output)
+            || profile.numbers_invocations(file);
         let signs = [
             may_name_answer(name),
             profile.by_class[RecordClass::Update as usize] == 0,

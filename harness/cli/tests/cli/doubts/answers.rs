@@ -201,3 +201,14 @@ fn two_doubts_with_one_question_ask_it_once() {
         &[once, "together"],
     );
 }
+
+#[test]
+fn a_field_that_numbers_the_invocations_holds_no_answers() {
+    let lost = edn(&[
+        "0 invoke write 4 :q 11",
+        "0 ok write 4 :q 12 :result true",
+        "0 invoke read nil :q 13",
+        "0 ok read nil :q 14",
+    ]);
+    check(&lost, "", 1, &[]);
+}
