@@ -2,6 +2,8 @@
 
 use testimony_consensus::audit::{AuditEvent, Member};
 use testimony_consensus::replica::{Audit, Breach, Output, Replica, Setup};
+use testimony_core::{Level, Property};
+use testimony_engine::RunSpec;
 use testimony_engine::proof::Unchecked;
 
 pub(super) struct Auditor<R: Replica> {
@@ -12,9 +14,20 @@ pub(super) struct Auditor<R: Replica> {
 }
 
 impl<R: Replica> Auditor<R> {
-    pub(super) fn new(is_on: bool) -> Self {
+    pub(super) fn new(plan: &RunSpec) -> Self {
+        let mut audit = R::Audit::default();
+        let may_lag = match plan.property() {
+            Property::Promise(_) => true,
+            Property::Isolation(Some(level)) => level != Level::StrictSerializable,
+            _ => false,
+        };
+        if may_lag {
+            audit.allow_stale_reads();
+        }
+
+        let is_on = plan.keys().sim.audit;
         Auditor {
-            audit: is_on.then(R::Audit::default),
+            audit: is_on.then_some(audit),
             is_turned_off: !is_on,
             breach: None,
         }

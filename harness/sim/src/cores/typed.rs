@@ -69,7 +69,7 @@ impl<R: Replica> TypedCores<R> {
             inside: RefCell::new(Inside {
                 members: ids.map(Member::new).collect(),
                 unsaved: vec![Vec::new(); plan.nodes as usize],
-                auditor: Auditor::new(plan.keys().sim.audit),
+                auditor: Auditor::new(plan),
                 outputs: Vec::new(),
             }),
             vocabulary,

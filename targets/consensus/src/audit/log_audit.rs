@@ -23,6 +23,7 @@ pub struct LogAudit {
     elections: Elections,
     commits: Commits,
     reads: Reads,
+    allows_stale_reads: bool,
 }
 
 impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
@@ -74,6 +75,10 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
         sets
     }
 
+    fn allow_stale_reads(&mut self) {
+        self.allows_stale_reads = true;
+    }
+
     fn unchecked(&self) -> Vec<Rule> {
         let mut rules = Rule::ALL.to_vec();
         rules.retain(|rule| !self.verdicts.guarantees.keeps(*rule) || !self.has_seen(*rule));
@@ -120,7 +125,7 @@ impl LogAudit {
             return;
         };
         match request {
-            Request::Query(query) if !R::Machine::may_lag(query) => {
+            Request::Query(query) if !self.allows_stale_reads && !R::Machine::may_lag(query) => {
                 self.reads.began(*ticket, self.commits.last);
             }
             Request::AddNode(_) | Request::RemoveNode(_) => self.elections.may_have_changed = true,

@@ -52,6 +52,10 @@ pub trait Audit<R: Replica>: Default {
         vec![members]
     }
 
+    /// The run is judged by a property that lets reads lag.
+    #[doc(hidden)]
+    fn allow_stale_reads(&mut self) {}
+
     /// The rules that were switched off, or for which the nodes have shown nothing.
     #[doc(hidden)]
     fn unchecked(&self) -> Vec<Rule> {
@@ -163,6 +167,11 @@ impl<R: Replica, A: Audit<R>, B: Audit<R>> Audit<R> for (A, B) {
         } else {
             B::quorum_sets(node)
         }
+    }
+
+    fn allow_stale_reads(&mut self) {
+        self.0.allow_stale_reads();
+        self.1.allow_stale_reads();
     }
 
     fn unchecked(&self) -> Vec<Rule> {
