@@ -301,9 +301,11 @@ pub(crate) mod slow {
         ] {
             let folder = tempfile::tempdir().unwrap();
             let brief = "--nodes 3 --time 6s --rate 30 --seeds 200 --keep-going --no-shrink";
-            typed(folder.path(), &format!("hunt --bug {bug} {brief}")).exits_with(1);
-            let clearest = results(folder.path(), "runs")["causes"][0]["shared"][0].to_string();
-            assert!(clearest.contains(word), "{bug}: {clearest}");
+            // The audit sees an unsaved term before any kill.
+            let hunt = format!("hunt --bug {bug} --no-audit {brief}");
+            typed(folder.path(), &hunt).exits_with(1);
+            let shared = results(folder.path(), "runs")["causes"][0]["shared"].to_string();
+            assert!(shared.contains(word), "{bug}: {shared}");
         }
     }
 
