@@ -26,7 +26,7 @@ fn answered_in_value(calls: &str) -> [String; 2] {
 fn settles(text: &str, model: &str, entries: &[&str], code: i32) {
     check(text, &format!("--model {model}"), 3, entries);
 
-    let folder = tempfile::tempdir().unwrap();
+    let folder = tempfile::tempdir().expect("a temporary folder");
     let at = folder.path();
     file(at, "h", text);
     file(at, "r", entries.join("\n"));
