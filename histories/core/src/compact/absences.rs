@@ -159,6 +159,8 @@ impl Transactions {
             clients: self.clients.clone(),
             ..Transactions::default()
         };
+
+        // The part numbers its keys and versions anew, in the order of their first use.
         let mut keys = FxHashMap::default();
         let mut versions = FxHashMap::default();
         for &member in members {
@@ -173,16 +175,20 @@ impl Transactions {
                     Err(_) if step.version == key.initial => NONE,
                     Err(_) => continue,
                 };
-                let [initial, version] =
-                    [(key.initial, NONE), (step.version, writer)].map(|(old, writer)| {
-                        *versions.entry(old).or_insert_with(|| part.blank(writer))
-                    });
+
+                let initial = *versions
+                    .entry(key.initial)
+                    .or_insert_with(|| part.blank(NONE));
+                let version = *versions
+                    .entry(step.version)
+                    .or_insert_with(|| part.blank(writer));
                 let key = *keys.entry(step.key()).or_insert_with(|| {
                     part.keys.push(Key { initial, ..key });
                     index32(part.keys.len() - 1)
                 });
                 part.steps.push(step.renumbered(key, version));
             }
+
             part.fates.push(self.fate(member));
             part.spans.push(Span {
                 first_step,
@@ -190,6 +196,7 @@ impl Transactions {
                 ..self.spans[member as usize]
             });
         }
+
         part
     }
 
@@ -209,42 +216,48 @@ impl Transactions {
         if pending.is_empty() {
             return;
         }
+
         let writes = self.writes_by_key();
         let mut classes = FxHashMap::default();
         let mut pending = pending.iter().peekable();
         let mut steps = std::mem::take(&mut self.steps).into_iter().enumerate();
         for transaction in self.numbers() {
             let first = self.steps.len();
-            let mut own = Vec::<Step>::new();
-            for (at, mut step) in (&mut steps).take(self.spans[transaction as usize].steps as usize)
-            {
+            let count = self.spans[transaction as usize].steps as usize;
+            let mut own_writes = Vec::new();
+            for (at, mut step) in steps.by_ref().take(count) {
                 if !step.reads() {
-                    own.push(step);
+                    own_writes.push(step);
                 }
+
                 if let Some(&PendingAbsence { predicate, .. }) =
                     pending.next_if(|read| read.step == at)
                 {
                     let key = step.key();
-                    let class = classes.entry((key, predicate));
-                    let class = *class.or_insert_with(|| self.class(key, predicate, &writes[key]));
+                    let class = *classes
+                        .entry((key, predicate))
+                        .or_insert_with(|| self.class(key, predicate, &writes[key]));
                     let mut absence = Absence {
                         transaction,
                         place: index32(self.steps.len() - first),
                         step,
                         class,
                     };
-                    step.version = self.only_cause(&absence, &own);
+                    step.version = self.only_cause(&absence, &own_writes);
                     absence.step = step;
                     if step.version != self.keys[key].initial {
                         self.absences.all.push(absence);
                     }
                 }
+
+                // Every step names its version, so a read with several causes is no step.
                 if step.version == NONE {
                     self.absences.has_open = true;
                 } else {
                     self.steps.push(step);
                 }
             }
+
             let span = &mut self.spans[transaction as usize];
             span.first_step = index32(first);
             span.steps = index32(self.steps.len() - first);

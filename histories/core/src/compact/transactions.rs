@@ -355,26 +355,28 @@ impl Transactions {
 
     /// Expands a transaction into an operation with its micro-operations.
     pub fn transaction(&self, number: u32) -> Transaction {
-        let span = self.spans[number as usize];
-        let restored = || {
+        // Steps cannot restore a predicate read, so such a transaction is kept as it was recorded.
+        let input = if let Some(recorded) = self.selecting.get(&number) {
+            recorded.clone()
+        } else {
             let mut micros: Vec<_> = self
                 .steps(number)
                 .iter()
                 .map(|step| self.micro(*step))
                 .collect();
+
+            // Open reads have no steps. Inserting the last first keeps the other places valid.
             for (_, open) in self.open_reads(number).rev() {
                 let read = Micro::new(Verb::Read, self.name(open.step.key()), Value::Null);
                 micros.insert(open.place as usize, read);
             }
             micros
         };
+
+        let span = self.spans[number as usize];
         Operation {
             process: self.processes[span.session as usize],
-            input: self
-                .selecting
-                .get(&number)
-                .cloned()
-                .unwrap_or_else(restored),
+            input,
             outcome: match self.fate(number) {
                 Fate::Failed => Outcome::Failed,
                 Fate::Unknown => Outcome::Unknown,

@@ -4,7 +4,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::builder::Mistake;
 use super::operations::in_columns;
-use super::rows::overwrites;
+use super::rows::{micros, overwrites};
 use crate::compact::ValueId;
 use crate::compact::transactions::{NONE, Transaction, Transactions};
 use crate::events::recording::Header;
@@ -44,12 +44,6 @@ impl Transactions {
         }
         suggested
     }
-}
-
-fn micros(transactions: &[Transaction]) -> impl Iterator<Item = &Micro> {
-    transactions
-        .iter()
-        .flat_map(|transaction| &transaction.input)
 }
 
 /// The keys that a micro-operation names, each with the value that it writes or reads.
@@ -151,12 +145,14 @@ pub(super) fn texts(key: &Value) -> impl Iterator<Item = Value> + use<> {
 fn start_all_as(initial: &Value, transactions: &mut [Transaction], first_values: &mut FirstValues) {
     let is_list = matches!(initial, Value::List(_));
     let is_empty = *initial == Value::list([]);
-    let tells_apart = |micro: &Micro| match micro.verb {
-        Verb::Write if micro.value == *initial => true,
-        Verb::Append => is_list && !is_empty,
-        verb => !is_empty && (verb == Verb::Select || micro.deletes()),
-    };
-    if first_values.is_empty() && !micros(transactions).any(tells_apart) {
+
+    let can_be_null = first_values.is_empty()
+        && !micros(transactions).any(|micro| match micro.verb {
+            Verb::Write if micro.value == *initial => true,
+            Verb::Append => is_list && !is_empty,
+            verb => !is_empty && (verb == Verb::Select || micro.deletes()),
+        });
+    if can_be_null {
         for read in transactions
             .iter_mut()
             .flat_map(|transaction| &mut transaction.input)
@@ -167,12 +163,15 @@ fn start_all_as(initial: &Value, transactions: &mut [Transaction], first_values:
         }
         return;
     }
-    let is_exempt = |micro: &&Micro| match (micro.verb, &micro.value) {
-        (Verb::Append, _) | (Verb::Read, Value::List(_)) => !is_list,
-        (verb, _) => verb == Verb::Insert,
-    };
-    let exempt = micros(transactions).filter(is_exempt);
-    let exempt: FxHashSet<&Value> = exempt.map(|micro| &micro.key).collect();
+
+    // An inserted row starts absent, and a list cannot start as a single value.
+    let exempt: FxHashSet<&Value> = micros(transactions)
+        .filter(|micro| match (micro.verb, &micro.value) {
+            (Verb::Append, _) | (Verb::Read, Value::List(_)) => !is_list,
+            (verb, _) => verb == Verb::Insert,
+        })
+        .map(|micro| &micro.key)
+        .collect();
     for (key, _) in micros(transactions).flat_map(rows) {
         if !exempt.contains(&key) {
             first_values.entry(key).or_insert_with(|| initial.clone());
@@ -244,27 +243,25 @@ pub(super) fn unused_names(
 /// A write for each value that a completed transaction read, but that is neither written in the
 /// history nor an initial value.
 fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> Vec<Micro> {
-    let registers = micros(transactions).filter(|micro| overwrites(micro));
-    let registers: FxHashSet<&Value> = registers.map(|micro| &micro.key).collect();
-    let writes_of = |verb: Verb, (key, value): (Value, Value)| match value {
-        Value::Null => Vec::new(),
-        Value::List(list) if verb == Verb::Write && !registers.contains(&key) => {
-            let append = |element: &Value| Micro::new(Verb::Append, key.clone(), element.clone());
-            list.iter().map(append).collect()
+    let registers: FxHashSet<&Value> = micros(transactions)
+        .filter(|micro| overwrites(micro))
+        .map(|micro| &micro.key)
+        .collect();
+
+    // First values and recorded writes need no earlier writer.
+    let mut known = FxHashSet::default();
+    for (key, value) in first_values.clone() {
+        for write in writes_behind(Verb::Write, key, value, &registers) {
+            known.insert((write.key, write.value));
         }
-        value => vec![Micro::new(verb, key, value)],
-    };
-    let first = first_values.clone().into_iter();
-    let first = first.flat_map(|row| writes_of(Verb::Write, row));
-    let known = first.chain(
-        micros(transactions)
-            .filter(|micro| !micro.verb.reads())
-            .cloned(),
-    );
-    let mut known: FxHashSet<(Value, Value)> =
-        known.map(|write| (write.key, write.value)).collect();
-    let completed = transactions.iter();
-    let completed = completed.filter(|transaction| transaction.outcome == Outcome::Completed(()));
+    }
+    for write in micros(transactions).filter(|micro| !micro.verb.reads()) {
+        known.insert((write.key.clone(), write.value.clone()));
+    }
+
+    let completed = transactions
+        .iter()
+        .filter(|transaction| transaction.outcome == Outcome::Completed(()));
     let mut writes = Vec::new();
     for read in completed.flat_map(|transaction| &transaction.input) {
         let verb = match read.verb {
@@ -272,10 +269,32 @@ fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> V
             Verb::Select => Verb::Insert,
             _ => continue,
         };
-        let shown = rows(read).into_iter().flat_map(|row| writes_of(verb, row));
-        writes.extend(shown.filter(|write| known.insert((write.key.clone(), write.value.clone()))));
+        for (key, value) in rows(read) {
+            for write in writes_behind(verb, key, value, &registers) {
+                if known.insert((write.key.clone(), write.value.clone())) {
+                    writes.push(write);
+                }
+            }
+        }
     }
     writes
+}
+
+/// The writes that give a key this value. A list takes one append for each element.
+fn writes_behind(
+    verb: Verb,
+    key: Value,
+    value: Value,
+    registers: &FxHashSet<&Value>,
+) -> Vec<Micro> {
+    match value {
+        Value::Null => Vec::new(),
+        Value::List(list) if verb == Verb::Write && !registers.contains(&key) => list
+            .iter()
+            .map(|element| Micro::new(Verb::Append, key.clone(), element.clone()))
+            .collect(),
+        value => vec![Micro::new(verb, key, value)],
+    }
 }
 
 /// Drops the absences that a transaction before the excerpt could explain: reads of null if the

@@ -350,16 +350,20 @@ impl ColumnBuilder {
 
     /// Gives each version its writer, and each key its first value.
     pub(super) fn finish(mut self, first_values: &FirstValues) -> Result<Transactions, Mistake> {
-        let mut first = FxHashMap::default();
-        let sessions = (0..).zip(&self.history.processes);
-        let clients = sessions.map(|(session, process)| *first.entry(*process).or_insert(session));
-        self.history.clients = clients.collect();
+        // A process has a new session after each unknown outcome. The first one names the client.
+        let mut first_sessions = FxHashMap::default();
+        self.history.clients = (0..)
+            .zip(&self.history.processes)
+            .map(|(session, process)| *first_sessions.entry(*process).or_insert(session))
+            .collect();
+
         for transaction in self.history.numbers() {
             for at in 0..self.history.steps(transaction).len() {
                 let step = self.history.steps(transaction)[at];
                 if step.reads() {
                     continue;
                 }
+
                 // A failed transaction may share a value with another, which is then its writer.
                 let earlier = self.history.writer(step.version);
                 if earlier == NONE || self.history.fate(earlier) == Fate::Failed {
@@ -369,9 +373,12 @@ impl ColumnBuilder {
                 }
             }
         }
+
+        // These mistakes of a client would make any database look broken.
         if let Some(mistake) = self.misspelled().or_else(|| self.unfilled()) {
             return Err(mistake);
         }
+
         for (name, value) in first_values {
             if let Some(key) = self.known_key(name) {
                 let initial = self.history.keys[key as usize].initial as usize;
@@ -379,6 +386,8 @@ impl ColumnBuilder {
             }
         }
         self.history.first_values.clone_from(first_values);
+
+        // The causes of an absence are known only when all writers and first values are.
         self.history.explain_absences(&self.absent);
         Ok(self.history)
     }

@@ -119,13 +119,15 @@ fn on_its_line(mistake: Mistake) -> HistoryError {
     }
 }
 
+/// Decodes each operation as a transaction, and puts them all into columns.
 fn of_history(history: &RecordedHistory, header: &Header) -> Result<Transactions, Mistake> {
     let operations = history.operations();
-    let is_of_bank = |operation: &Operation<Call, Answer>| {
-        operation.input.f == Function::Transfer
-            || (operation.input.f == Function::Read && operation.input.key.is_none())
-    };
-    let is_bank = !operations.is_empty() && operations.iter().all(is_of_bank);
+    let is_bank = !operations.is_empty()
+        && operations.iter().all(|operation| {
+            operation.input.f == Function::Transfer
+                || (operation.input.f == Function::Read && operation.input.key.is_none())
+        });
+
     let mut transactions = Vec::with_capacity(operations.len());
     let mut audits = Vec::new();
     for operation in operations {
@@ -134,6 +136,8 @@ fn of_history(history: &RecordedHistory, header: &Header) -> Result<Transactions
             Outcome::Failed => (Outcome::Failed, None),
             Outcome::Unknown => (Outcome::Unknown, None),
         };
+
+        // The operations of a bank have no steps. Its reads of all balances are kept as audits.
         let end = operation.end.unwrap_or(operation.call);
         let mut input = Vec::new();
         if !is_bank {
@@ -149,10 +153,12 @@ fn of_history(history: &RecordedHistory, header: &Header) -> Result<Transactions
         }
         transactions.push(operation.with(input, outcome));
     }
+
     let first_values = beginning::first_values(header, &mut transactions)?;
     if header.is_excerpt() {
         beginning::add_earlier_writers(&mut transactions, &first_values);
     }
+
     let mut columns = in_columns(&transactions, &first_values, None)?;
     columns.stand_ins = transactions.len() - operations.len();
     columns.audits = is_bank.then_some(audits);
@@ -233,14 +239,18 @@ fn answered(
     let Some(value) = answer.and_then(|answer| answer.value.as_ref()) else {
         return Ok(asked);
     };
+
+    // A plain operation is a transaction of one micro-operation.
     if call.f != Function::Txn {
         asked[0].value = value.clone();
         return Ok(asked);
     }
+
     let told = decoded(value, call)?;
     if first_lacking(&asked, &told).is_none() {
         return Ok(told);
     }
+
     // Some clients report their reads before their writes. The completion's order then counts.
     let mut by_key: BTreeMap<Value, [Vec<Micro>; 2]> = BTreeMap::new();
     for (side, micros) in [&asked, &told].into_iter().enumerate() {
@@ -261,6 +271,7 @@ fn answered(
             ));
         }
     }
+
     Ok(told)
 }
 
@@ -307,6 +318,7 @@ pub(super) fn in_columns(
     let mut builder = ColumnBuilder::default();
     let mut sessions = FxHashMap::default();
     for (number, transaction) in (0..).zip(transactions) {
+        // A process starts a new session after each unknown outcome.
         let processes = &mut builder.history.processes;
         let session = *sessions.entry(transaction.process).or_insert_with(|| {
             processes.push(transaction.process);
@@ -315,6 +327,7 @@ pub(super) fn in_columns(
         if transaction.outcome == Outcome::Unknown {
             sessions.remove(&transaction.process);
         }
+
         let span = builder.call(session);
         span.called = transaction.called;
         span.returned = transaction.returned.unwrap_or(NEVER);
@@ -324,12 +337,15 @@ pub(super) fn in_columns(
             transaction.call,
             transaction.end,
         );
+
+        // A register may hold a list. Declare it before a read takes that for appended elements.
         for micro in &transaction.input {
             if let (Verb::Write | Verb::Insert, Value::List(_)) = (micro.verb, &micro.value) {
                 builder.declare_register(&micro.key, number);
             }
         }
     }
+
     let rows = RowVersions::of(transactions, first_values, defers);
     for (number, transaction) in (0..).zip(transactions) {
         add_steps(&mut builder, number, transaction, &rows)?;
@@ -347,6 +363,7 @@ pub(super) fn note_origins(origins: &mut Origins, number: u32, call: Origin, end
     }
 }
 
+/// Adds the steps of the transaction with this number.
 fn add_steps(
     builder: &mut ColumnBuilder,
     number: u32,
@@ -359,25 +376,31 @@ fn add_steps(
         Outcome::Unknown => Fate::Unknown,
     };
     builder.begin(number, fate);
+
     for micro in &transaction.input {
-        let added = match micro.verb {
-            Verb::Read | Verb::Select if fate != Fate::Completed => Ok(()),
-            Verb::Delete => rows.add(micro, builder),
-            // A failed write of null, or of the key's first value, adds no version.
-            _ if fate == Fate::Failed && rows.is_nothing_new(micro) => Ok(()),
-            Verb::Select => {
-                let recorded = builder.history.selecting.entry(number);
-                recorded.or_insert_with(|| transaction.input.clone());
-                rows.select(micro, builder)
-            }
-            _ => rows.add(micro, builder),
-        };
-        let end = if micro.verb.reads() {
-            transaction.end
+        // Only a completed transaction has answers.
+        if matches!(micro.verb, Verb::Read | Verb::Select) && fate != Fate::Completed {
+            continue;
+        }
+        // A failed write of null, or of the key's first value, adds no version.
+        if fate == Fate::Failed && micro.verb != Verb::Delete && rows.is_nothing_new(micro) {
+            continue;
+        }
+
+        let added = if micro.verb == Verb::Select {
+            let recorded = builder.history.selecting.entry(number);
+            recorded.or_insert_with(|| transaction.input.clone());
+            rows.select(micro, builder)
         } else {
-            None
+            rows.add(micro, builder)
         };
-        added.map_err(|text| Mistake::at(end.unwrap_or(transaction.call), text))?;
+
+        // A mistake in a read is reported at the completion, which has its answer.
+        let origin = match transaction.end {
+            Some(end) if micro.verb.reads() => end,
+            _ => transaction.call,
+        };
+        added.map_err(|text| Mistake::at(origin, text))?;
     }
     Ok(())
 }

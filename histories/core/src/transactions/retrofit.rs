@@ -21,47 +21,57 @@ use crate::value::Value;
 #[doc(hidden)]
 pub fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transactions> {
     let history = &builder.history;
+
     // By key: whether a read of null may have another cause than an empty start.
     let mut is_special = vec![false; history.keys.len()];
-    let deletes = |step: &&Step| {
-        !step.reads() && history.versions[step.version as usize].value == ValueId::NULL
-    };
-    for delete in history.steps.iter().filter(deletes) {
-        is_special[delete.key()] = true;
+    for step in &history.steps {
+        let is_delete =
+            !step.reads() && history.versions[step.version as usize].value == ValueId::NULL;
+        if is_delete {
+            is_special[step.key()] = true;
+        }
     }
     let has_deletes = is_special.contains(&true);
     if !has_deletes && !header.starts_by_key() {
         return builder.finish(&FirstValues::new()).ok();
     }
+
     let mut first_values = stated(&builder, header)?;
     first_values.retain(|_, value| *value != Value::Null);
+
     // For each key, the version that the scanner created for the key's stated initial value.
     let mut firsts = vec![NONE; history.keys.len()];
     for (name, value) in &first_values {
         if matches!(value, Value::List(_)) {
             return None;
         }
-        if let Some(key) = builder.known_key(name) {
-            if history.keys[key as usize].is_list {
-                return None;
-            }
-            let version = history
-                .values
-                .find(value)
-                .and_then(|value| builder.find(key, value));
-            firsts[key as usize] = version.unwrap_or(NONE);
-            is_special[key as usize] = true;
+        let Some(key) = builder.known_key(name) else {
+            continue;
+        };
+        if history.keys[key as usize].is_list {
+            return None;
         }
+        let version = history
+            .values
+            .find(value)
+            .and_then(|value| builder.find(key, value));
+        firsts[key as usize] = version.unwrap_or(NONE);
+        is_special[key as usize] = true;
     }
+
+    // A delete from before an excerpt could explain any read of null.
     let forgets = header.is_excerpt() && has_deletes;
     builder.absent = restate_reads(&mut builder.history, &firsts, &is_special, forgets)?;
     if header.is_excerpt() {
         add_earlier_writers(&mut builder.history)?;
+
+        // Each earlier writer has put one step in front of the recorded ones.
         let moved = builder.history.stand_ins;
         for read in &mut builder.absent {
             read.step += moved;
         }
     }
+
     builder.finish(&first_values).ok()
 }
 
@@ -121,10 +131,12 @@ fn restate_reads(
             }
             steps.push(step);
         }
+
         let span = &mut history.spans[transaction as usize];
         span.first_step = index32(first_step);
         span.steps = index32(steps.len() - first_step);
     }
+
     history.steps = steps;
     Some(absent)
 }
@@ -133,9 +145,11 @@ fn restate_reads(
 fn add_earlier_writers(history: &mut Transactions) -> Option<()> {
     let writes = earlier_writes(history)?;
     let count = index32(writes.len());
+
+    // Origins can only be appended, so they are built anew with the earlier writers first.
     let first = history.origins.of_call(0);
-    let recorded = history.numbers().map(|number| number as usize);
-    let mut recorded = recorded.map(|number| {
+    let recorded = history.numbers().map(|number| {
+        let number = number as usize;
         let process = history.processes[history.spans[number].session as usize];
         RecordedAt {
             process,
@@ -154,9 +168,11 @@ fn add_earlier_writers(history: &mut Transactions) -> Option<()> {
         note_origins(&mut origins, number, call, None);
         processes.push(process);
     }
-    for (number, RecordedAt { call, end, .. }) in (count..).zip(&mut recorded) {
+    for (number, RecordedAt { call, end, .. }) in (count..).zip(recorded) {
         note_origins(&mut origins, number, call, end);
     }
+
+    // Each earlier writer has one session and one step, which move the recorded ones up.
     let called = history.spans[0].called;
     for span in &mut history.spans {
         span.session += count;
@@ -169,6 +185,7 @@ fn add_earlier_writers(history: &mut Transactions) -> Option<()> {
         first_step: number,
         steps: 1,
     });
+
     history.spans.splice(..0, spans);
     history.fates.splice(..0, vec![Fate::Unknown; writes.len()]);
     history.processes.splice(..0, processes);

@@ -39,14 +39,16 @@ fn matching<'a>(
     all: &[KeyAndValue<'a>],
     selects: &mut dyn Iterator<Item = &'a Micro>,
 ) -> FxHashMap<&'a Value, Vec<&'a Value>> {
+    // Index the rows, so that a query for one value or one database need not try them all.
     let mut by_value: FxHashMap<&Value, Vec<KeyAndValue<'a>>> = FxHashMap::default();
-    let mut by_database = by_value.clone();
+    let mut by_database: FxHashMap<&Value, Vec<KeyAndValue<'a>>> = FxHashMap::default();
     for &(key, value) in all {
         by_value.entry(value).or_default().push((key, value));
         if let Some(database) = database_of(key) {
             by_database.entry(database).or_default().push((key, value));
         }
     }
+
     let mut matching = FxHashMap::default();
     for select in selects {
         let Some((predicate, database)) = select.query() else {
@@ -59,16 +61,29 @@ fn matching<'a>(
                 (Predicate::Equals(value), _) => by_value.get(value).map(Vec::as_slice),
                 _ => Some(all),
             };
-            let mut keys = FxHashSet::default();
-            let rows = candidates.into_iter().flatten();
-            let rows = rows.filter(|(key, value)| predicate.admits(value) && keys.insert(*key));
-            rows.map(|(key, _)| *key).collect()
+
+            // A key is listed once, although several of its versions may match.
+            let mut listed = FxHashSet::default();
+            candidates
+                .into_iter()
+                .flatten()
+                .filter(|(key, value)| predicate.admits(value) && listed.insert(*key))
+                .map(|(key, _)| *key)
+                .collect()
         });
     }
     matching
 }
 
+/// The micro-operations of all transactions.
+pub(super) fn micros(transactions: &[Transaction]) -> impl Iterator<Item = &Micro> + Clone {
+    transactions
+        .iter()
+        .flat_map(|transaction| &transaction.input)
+}
+
 impl<'a> RowVersions<'a> {
+    /// Indexes the writes of a history. Without `defers`, left-out rows are deferred if many.
     pub(super) fn of(
         transactions: &'a [Transaction],
         first_values: &'a FirstValues,
@@ -80,36 +95,38 @@ impl<'a> RowVersions<'a> {
             matching: FxHashMap::default(),
             defers: false,
         };
-        let micros = || {
-            transactions
-                .iter()
-                .flat_map(|transaction| &transaction.input)
-        };
-        let has_queries = micros().any(|micro| micro.verb == Verb::Select);
-        if has_queries || !first_values.is_empty() || micros().any(Micro::deletes) {
-            for micro in micros().filter(|micro| overwrites(micro)) {
+
+        let has_queries = micros(transactions).any(|micro| micro.verb == Verb::Select);
+        if has_queries || !first_values.is_empty() || micros(transactions).any(Micro::deletes) {
+            for micro in micros(transactions).filter(|micro| overwrites(micro)) {
                 *rows.registers.entry(&micro.key).or_default() |= micro.deletes();
             }
         }
-        if has_queries {
-            let possible = transactions
-                .iter()
-                .filter(|transaction| transaction.outcome != Outcome::Failed);
-            let writes = possible
-                .flat_map(|transaction| &transaction.input)
-                .filter(|micro| overwrites(micro));
-            let first = first_values.iter();
-            let first = first.filter(|(key, _)| rows.first_elements(key).is_none());
-            let all: Vec<_> = first
-                .chain(writes.map(|write| (&write.key, &write.value)))
-                .collect();
-            let selects = || micros().filter(|micro| micro.verb == Verb::Select);
-            rows.matching = matching(&all, &mut selects());
-            let asked = selects().filter_map(|select| rows.matching.get(&select.key));
-            let most: usize = asked.map(Vec::len).sum();
-            rows.defers =
-                defers.unwrap_or(most > LEFT_OUT_BASE + LEFT_OUT_PER_MICRO * micros().count());
+        if !has_queries {
+            return rows;
         }
+
+        // A query may see the first value of a register, or any write that did not fail.
+        let writes = transactions
+            .iter()
+            .filter(|transaction| transaction.outcome != Outcome::Failed)
+            .flat_map(|transaction| &transaction.input)
+            .filter(|micro| overwrites(micro));
+        let versions: Vec<_> = first_values
+            .iter()
+            .filter(|(key, _)| rows.first_elements(key).is_none())
+            .chain(writes.map(|write| (&write.key, &write.value)))
+            .collect();
+        let selects = micros(transactions).filter(|micro| micro.verb == Verb::Select);
+        rows.matching = matching(&versions, &mut selects.clone());
+
+        // At worst, each query leaves out every row that could match it.
+        let most_left_out: usize = selects
+            .filter_map(|select| rows.matching.get(&select.key))
+            .map(Vec::len)
+            .sum();
+        let limit = LEFT_OUT_BASE + LEFT_OUT_PER_MICRO * micros(transactions).count();
+        rows.defers = defers.unwrap_or(most_left_out > limit);
         rows
     }
 
@@ -129,18 +146,11 @@ impl<'a> RowVersions<'a> {
     /// Adds a micro-operation, or the row that a predicate read found.
     pub(super) fn add(&self, micro: &Micro, to: &mut ColumnBuilder) -> Result<(), String> {
         let Micro { verb, key, value } = micro;
-        let first = self.first_values.get(key);
-        let again = || {
-            let key = shown(key);
-            let value = shown(value);
-            Err(format!(
-                "key {key} has {value} from the start, and is given it again here; the workload \
-                 must use each value once for a key, or a read cannot tell which it saw"
-            ))
-        };
+
+        // The first elements of a list have no writer, so a read keeps only those after them.
         if let Some(first) = self.first_elements(key) {
             return match (verb, value) {
-                (Verb::Append, _) if first.contains(value) => again(),
+                (Verb::Append, _) if first.contains(value) => Err(first_value_repeated(key, value)),
                 (Verb::Read, Value::List(all)) if all.starts_with(first) => {
                     to.list(key, &all[first.len()..])
                 }
@@ -153,22 +163,36 @@ impl<'a> RowVersions<'a> {
                 )),
             };
         }
+
+        let first = self.first_values.get(key);
         let is_deleted = self.registers.get(key) == Some(&true);
-        match verb {
-            _ if first.is_none() && !is_deleted => to.micro(micro),
-            Verb::Append if first.is_some() => Err(format!(
-                "key {} is a list here, but does not start as one",
-                shown(key)
-            )),
-            Verb::Append => Err(format!(
-                "key {} is a list and is deleted; only registers and rows can be deleted",
-                shown(key)
-            )),
-            _ if micro.deletes() => to.delete(key, *verb),
-            Verb::Read if *value == Value::Null => to.absent(Verb::Read, key, NONE),
-            _ if first != Some(value) => to.single(*verb, key, value),
-            Verb::Read | Verb::Select => to.single(*verb, key, &Value::Null),
-            _ => again(),
+        if first.is_none() && !is_deleted {
+            return to.micro(micro);
+        }
+
+        // The key starts with a single value or is deleted, so it must be a register.
+        if *verb == Verb::Append {
+            let key = shown(key);
+            return Err(if first.is_some() {
+                format!("key {key} is a list here, but does not start as one")
+            } else {
+                format!(
+                    "key {key} is a list and is deleted; only registers and rows can be deleted"
+                )
+            });
+        }
+
+        if micro.deletes() {
+            to.delete(key, *verb)
+        } else if *verb == Verb::Read && *value == Value::Null {
+            to.absent(Verb::Read, key, NONE)
+        } else if first != Some(value) {
+            to.single(*verb, key, value)
+        } else if matches!(verb, Verb::Read | Verb::Select) {
+            // The builder takes a read of null for one of the initial version.
+            to.single(*verb, key, &Value::Null)
+        } else {
+            Err(first_value_repeated(key, value))
         }
     }
 
@@ -182,11 +206,12 @@ impl<'a> RowVersions<'a> {
             let found = shown(&select.value);
             format!("a predicate read answers with a map or with pairs [key, value], found {found}")
         })?;
-        let matches = |value: &Value| match predicate {
-            Predicate::Unstated => *value != Value::Null,
-            _ => predicate.admits(value),
-        };
-        if let Some((key, _)) = found.iter().find(|(_, value)| !matches(value)) {
+
+        let mismatch = found.iter().find(|(_, value)| match predicate {
+            Predicate::Unstated => *value == Value::Null,
+            _ => !predicate.admits(value),
+        });
+        if let Some((key, _)) = mismatch {
             return Err(format!(
                 "row {} does not match the predicate of its read",
                 shown(key)
@@ -196,6 +221,8 @@ impl<'a> RowVersions<'a> {
         if keys.len() < found.len() {
             return Err("a predicate read lists a row twice".to_owned());
         }
+
+        // A row that could match and was left out counts as a read that found nothing.
         let start = to.history.steps.len();
         let number = to.begin_query(&select.key, &predicate);
         let matching = &self.matching[&select.key];
@@ -206,11 +233,22 @@ impl<'a> RowVersions<'a> {
                 to.absent(Verb::Select, key, number)?;
             }
         }
-        let left_out = to.history.steps.len();
+
+        let first_found = to.history.steps.len();
         for (key, value) in &found {
             self.add(&Micro::new(Verb::Select, key.clone(), value.clone()), to)?;
         }
-        to.end_query(start, left_out);
+        to.end_query(start, first_found);
         Ok(())
     }
+}
+
+/// The message for a write of a value that its key starts with.
+fn first_value_repeated(key: &Value, value: &Value) -> String {
+    let key = shown(key);
+    let value = shown(value);
+    format!(
+        "key {key} has {value} from the start, and is given it again here; the workload \
+         must use each value once for a key, or a read cannot tell which it saw"
+    )
 }
