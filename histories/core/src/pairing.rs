@@ -17,7 +17,7 @@ use drains::Drains;
 
 use crate::events::event::{Answer, Call, Event, Kind, Process};
 use crate::events::place::{Occurrences, excerpt, index32};
-use crate::events::recording::{Columns, Order, Recording, Warning};
+use crate::events::recording::{Order, Recording, Warning};
 use crate::models::table::Model;
 use crate::operations::history::{Operation, Origin, Outcome, Position, RecordedHistory};
 use crate::operations::processes::Processes;
@@ -130,6 +130,7 @@ impl<'a> Pairing<'a> {
             return Err(self.error(index, two_open_calls(process, line)));
         }
         let input = self.with_place(index, vocabulary::call(self.model, event))?;
+
         let operation = index32(self.operations.len());
         let caller = self.processes.call(process, operation);
         if caller.later {
@@ -139,6 +140,8 @@ impl<'a> Pairing<'a> {
         if input.f.is_drain() && self.model.row().drains {
             self.drains.note(operation);
         }
+
+        // The outcome stays unknown unless a completion follows. Positions are ranked later.
         self.invocations.push(index);
         self.callers.push(caller.code);
         self.operations.push(Operation {
@@ -168,6 +171,8 @@ impl<'a> Pairing<'a> {
             return Err(self.error(index, return_without_call(process)));
         };
         let open = operation as usize;
+
+        // The completion must match its invocation, and have its answer in the right field.
         let asked = &self.recording.events[self.invocations[open]];
         let invocation = Invocation {
             f: &asked.f,
@@ -176,10 +181,13 @@ impl<'a> Pairing<'a> {
             line: self.recording.line(self.invocations[open]),
         };
         self.with_place(index, same_call(self.model, event, process, &invocation))?;
-        if event.kind == Kind::Ok && self.is_our_format(index, invocation.line) {
-            let misplaced = vocabulary::misplaced(self.model, &invocation, event);
-            self.with_place(index, misplaced.map_or(Ok(()), Err))?;
+        if event.kind == Kind::Ok
+            && self.is_our_format(index, invocation.line)
+            && let Some(complaint) = vocabulary::misplaced(self.model, &invocation, event)
+        {
+            return Err(self.error(index, complaint));
         }
+
         let origin = self.origin(index);
         self.operations[open].end = Some(origin);
         let outcome = match event.kind {
@@ -347,28 +355,31 @@ pub fn same_call(
     process: u64,
     invocation: &Invocation<'_>,
 ) -> Result<(), Complaint> {
-    let other = |part: fn(&Columns) -> u32, returned: String, called: String| {
+    // The two events may use different synonyms of one function.
+    if event.f != *invocation.f && model.function(&event.f) != model.function(invocation.f) {
         let problem = HistoryProblem::OtherCall {
             process,
-            returned: excerpt(&returned),
+            returned: excerpt(&event.f.to_string()),
+            line: invocation.line,
+            called: excerpt(&invocation.f.to_string()),
+        };
+        return Err(Complaint::at(|columns| columns.f, problem));
+    }
+
+    let called_key = invocation.call.key.as_ref();
+    if let Some(key) = vocabulary::key(event)
+        && event.kind == Kind::Ok
+        && Some(&key) != called_key
+    {
+        let called = called_key.map_or("no key".to_owned(), |key| format!("key {key}"));
+        let problem = HistoryProblem::OtherCall {
+            process,
+            returned: excerpt(&format!("key {key}")),
             line: invocation.line,
             called: excerpt(&called),
         };
-        Err(Complaint::at(part, problem))
-    };
-    if event.f != *invocation.f && model.function(&event.f) != model.function(invocation.f) {
-        return other(
-            |columns| columns.f,
-            event.f.to_string(),
-            invocation.f.to_string(),
-        );
+        return Err(Complaint::at(|columns| columns.key, problem));
     }
-    let called = invocation.call.key.as_ref();
-    match vocabulary::key(event) {
-        Some(key) if event.kind == Kind::Ok && Some(&key) != called => {
-            let called = called.map_or("no key".to_owned(), |key| format!("key {key}"));
-            other(|columns| columns.key, format!("key {key}"), called)
-        }
-        _ => Ok(()),
-    }
+
+    Ok(())
 }

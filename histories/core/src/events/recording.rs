@@ -466,9 +466,9 @@ impl Warning {
                 written,
                 understood,
             } => {
-                written
-                    .iter()
-                    .try_for_each(|(line, text)| writeln!(f, "line {line}: {text}"))?;
+                for (line, text) in written {
+                    writeln!(f, "line {line}: {text}")?;
+                }
                 write!(f, "  is {understood}")
             }
             Warning::AnswersUnjudged { line, times } => write!(

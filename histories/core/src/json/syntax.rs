@@ -205,6 +205,8 @@ impl<'a, 's> JsonSyntax<'a, 's> {
         if let Some(plain) = char::from_u32(first) {
             return Ok(plain);
         }
+
+        // Only a surrogate is no character. It must be a high one, and a low one must follow.
         let lone = LineError {
             at: start,
             problem: ReadProblem::Expected {
@@ -222,11 +224,14 @@ impl<'a, 's> JsonSyntax<'a, 's> {
                 Some(_) => return Err(lone),
             }
         }
+
+        // Step back, because `unit` starts at the `u`.
         self.at -= 1;
         let second = self.unit()?;
         if !(0xdc00..0xe000).contains(&second) {
             return Err(lone);
         }
+
         let code = 0x1_0000 + ((first - 0xd800) << 10) + (second - 0xdc00);
         char::from_u32(code).ok_or(lone)
     }

@@ -208,36 +208,48 @@ impl FromStr for Promise {
     fn from_str(text: &str) -> Result<Self, String> {
         let trimmed = text.trim();
         let (word, rest) = trimmed.split_once([' ', '=']).unwrap_or((trimmed, ""));
-        let span = || {
-            let span = humantime::parse_duration(rest.trim()).ok();
-            span.filter(|span| !span.is_zero()).ok_or_else(|| {
-                format!("the promise {text:?} needs a duration above zero, as in \"{word} 5s\"")
-            })
-        };
-        let quiet = || {
-            let span = (!rest.is_empty()).then(|| humantime::parse_duration(rest.trim()));
-            span.transpose().map_err(|_| {
-                format!("the promise {text:?} may only name a quiet time, as in \"{word} 10s\"")
-            })
-        };
+
         match word.to_ascii_lowercase().as_str() {
-            "eventual" => quiet().map(Promise::Eventual),
-            "stream" => quiet().map(Promise::Stream),
-            "watch" => quiet().map(Promise::Watch),
+            "eventual" => parse_quiet_time(text, word, rest).map(Promise::Eventual),
+            "stream" => parse_quiet_time(text, word, rest).map(Promise::Stream),
+            "watch" => parse_quiet_time(text, word, rest).map(Promise::Watch),
             "semaphore" => match rest.trim().parse() {
                 Ok(permits @ 1..) => Ok(Promise::Semaphore(permits)),
                 _ => Err(format!(
                     "{text:?} needs the number of its permits, as in \"semaphore 2\""
                 )),
             },
-            "stale" => span().map(Promise::Stale),
-            "lease" => span().map(Promise::Lease),
+            "stale" => parse_bound(text, word, rest).map(Promise::Stale),
+            "lease" => parse_bound(text, word, rest).map(Promise::Lease),
             _ => {
                 let name = trimmed.to_ascii_lowercase().replace([' ', '_'], "-");
                 let known = KINDS.into_iter().find(|promise| promise.word() == name);
                 known.ok_or_else(|| format!("unknown promise {text:?}: {}", choices(&KINDS)))
             }
         }
+    }
+}
+
+/// Parses the duration that must follow `word` in the promise `text`.
+fn parse_bound(text: &str, word: &str, rest: &str) -> Result<Duration, String> {
+    match humantime::parse_duration(rest.trim()) {
+        Ok(bound) if !bound.is_zero() => Ok(bound),
+        _ => Err(format!(
+            "the promise {text:?} needs a duration above zero, as in \"{word} 5s\""
+        )),
+    }
+}
+
+/// Parses the quiet time that may follow `word` in the promise `text`.
+fn parse_quiet_time(text: &str, word: &str, rest: &str) -> Result<Option<Duration>, String> {
+    if rest.is_empty() {
+        return Ok(None);
+    }
+    match humantime::parse_duration(rest.trim()) {
+        Ok(quiet) => Ok(Some(quiet)),
+        Err(_) => Err(format!(
+            "the promise {text:?} may only name a quiet time, as in \"{word} 10s\""
+        )),
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use crate::events::event::{Answer, Call};
 use crate::models::function::Function;
-use crate::operations::history::{Operation, Outcome, RecordedHistory};
+use crate::operations::history::{Outcome, RecordedHistory};
 use crate::value::Value;
 
 /// Converts every number in the history to a string. Returns `None` unless some number also occurs
@@ -30,43 +30,49 @@ use crate::value::Value;
 pub fn spelled_alike(history: &RecordedHistory) -> Option<RecordedHistory> {
     let mut spellings = Spellings::default();
     for operation in history.operations() {
-        let answer = match &operation.outcome {
-            Outcome::Completed(answer) => Some(answer),
-            Outcome::Failed | Outcome::Unknown => None,
-        };
-        spellings.has_read_lists |=
-            answer.is_some_and(|answer| matches!(answer.value, Some(Value::List(_))));
-        let told = answer.map(|answer| [&answer.value, &answer.actual, &answer.result]);
-        let told = told.into_iter().flatten().flatten();
-        operation
-            .input
-            .value
-            .iter()
-            .chain(told)
-            .for_each(|value| spellings.note(value));
+        if let Some(argument) = &operation.input.value {
+            spellings.note(argument);
+        }
+        if let Outcome::Completed(answer) = &operation.outcome {
+            spellings.has_read_lists |= matches!(answer.value, Some(Value::List(_)));
+            for value in [&answer.value, &answer.actual, &answer.result]
+                .into_iter()
+                .flatten()
+            {
+                spellings.note(value);
+            }
+        }
     }
+
     // A read with an argument reads a log at an offset, which must stay a number. Leave such a
     // history alone.
-    let by_offset =
-        |op: &Operation<Call, Answer>| op.input.f == Function::Read && op.input.value.is_some();
-    let has_offsets = history.operations().iter().any(by_offset);
+    let has_offsets = history
+        .operations()
+        .iter()
+        .any(|op| op.input.f == Function::Read && op.input.value.is_some());
     if has_offsets || spellings.numbers.is_disjoint(&spellings.texts) {
         return None;
     }
-    let adds = |op: &Operation<Call, Answer>| op.input.f == Function::Add;
+
     // `add` is arithmetic unless reads return lists, which shows that the object is a set.
-    let counts = history.operations().iter().any(adds) && !spellings.has_read_lists;
-    let respelt = if counts { number_of } else { text_of };
-    let call = |call: Call| Call {
-        value: call.value.map(|value| respelt(&value)),
-        ..call
-    };
-    let answer = |answer: Answer| Answer {
-        value: answer.value.map(|value| respelt(&value)),
-        actual: answer.actual.map(|value| respelt(&value)),
-        ..answer
-    };
-    Some(history.clone().map(call, answer))
+    let has_adds = history
+        .operations()
+        .iter()
+        .any(|op| op.input.f == Function::Add);
+    let is_arithmetic = has_adds && !spellings.has_read_lists;
+    let respell = if is_arithmetic { number_of } else { text_of };
+
+    Some(history.clone().map(
+        |call| Call {
+            value: call.value.as_ref().map(respell),
+            ..call
+        },
+        |answer| Answer {
+            value: answer.value.as_ref().map(respell),
+            actual: answer.actual.as_ref().map(respell),
+            ..answer
+        },
+    ))
 }
 
 #[derive(Default)]

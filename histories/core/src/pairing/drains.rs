@@ -114,39 +114,44 @@ impl Drains {
         let mut queues: FxHashMap<&Option<Value>, Copies> = FxHashMap::default();
         let mut drains = self.0.iter().peekable();
         for (operation, number) in operations.iter().zip(0..) {
-            let drains = drains.next_if(|&&drain| drain == number).is_some();
-            let (values, side) = match &operation.outcome {
-                Outcome::Failed => continue,
-                _ if operation.input.f == Function::Enqueue => {
-                    (operation.input.value.iter().collect(), ENQUEUED)
-                }
-                Outcome::Completed(answer) if drains => (elements(answer.value.as_ref()), DEQUEUED),
-                Outcome::Completed(answer) => (
-                    answer
-                        .value
-                        .iter()
-                        .filter(|value| **value != Value::Null)
-                        .collect(),
-                    DEQUEUED,
-                ),
-                Outcome::Unknown => (Vec::new(), DEQUEUED),
-            };
+            let is_drain = drains.next_if(|&&drain| drain == number).is_some();
+            if operation.outcome == Outcome::Failed {
+                continue;
+            }
+
             let copies = queues.entry(&operation.input.key).or_insert_with(|| {
                 let mut copies = FxHashMap::default();
                 count(&mut copies, elements(initial), ENQUEUED);
                 copies
             });
-            count(copies, values, side);
+
+            // An enqueue counts if it may have happened, and a dequeue only if it certainly did.
+            if operation.input.f == Function::Enqueue {
+                count(copies, operation.input.value.iter().collect(), ENQUEUED);
+            } else if let Outcome::Completed(answer) = &operation.outcome {
+                let taken = if is_drain {
+                    elements(answer.value.as_ref())
+                } else {
+                    answer
+                        .value
+                        .iter()
+                        .filter(|value| **value != Value::Null)
+                        .collect()
+                };
+                count(copies, taken, DEQUEUED);
+            }
         }
-        let left = |copies: Copies| {
-            let taken = |&[came, went]: &[usize; 2]| if came == 0 { went } else { went.min(came) };
-            let came: usize = copies.values().map(|counts| counts[ENQUEUED]).sum();
-            came.saturating_sub(copies.values().map(taken).sum())
-        };
-        let queues = queues.into_iter();
-        queues
-            .map(|(key, copies)| (key.clone(), left(copies)))
-            .collect()
+
+        let mut left = FxHashMap::default();
+        for (key, copies) in queues {
+            let enqueued: usize = copies.values().map(|counts| counts[ENQUEUED]).sum();
+            let taken = copies
+                .values()
+                .map(|&[came, went]| if came == 0 { went } else { went.min(came) })
+                .sum();
+            left.insert(key.clone(), enqueued.saturating_sub(taken));
+        }
+        left
     }
 }
 
@@ -224,6 +229,7 @@ impl Unfolded {
         self.operations.push(operation);
     }
 
+    /// Adds the `taken` dequeues that stand for a drain, each linked after the one before it.
     fn drain(&mut self, drain: &Op, taken: u32) {
         let mut after = drain.after;
         let first = self.operations.len();
@@ -232,6 +238,7 @@ impl Unfolded {
             Outcome::Failed | Outcome::Unknown => Vec::new(),
         }
         .into_iter();
+
         for place in 0..taken {
             let outcome = match &drain.outcome {
                 Outcome::Completed(_) => Outcome::Completed(Answer {
@@ -255,12 +262,14 @@ impl Unfolded {
                 process: drain.process,
                 outcome,
             };
+
             // A dequeue of unknown outcome may never happen, so nothing is linked after it.
             if matches!(dequeue.outcome, Outcome::Completed(_)) {
                 after = Some(index32(first) + place);
             }
             self.operations.push(dequeue);
         }
+
         self.last.push(after);
     }
 

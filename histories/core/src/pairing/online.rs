@@ -190,6 +190,7 @@ impl OnlinePairing {
         }
     }
 
+    /// Opens the operation that a process invokes.
     fn call(&mut self, placed: &PlacedEvent, process: u64) -> Result<Paired, HistoryError> {
         let event = &placed.event;
         let processes = &mut self.processes;
@@ -198,6 +199,8 @@ impl OnlinePairing {
             open: None,
             completed: Vec::new(),
         });
+
+        // A process has no number at its first call, and after an unknown outcome.
         let number = *client.number.get_or_insert_with(|| {
             if are_lasting(self.model) {
                 return process;
@@ -205,10 +208,12 @@ impl OnlinePairing {
             *processes += 1;
             *processes
         });
+
         if let Some(open) = &client.open {
             return Err(error(placed, two_open_calls(process, open.line)));
         }
         let call = vocabulary::call(self.model, event).map_err(|wrong| error(placed, wrong))?;
+
         let operation = self.operations;
         self.operations += 1;
         client.open = Some(Open {
@@ -221,6 +226,7 @@ impl OnlinePairing {
             },
             call: call.clone(),
         });
+
         Ok(Paired::Call {
             operation,
             process: number,
@@ -238,12 +244,14 @@ impl OnlinePairing {
         tied: bool,
     ) -> Result<Paired, HistoryError> {
         let event = &placed.event;
-        let client = self.clients.get_mut(&process);
-        let Some((client, open)) =
-            client.and_then(|client| client.open.take().map(|open| (client, open)))
-        else {
+        let Some(client) = self.clients.get_mut(&process) else {
             return Err(error(placed, return_without_call(process)));
         };
+        let Some(open) = client.open.take() else {
+            return Err(error(placed, return_without_call(process)));
+        };
+
+        // The completion must match its invocation, and have its answer in the right field.
         let invocation = Invocation {
             f: &open.f,
             call: &open.call,
@@ -251,10 +259,12 @@ impl OnlinePairing {
             line: open.line,
         };
         same_call(self.model, event, process, &invocation).map_err(|wrong| error(placed, wrong))?;
-        if event.kind == Kind::Ok {
-            let misplaced = vocabulary::misplaced(self.model, &invocation, event);
-            misplaced.map_or(Ok(()), |wrong| Err(error(placed, wrong)))?;
+        if event.kind == Kind::Ok
+            && let Some(wrong) = vocabulary::misplaced(self.model, &invocation, event)
+        {
+            return Err(error(placed, wrong));
         }
+
         let outcome = match event.kind {
             Kind::Invoke | Kind::Info => {
                 client.number = None;
@@ -269,6 +279,7 @@ impl OnlinePairing {
                 Outcome::Completed(answer.map_err(|wrong| error(placed, wrong))?)
             }
         };
+
         Ok(Paired::End {
             operation: open.operation,
             call: open.call,

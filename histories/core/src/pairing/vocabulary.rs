@@ -128,6 +128,7 @@ pub fn answer(model: Model, call: &Call, event: &Event) -> Result<Answer, Compla
     if model == Model::Own {
         return own::answer(call, event);
     }
+
     let f = &call.f;
     match model.tells(f, call.value.is_some()) {
         Tells::Nothing => Ok(Answer::default()),

@@ -23,17 +23,21 @@ pub fn misplaced(model: Model, invocation: &Invocation<'_>, event: &Event) -> Op
     if let Some(denial) = denial(model, invocation, event) {
         return Some(denial);
     }
-    let result = || told(event.result.as_ref());
-    let unasked = || {
-        let value = told(event.value.as_ref());
-        value.filter(|value| !repeats(invocation, event, value))
-    };
+
+    // An answer is misplaced if its own field is empty, and another field has a value.
     let (place, field, answer, shape) = match model.tells(&call.f, call.value.is_some()) {
         // A null in `value` is an answer, so only a missing field is suspect.
-        Tells::Value(shape) if event.value.is_none() => (AT_RESULT, "value", result()?, shape),
-        Tells::Element if event.result.is_none() => (AT_VALUE, "result", unasked()?, Shape::Any),
+        Tells::Value(shape) if event.value.is_none() => {
+            (AT_RESULT, "value", told(event.result.as_ref())?, shape)
+        }
+        Tells::Element if event.result.is_none() => (
+            AT_VALUE,
+            "result",
+            unasked_value(invocation, event)?,
+            Shape::Any,
+        ),
         Tells::Result(shape) if is_untold(event.result.as_ref()) => {
-            (AT_VALUE, "result", unasked()?, shape)
+            (AT_VALUE, "result", unasked_value(invocation, event)?, shape)
         }
         Tells::Comparison if event.swapped.is_none() => match (&event.value, &event.result) {
             (Some(truth @ Value::Bool(_)), _) => (AT_VALUE, "swapped", truth.clone(), Shape::Truth),
@@ -44,6 +48,7 @@ pub fn misplaced(model: Model, invocation: &Invocation<'_>, event: &Event) -> Op
         },
         _ => return None,
     };
+
     let problem = HistoryProblem::MisplacedAnswer {
         f: model.function(&event.f).unwrap_or_else(|| call.f.clone()),
         field,
@@ -51,6 +56,11 @@ pub fn misplaced(model: Model, invocation: &Invocation<'_>, event: &Event) -> Op
         right: corrected_event(invocation, event, field, &shape.like(answer)),
     };
     Some(Complaint::at(place, problem))
+}
+
+/// The value of a completion, unless it may only repeat the argument.
+fn unasked_value(invocation: &Invocation<'_>, event: &Event) -> Option<Value> {
+    told(event.value.as_ref()).filter(|value| !repeats(invocation, event, value))
 }
 
 /// An update that is `ok`, and whose answer says otherwise where the model would not look.

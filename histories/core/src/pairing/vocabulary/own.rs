@@ -15,33 +15,33 @@ pub(super) fn call(event: &Event) -> Call {
 
 pub(super) fn answer(call: &Call, event: &Event) -> Result<Answer, Complaint> {
     let result = told(event.result.as_ref()).or(event.swapped.map(Value::Bool));
+
+    // A call without an argument may have its answer in either field.
     if call.value.is_none() {
-        let value = result.or_else(|| {
-            event
-                .value
-                .as_ref()
-                .or(event.result.as_ref())
-                .map(Value::canonical)
-        });
+        let written = event.value.as_ref().or(event.result.as_ref());
+        let value = result.or_else(|| written.map(Value::canonical));
         return Ok(Answer {
             value,
             ..Answer::default()
         });
     }
+
     // `value` cannot hold the answer here, since one equal to the argument would look like an echo.
-    match told(event.value.as_ref()).filter(|value| Some(value) != call.value.as_ref()) {
-        Some(value) if result.is_none() => Err(Complaint::at(
-            AT_VALUE,
-            HistoryProblem::MisplacedAnswer {
-                f: call.f.clone(),
-                field: "result",
-                expected: "its value can only repeat the argument",
-                right: format!("\"result\":{}", excerpt(&value)).into(),
-            },
-        )),
-        _ => Ok(Answer {
-            result,
-            ..Answer::default()
-        }),
+    if let Some(value) = told(event.value.as_ref())
+        && Some(&value) != call.value.as_ref()
+        && result.is_none()
+    {
+        let problem = HistoryProblem::MisplacedAnswer {
+            f: call.f.clone(),
+            field: "result",
+            expected: "its value can only repeat the argument",
+            right: format!("\"result\":{}", excerpt(&value)).into(),
+        };
+        return Err(Complaint::at(AT_VALUE, problem));
     }
+
+    Ok(Answer {
+        result,
+        ..Answer::default()
+    })
 }
