@@ -50,26 +50,30 @@ impl Look {
             return Look::Object;
         };
         let text = text.trim_start_matches(':').to_lowercase();
-        let stem =
-            text.trim_end_matches(|letter: char| letter.is_ascii_digit() || "-_ ".contains(letter));
-        let compass = ["north", "south", "east", "west", "central"];
-        let is_compass = compass.contains(&&*text);
         let words = words(&text.replace(|letter: char| letter.is_ascii_digit(), " "));
-        let is_area = |word: &str| lists(AREAS, word);
+
+        // A cloud region has a point of the compass and an area, as in `us-east-1` or `eastus`.
+        let compass = ["north", "south", "east", "west", "central"];
         let is_cloud_region = compass.iter().any(|point| text.contains(point))
             && words.iter().any(|word| {
-                is_area(word)
+                lists(AREAS, word)
                     || compass
                         .iter()
                         .filter_map(|point| word.strip_prefix(point))
-                        .any(is_area)
+                        .any(|rest| lists(AREAS, rest))
             });
+        if is_cloud_region || words.iter().any(|word| lists(NODE_ROLES, word)) {
+            return Look::Node;
+        }
+
+        // Keys can look like addresses and places too, as `user:1001` does.
+        let stem =
+            text.trim_end_matches(|letter: char| letter.is_ascii_digit() || "-_ ".contains(letter));
+        let is_compass = compass.contains(&&*text);
         let has_port = text
             .rsplit_once(':')
             .is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-        if is_cloud_region || words.iter().any(|word| lists(NODE_ROLES, word)) {
-            Look::Node
-        } else if has_port || is_compass || is_area(stem) || text.contains('.') {
+        if has_port || is_compass || lists(AREAS, stem) || text.contains('.') {
             Look::Either
         } else {
             Look::Object

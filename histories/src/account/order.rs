@@ -86,6 +86,8 @@ impl Restarts {
             self.latest = number;
             number
         });
+
+        // If a new run turns out to have begun, it began at the deepest fall.
         if number < self.latest && number <= first.midpoint(self.latest) {
             let depth = self.latest.abs_diff(number);
             if self.deepest.as_ref().is_none_or(|fall| fall.depth < depth) {
@@ -93,6 +95,8 @@ impl Restarts {
             }
         }
         self.latest = number;
+
+        // Threads log a little out of order, so a fall counts only when one process goes back.
         let goes_back = self
             .by_process
             .get(process)
@@ -105,6 +109,7 @@ impl Restarts {
             self.first = Some(number);
             self.by_process.clear();
         }
+
         if self.by_process.len() <= process {
             self.by_process.resize(process + 1, None);
         }

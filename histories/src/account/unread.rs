@@ -15,7 +15,7 @@ use super::series::Series;
 use super::{Concern, Doubt};
 use crate::account::words::{
     NAME_SUFFIXES, NO_KEY, NUMBERED_NODES, OF_BODIES, OF_CODES, OF_HOLDS, OF_KEYS, OF_OBJECTS,
-    OF_PEOPLE, OF_RUNS, OF_SHARDS, OF_TABLES, OF_TIMES,
+    OF_PEOPLE, OF_RUNS, OF_SHARDS, OF_TABLES, OF_TIMES, has_word,
 };
 use crate::reading::definition::Entry;
 use crate::reading::fields::{Named, Part, Unit, names_options};
@@ -134,55 +134,60 @@ impl Profile {
     /// of events.
     fn doubt_series(&self, name: &Arc<str>, file: &FileFacts, ledger: &mut Ledger) {
         let words = words(name);
-        let has = |list| words.iter().any(|word| lists(list, word));
-        let mut doubt = |concern, question: &str, otherwise: &Entry| {
-            let doubt = Doubt::new(
-                concern,
-                self.line,
-                format!("the unread field {name:?} {question}"),
-                otherwise.clone(),
-            );
-            ledger.doubt(doubt.confirmed_by(Entry::Ignore(vec![Arc::clone(name)])));
-        };
         let is_everywhere = self.calls == file.calls || (file.calls == u64::MAX && self.calls > 0);
+
         // The files of clients that were joined have a block for each client.
         let is_of_client = file.has_clients
             && !self.varies_in_a_client
             && self.of_clients.len() == self.seen.len();
-        let is_named = has(OF_RUNS)
+        let names_runs = has_word(&words, OF_RUNS)
             && !is_of_client
             && Unit::of_field(name).is_none()
             && (self.seen.len() > 1 || self.series.has_blocks());
         let restarts = self.series.has_blocks() && self.series.restarts();
-        let shows_runs = if is_named {
+        let shows_runs = if names_runs {
             restarts || (file.has_overlaps && self.seen.len() as u64 * 2 <= self.calls)
         } else {
-            restarts && file.has_overlaps && self.varies_in_a_client && !has(NO_KEY)
+            restarts && file.has_overlaps && self.varies_in_a_client && !has_word(&words, NO_KEY)
         };
-        let key = [name].into_iter().chain(file.key.iter().flatten()).cloned();
-        let key = Entry::Fields(Part::Key, key.collect(), None);
+
         if is_everywhere
             && file.calls < u64::MAX
-            && (shows_runs || (is_named && self.series.has_blocks()))
+            && (shows_runs || (names_runs && self.series.has_blocks()))
         {
+            let fields = [name].into_iter().chain(file.key.iter().flatten()).cloned();
+            let key = Entry::Fields(Part::Key, fields.collect(), None);
             let question = "may tell apart several runs, each with keys of its own";
-            doubt(Concern::Violation, question, &key);
+            ledger.doubt(self.unread_doubt(name, Concern::Violation, question, &key));
             if shows_runs {
-                doubt(Concern::Pass, question, &key);
+                ledger.doubt(self.unread_doubt(name, Concern::Pass, question, &key));
             }
         }
-        let names_time = Unit::of_field(name).is_some() || has(OF_TIMES);
-        if is_everywhere && self.series.orders_otherwise(names_time) && (names_time || !has(NO_KEY))
+
+        let names_time = Unit::of_field(name).is_some() || has_word(&words, OF_TIMES);
+        if is_everywhere
+            && self.series.orders_otherwise(names_time)
+            && (names_time || !has_word(&words, NO_KEY))
         {
             let time = Entry::Fields(Part::Time, vec![Arc::clone(name)], None);
+            let question = "may hold times, which give another order than the lines";
             for concern in [Concern::Violation, Concern::Pass] {
-                doubt(
-                    concern,
-                    "may hold times, which give another order than the lines",
-                    &time,
-                );
+                ledger.doubt(self.unread_doubt(name, concern, question, &time));
             }
         }
+    }
+
+    /// A doubt about this field, which the user settles by ignoring the field.
+    fn unread_doubt(
+        &self,
+        name: &Arc<str>,
+        concern: Concern,
+        question: &str,
+        otherwise: &Entry,
+    ) -> Doubt {
+        let question = format!("the unread field {name:?} {question}");
+        Doubt::new(concern, self.line, question, otherwise.clone())
+            .confirmed_by(Entry::Ignore(vec![Arc::clone(name)]))
     }
 
     /// Notes the field's value on a completion.
@@ -227,29 +232,35 @@ impl Profile {
     /// Whether the name and values of this unread field fit a key, and not a client, a node or a
     /// counter.
     fn may_be_key(&self, name: &str, file: &FileFacts) -> bool {
-        let words = words(name);
-        let has = |list| words.iter().any(|word| lists(list, word));
-        let calls = self.calls.min(SAMPLED_CALLS);
         // A key that some calls lack, or that never varies, tells nothing apart.
         if 2 * self.calls <= file.calls || (self.seen.len() < 2 && self.calls == file.calls) {
             return false;
         }
-        if has(OF_KEYS) && Unit::of_field(name).is_none() {
+
+        let words = words(name);
+        if has_word(&words, OF_KEYS) && Unit::of_field(name).is_none() {
             return true;
         }
-        let is_of_client = file.has_clients && !self.varies_in_a_client;
-        let is_number = |value: &Value| matches!(value, Value::Int(_) | Value::Number(_));
+
+        // If the file has a key already, a number that is new in each update is a counter.
         let counts_updates = file.key.is_some()
             && self.written.len() as u64 == self.updates
-            && self.seen.iter().all(is_number);
+            && self
+                .seen
+                .iter()
+                .all(|value| matches!(value, Value::Int(_) | Value::Number(_)));
         let is_ruled_out = match Doubtful::of(name) {
             Some(doubtful) => !self.has_values_of_a_key(doubtful, file),
-            None => has(NO_KEY),
+            None => has_word(&words, NO_KEY),
         };
         if is_ruled_out || Unit::of_field(name).is_some() || counts_updates {
             return false;
         }
-        let names_client = has(OF_PEOPLE) && (is_of_client || !file.has_clients);
+
+        // The field may still name a client, a single call or a node.
+        let calls = self.calls.min(SAMPLED_CALLS);
+        let is_of_client = file.has_clients && !self.varies_in_a_client;
+        let names_client = has_word(&words, OF_PEOPLE) && (is_of_client || !file.has_clients);
         let follows_client =
             is_of_client && file.key.is_some() && calls >= 3 * self.of_clients.len() as u64;
         let never_repeats = self.seen.len() as u64 == calls;
@@ -343,54 +354,71 @@ impl Profile {
 
     /// Raises a doubt for each value of the field that may mark an outcome, as `timeout=true` does.
     fn doubt_outcome_marks(&self, name: &Arc<str>, file: &FileFacts, ledger: &mut Ledger) {
-        let is_code = words(name).iter().any(|word| lists(OF_CODES, word));
-        let is_harmless = |word: &String| lists(OF_SHARDS, word) || lists(NO_KEY, word);
-        let is_bit = |value: &Value| matches!(value, Value::Bool(_) | Value::Int(-1..=1));
-        let may_tell = is_code || !words(name).iter().any(is_harmless);
-        let is_flag = may_tell && self.values.iter().all(|counted| is_bit(&counted.value));
-        let is_node = |value: &&Value| matches!(value, Value::Str(_)) && names_no_object(value);
-        let usual = self.usual().filter(|value| may_tell && !is_node(value));
         if self.has_many {
             return;
         }
-        for CountedValue {
-            value,
-            line,
-            by_class,
-        } in &self.values
-        {
-            let [updates, answered, unanswered, _] = *by_class;
-            let word = word_of(value);
-            let familiar = Meaning::of_familiar(&word);
-            let is_word = matches!(value, Value::Str(_)) || (is_code && word != "1".into());
-            let fails = is_word && looks_like_failure(&word);
-            let says = |meaning| is_flag || (is_word && familiar == Some(meaning));
+
+        let words = words(name);
+        let is_code = has_word(&words, OF_CODES);
+        let may_tell = is_code || !(has_word(&words, OF_SHARDS) || has_word(&words, NO_KEY));
+        let is_flag = may_tell
+            && self
+                .values
+                .iter()
+                .all(|counted| matches!(counted.value, Value::Bool(_) | Value::Int(-1..=1)));
+        let usual = self.usual().filter(|value| {
+            let is_node = matches!(value, Value::Str(_)) && names_no_object(value);
+            may_tell && !is_node
+        });
+
+        for counted in &self.values {
+            let value = &counted.value;
+            let [updates, answered, unanswered, _] = counted.by_class;
             // A value that accompanies a real answer, or every completed call, does not mark a
             // failure.
             if answered > 0 || updates + unanswered == file.completed {
                 continue;
             }
-            let mark: Arc<str> = format!("{name}={word}").into();
-            let mut doubt = |concern, meaning| {
-                let question = format!("the field {name:?} is not read, and here it is {value}");
-                let otherwise = Entry::Outcome(Arc::clone(&mark), meaning);
-                let ignore = Entry::Ignore(vec![Arc::clone(name)]);
-                ledger.doubt(Doubt::new(concern, *line, question, otherwise).confirmed_by(ignore));
-            };
+
+            let word = word_of(value);
+            let familiar = Meaning::of_familiar(&word);
+            let is_word = matches!(value, Value::Str(_)) || (is_code && word != "1".into());
+            let fails = is_word && looks_like_failure(&word);
+            let may_mean_unknown = is_flag || (is_word && familiar == Some(Meaning::Unknown));
+            let may_mean_absent = is_flag || (is_word && familiar == Some(Meaning::Absent));
+
             // A flag that all updates share is a default of the recorder.
-            let is_default = is_flag && updates == self.by_class[RecordClass::Update as usize];
-            let is_default = is_default && updates > 1 && updates * 2 > file.completed;
-            // If a field has one usual value, any other value may signal an error.
-            let usual = usual.filter(|usual| *usual != value && updates + unanswered > 0);
-            // A difference between two counts, such as 2 and 3 copies, signals no error.
-            let is_count = |value: &Value| !is_code && matches!(value, Value::Int(2..100));
-            let usual = usual.filter(|usual| !(is_count(usual) && is_count(value)));
-            if (updates > 0 && !is_default && says(Meaning::Unknown)) || fails || usual.is_some() {
-                doubt(Concern::Violation, Meaning::Unknown);
+            let is_default = is_flag
+                && updates == self.by_class[RecordClass::Update as usize]
+                && updates > 1
+                && updates * 2 > file.completed;
+
+            // If a field has one usual value, any other value may signal an error. A difference
+            // between two counts, such as 2 and 3 copies, signals none.
+            let usual = usual.filter(|&usual| {
+                let are_counts =
+                    !is_code && matches!((usual, value), (Value::Int(2..100), Value::Int(2..100)));
+                usual != value && updates + unanswered > 0 && !are_counts
+            });
+
+            if (updates > 0 && !is_default && may_mean_unknown) || fails || usual.is_some() {
+                ledger.doubt(mark_doubt(
+                    name,
+                    counted,
+                    Concern::Violation,
+                    Meaning::Unknown,
+                ));
             }
-            if unanswered > 0 && says(Meaning::Absent) {
-                doubt(Concern::Violation, Meaning::Absent);
+            if unanswered > 0 && may_mean_absent {
+                ledger.doubt(mark_doubt(
+                    name,
+                    counted,
+                    Concern::Violation,
+                    Meaning::Absent,
+                ));
             }
+
+            // A pass may rest on an update that the field marks as failed.
             let denies = match (value, usual) {
                 (Value::Bool(false), Some(Value::Bool(true))) => true,
                 (Value::Int(0), Some(Value::Int(1))) => true,
@@ -400,10 +428,24 @@ impl Profile {
                 _ => fails && familiar.is_none(),
             };
             if updates > 0 && denies {
-                doubt(Concern::Pass, Meaning::Failed);
+                ledger.doubt(mark_doubt(name, counted, Concern::Pass, Meaning::Failed));
             }
         }
     }
+}
+
+/// The doubt whether a value of the unread field `name` marks an outcome with this meaning.
+fn mark_doubt(
+    name: &Arc<str>,
+    counted: &CountedValue,
+    concern: Concern,
+    meaning: Meaning,
+) -> Doubt {
+    let value = &counted.value;
+    let question = format!("the field {name:?} is not read, and here it is {value}");
+    let otherwise = Entry::Outcome(format!("{name}={}", word_of(value)).into(), meaning);
+    let ignore = Entry::Ignore(vec![Arc::clone(name)]);
+    Doubt::new(concern, counted.line, question, otherwise).confirmed_by(ignore)
 }
 
 /// Whether a name leaves it possible that its field holds answers.
@@ -466,20 +508,43 @@ pub(crate) fn names_no_object(value: &Value) -> bool {
 /// Reports an ambiguity for each role, such as key or answer, that an unread field may plausibly
 /// have.
 pub(crate) fn doubt_all(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledger: &mut Ledger) {
-    let keys = fields
+    doubt_keys(fields, file, ledger);
+
+    for (name, profile) in fields {
+        profile.doubt_series(name, file, ledger);
+        // A call's options say nothing about its outcome.
+        if !name
+            .rsplit_once('.')
+            .is_some_and(|(parent, _)| names_options(parent))
+        {
+            profile.doubt_outcome_marks(name, file, ledger);
+        }
+        doubt_argument(name, profile, file, ledger);
+        doubt_answer(name, profile, file, ledger);
+    }
+}
+
+/// Doubts the fields that may be a part of the key.
+fn doubt_keys(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledger: &mut Ledger) {
+    let keys: Vec<(&Arc<str>, &Profile)> = fields
         .iter()
-        .filter(|(name, profile)| profile.may_be_key(name, file) || profile.names_keys(name, file));
-    let keys: Vec<(&Arc<str>, &Profile)> = keys.copied().take(VALUES_MAX).collect();
-    let together = (keys.len() > 1).then_some(&keys[..]);
+        .filter(|(name, profile)| profile.may_be_key(name, file) || profile.names_keys(name, file))
+        .copied()
+        .take(VALUES_MAX)
+        .collect();
+
     // Try each possible key field alone, and then all of them together.
+    let together = (keys.len() > 1).then_some(&keys[..]);
     for candidate in keys.chunks(1).chain(together) {
         let names: Vec<Arc<str>> = candidate.iter().map(|(name, _)| Arc::clone(name)).collect();
         let key = names.iter().chain(file.key.iter().flatten()).cloned();
         let question = format!("{} may be a part of the key", quoted(&names));
         let otherwise = Entry::Fields(Part::Key, key.collect(), None);
         let (_, first) = candidate[0];
-        let doubt = Doubt::new(Concern::Violation, first.line, question, otherwise);
-        let doubt = doubt.confirmed_by(Entry::Ignore(names));
+        let doubt = Doubt::new(Concern::Violation, first.line, question, otherwise)
+            .confirmed_by(Entry::Ignore(names));
+
+        // Any field would split a correct register, so only a likely key puts a pass in doubt.
         if candidate
             .iter()
             .all(|(name, profile)| profile.names_keys(name, file))
@@ -491,37 +556,29 @@ pub(crate) fn doubt_all(fields: &[(&Arc<str>, &Profile)], file: &FileFacts, ledg
         }
         ledger.doubt(doubt);
     }
-    for (name, profile) in fields {
-        profile.doubt_series(name, file, ledger);
-        // A call's options say nothing about its outcome.
-        if !name
-            .rsplit_once('.')
-            .is_some_and(|(parent, _)| names_options(parent))
-        {
-            profile.doubt_outcome_marks(name, file, ledger);
-        }
-        doubt_argument(name, profile, file, ledger);
-        let is_of_a_part = Named::of(name).is_some_and(|named| named.part != Part::Output)
-            || profile.numbers_invocations(file);
-        let signs = [
-            may_name_answer(name),
-            profile.by_class[RecordClass::Update as usize] == 0,
-        ];
-        // One sign suffices to doubt a violation: if the field's values explain every read, that is
-        // a second sign that it holds the answers.
-        let concerns = match signs {
-            [true, true] => &[Concern::Pass, Concern::Violation][..],
-            [false, false] => &[],
-            _ => &[Concern::Violation],
-        };
-        if !file.has_answers && profile.is_on_unanswered_reads() && !is_of_a_part {
-            for &concern in concerns {
-                let question = format!("no read has an answer, and {name:?} is not read");
-                let otherwise = Entry::Fields(Part::Output, vec![Arc::clone(name)], None);
-                let doubt = Doubt::new(concern, profile.line, question, otherwise);
-                ledger.doubt(doubt.confirmed_by(Entry::Ignore(vec![Arc::clone(name)])));
-            }
-        }
+}
+
+/// Doubts a field that may hold the answers, if no read has one.
+fn doubt_answer(name: &Arc<str>, profile: &Profile, file: &FileFacts, ledger: &mut Ledger) {
+    let is_of_a_part = Named::of(name).is_some_and(|named| named.part != Part::Output)
+        || profile.numbers_invocations(file);
+    if file.has_answers || !profile.is_on_unanswered_reads() || is_of_a_part {
+        return;
+    }
+
+    // One sign suffices to doubt a violation: if the field's values explain every read, that is
+    // a second sign that it holds the answers.
+    let is_only_on_reads = profile.by_class[RecordClass::Update as usize] == 0;
+    let concerns = match (may_name_answer(name), is_only_on_reads) {
+        (true, true) => &[Concern::Pass, Concern::Violation][..],
+        (false, false) => &[],
+        _ => &[Concern::Violation],
+    };
+    for &concern in concerns {
+        let question = format!("no read has an answer, and {name:?} is not read");
+        let otherwise = Entry::Fields(Part::Output, vec![Arc::clone(name)], None);
+        let doubt = Doubt::new(concern, profile.line, question, otherwise);
+        ledger.doubt(doubt.confirmed_by(Entry::Ignore(vec![Arc::clone(name)])));
     }
 }
 

@@ -2,6 +2,13 @@
 //!
 //! Spaces separate the words of a list. The known names of fields and outcomes are in `reading`.
 
+use testimony_core::words::lists;
+
+/// Whether one of the words of a name is in `list`.
+pub(crate) fn has_word(words: &[String], list: &str) -> bool {
+    words.iter().any(|word| lists(list, word))
+}
+
 /// Words for where a call went: to a node, or to an object.
 pub(crate) const PLACES: &str = "target addr address endpoint region zone site instance";
 /// Words for a position: in a sequence of records or versions, or in an object.
