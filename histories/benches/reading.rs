@@ -19,11 +19,14 @@ const SAMPLES: usize = 20;
 fn history(events: u64) -> String {
     let mut text =
         String::from("{\"testimony\":1,\"model\":\"kv\",\"nodes\":[\"n1\",\"n2\",\"n3\"]}\n");
+
     for index in 0..events {
+        // Ten invocations are followed by their ten completions.
         let operation = index / 20 * 10 + index % 10;
         let completes = index / 10 % 2 == 1;
         let process = operation % 10;
         let key = operation / 100;
+
         let (f, argument, answer) = match operation % 4 {
             0 => ("write", format!(",\"value\":{operation}"), String::new()),
             1 => (
@@ -45,6 +48,7 @@ fn history(events: u64) -> String {
                 format!("{argument},\"node\":\"n{}\"", operation % 3 + 1),
             )
         };
+
         let time = 1_000_000 + index * 7_919;
         writeln!(
             text,
@@ -53,6 +57,7 @@ fn history(events: u64) -> String {
         )
         .expect("a string takes every text");
     }
+
     text
 }
 

@@ -230,24 +230,24 @@ fn read_once<'a>(
     let mut source = open()?;
     let mut start = beginning(&mut source)?;
     let is_plain = Saved::of(&start) == Saved::Plainly;
-    let told = options.read.format;
-    let format = told.or_else(|| detection::detect(&start, conventions));
+    let format = options
+        .read
+        .format
+        .or_else(|| detection::detect(&start, conventions));
     if is_plain && format.is_none() {
         return Err(detection::no_history(&start).into());
     }
+
     // The scanner knows only the words of the bundled models.
     let is_own = options.model.or(suggested) == Some(Model::Own);
     let is_as_stated = !options.read.sort_by_time && !parse::rereads(&options.read, conventions);
     if is_plain && !is_own && format == Some(Format::JsonLines) && is_as_stated {
-        let marked = if start.starts_with(BYTE_ORDER_MARK) {
-            BYTE_ORDER_MARK.len()
-        } else {
-            0
-        };
-        let mut lines = JsonLines::start((&start[marked..]).chain(source), options)?;
+        let text = start.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&start);
+        let mut lines = JsonLines::start(text.chain(source), options)?;
         if conventions.clock_error > 0 {
             lines.header.set_clock_error(conventions.clock_error);
         }
+
         match lines.read(options, suggested) {
             // Negative times are shifted by the file's first time, which a block does not know. So
             // start again and read the file as a whole.
@@ -258,14 +258,16 @@ fn read_once<'a>(
             read => return read,
         }
     }
+
+    // Any other file is parsed to its end before its events are paired.
     let mut conventions = conventions.clone();
     conventions.model = conventions.model.or(options.model);
     conventions.drops_extras = true;
     conventions.threads = options.threads;
     conventions.block = Some(options.block);
-    let told = foreign::read(start, source, open, &options.read, &conventions)?;
-    foreign::pair(told, options, conventions.takes_transactions)
-        .map(|intake| Attempt::Read(Box::new(intake)))
+    let parsed = foreign::read(start, source, open, &options.read, &conventions)?;
+    let intake = foreign::pair(parsed, options, conventions.takes_transactions)?;
+    Ok(Attempt::Read(Box::new(intake)))
 }
 
 /// Reads enough of the start of a file to detect its format.
@@ -328,22 +330,29 @@ impl<R: Read + Send> JsonLines<R> {
         }))
     }
 
+    /// Scans and pairs all lines. `suggested` is the model that an earlier attempt asked for.
     fn read(
         self,
         options: &CompactOptions,
         suggested: Option<Model>,
     ) -> Result<Attempt, CompactError> {
+        // The scanner knows only the words of the bundled models.
         let told = told_model(&self.header, options);
         if let Some((Model::Own, _)) = told {
             return Ok(Attempt::Suggests(Model::Own));
         }
+
+        // Pairing needs a model from the start. If none is stated, guess it from the first block.
         let first = Scanner::default().scan(self.rest);
-        let guess = || suggested.or_else(|| first.words().suggested_model());
-        let model = told.map(|(model, _)| model).or_else(guess);
-        let model = model.unwrap_or(Model::Register);
+        let model = told
+            .map(|(model, _)| model)
+            .or(suggested)
+            .or_else(|| first.words().suggested_model())
+            .unwrap_or(Model::Register);
         let mut pairing = ColumnPairing::new(model, self.header.initial.clone(), self.line)
             .with_clock_error(self.header.clock_error());
         pairing.take_lines(first)?;
+
         // Starting a thread takes longer than reading a short history.
         let threads = if self.blocks.has_ended {
             1
@@ -357,6 +366,8 @@ impl<R: Read + Send> JsonLines<R> {
             |_, batch| Ok::<(), CompactError>(pairing.take_lines(batch?)?),
         )?;
         let closed = pairing.close();
+
+        // A guess holds only if the functions of the whole file suggest the same model.
         let model_from = match told {
             Some((_, from)) => from,
             None => match closed.called.suggested_model() {
@@ -365,6 +376,7 @@ impl<R: Read + Send> JsonLines<R> {
                 None => return Err(CompactError::NoModel),
             },
         };
+
         let line = self.line;
         let unfinished = self.unfinished.then_some(Warning::NoFinalNewline { line });
         let recording = CompactRecording {

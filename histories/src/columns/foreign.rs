@@ -37,6 +37,8 @@ pub(super) fn read<'a>(
     let format = options
         .format
         .or_else(|| detection::detect(&start, conventions));
+
+    // A long file is read through a window, so that its text is never in memory as a whole.
     let is_long = (&mut source).take(AHEAD as u64).read_to_end(&mut start)? == AHEAD;
     if let Some(format) = format.filter(|format| parse::is_read_in_parts(*format))
         && is_long
@@ -54,6 +56,7 @@ pub(super) fn read<'a>(
             }
         }
     }
+
     source.read_to_end(&mut start)?;
     Ok(parse::parse_file(&start, options, conventions)?)
 }
@@ -117,11 +120,11 @@ pub fn read_account<R: Read + Send>(
 
 /// Pairs the events of a file that has been read.
 pub(super) fn pair(
-    told: ParsedFile,
+    parsed: ParsedFile,
     options: &CompactOptions,
     takes_transactions: bool,
 ) -> Result<Intake, CompactError> {
-    let mut settled = match told {
+    let mut settled = match parsed {
         ParsedFile::Settled(settled) => *settled,
         ParsedFile::Stated(recording) => {
             let suggested = Words::of(&recording.events).suggested_model();
@@ -130,14 +133,17 @@ pub(super) fn pair(
             return of_recording(*recording, model, model_from).map(Intake::stated);
         }
     };
-    let model = model_of(&settled.recording, options, settled.suggested);
-    let (model, model_from) = model.ok_or_else(|| match &settled.unknown_function {
-        Some((f, place)) => CompactError::UnknownOperation {
-            place: *place,
-            name: excerpt(f.name()),
-        },
-        None => CompactError::NoModel,
-    })?;
+
+    let Some((model, model_from)) = model_of(&settled.recording, options, settled.suggested) else {
+        return Err(match &settled.unknown_function {
+            Some((f, place)) => CompactError::UnknownOperation {
+                place: *place,
+                name: excerpt(f.name()),
+            },
+            None => CompactError::NoModel,
+        });
+    };
+
     let in_columns = takes_transactions && model == Model::Txn && !settled.is_unpacked();
     let scanned = if in_columns {
         transactions::of_events(&settled, model_from, options.threads)
@@ -150,16 +156,15 @@ pub(super) fn pair(
         // instead.
         None if settled.is_unpacked() || matches!(model, Model::Own | Model::Txn) => {
             settled.unpack_all()?;
-            (
-                None,
-                of_recording(std::mem::take(&mut settled.recording), model, model_from)?,
-            )
+            let events = std::mem::take(&mut settled.recording);
+            (None, of_recording(events, model, model_from)?)
         }
-        None => (
-            None,
-            in_batches(&mut settled, model, model_from, options.threads)?,
-        ),
+        None => {
+            let recording = in_batches(&mut settled, model, model_from, options.threads)?;
+            (None, recording)
+        }
     };
+
     Ok(Intake {
         tells_initial: settled.tells_initial,
         is_by_clocks: settled.is_by_clocks,

@@ -174,6 +174,8 @@ impl ColumnPairing {
             self.renumber_repeated();
         }
         (self.history.processes, self.history.clients) = self.processes.numbers_and_clients();
+
+        // A drain becomes several dequeues, so the completed operations are counted again.
         if !self.drains.is_empty() && self.first_error.is_none() {
             let initial = self.initial.as_ref();
             self.history = self
@@ -182,10 +184,7 @@ impl ColumnPairing {
             let rows = self.history.rows().iter();
             self.completed = rows.filter(|row| row.fate.happened()).count() as u64;
         }
-        let nemesis = self
-            .nemesis
-            .into_iter()
-            .map(|named| (named.line, named.event));
+
         let mut warnings = self.warnings;
         let history = match self.first_error {
             Some(first_error) => Err(first_error),
@@ -194,16 +193,22 @@ impl ColumnPairing {
                 Ok(self.history)
             }
         };
+
         Closed {
             history,
             called: self.called,
-            nemesis: nemesis.collect(),
+            nemesis: self
+                .nemesis
+                .into_iter()
+                .map(|named| (named.line, named.event))
+                .collect(),
             events: self.events,
             completed: self.completed,
             warnings,
         }
     }
 
+    /// Takes the next event. `named` yields the batch's events of named processes, in order.
     fn row(
         &mut self,
         row: &EventRow,
@@ -212,13 +217,13 @@ impl ColumnPairing {
     ) -> Result<(), ReadError> {
         let line = self.lines.saturating_add(row.line).saturating_add(1);
         if let Some(time) = self.ordering_time(row) {
-            let watched = self.latest.watch(time, line);
-            watched.map_err(|backwards| {
+            if let Err(backwards) = self.latest.watch(time, line) {
                 let column = batch.event(row).time;
-                backwards.at(Place { line, column })
-            })?;
+                return Err(backwards.at(Place { line, column }));
+            }
             self.ranks.time(time, &mut self.history);
         }
+
         let number = self.events;
         self.events = number
             .checked_add(1)
@@ -230,9 +235,11 @@ impl ColumnPairing {
         };
         self.indices_rise &= self.latest_index.replace(origin.index) < Some(origin.index);
         self.history.origins.event(number, origin);
+
         match row.process {
             RowProcess::Client(process) => {
                 self.called.insert(row.word);
+                // Reading goes on after a pairing error, because a syntax error takes precedence.
                 if self.first_error.is_none() {
                     let paired = self.pair(row, batch, process, number, origin);
                     self.first_error = paired.err();
@@ -278,6 +285,7 @@ impl ColumnPairing {
         Ok(())
     }
 
+    /// Opens the operation that a process invokes.
     fn call(
         &mut self,
         row: &EventRow,
@@ -290,13 +298,15 @@ impl ColumnPairing {
             let open = self.history.origins.line(open as usize);
             return Err(batch.complaint(row, line, two_open_calls(process, open)));
         }
+
+        // A row that is not certainly valid is parsed again, and checked by the general rules.
         let operation = index32(self.history.len());
         let placement = match self.certain_call(row, batch) {
             Some(placement) => placement,
             None => {
                 let event = batch.event(row).event;
-                let call = vocabulary::call(self.model, &event);
-                let mut call = call.map_err(|complaint| batch.complaint(row, line, complaint))?;
+                let mut call = vocabulary::call(self.model, &event)
+                    .map_err(|complaint| batch.complaint(row, line, complaint))?;
                 if row.word == Word::Drain {
                     self.drains.note(operation);
                     call.f = Function::Dequeue;
@@ -304,21 +314,25 @@ impl ColumnPairing {
                 self.history.place(&call)
             }
         };
+
         let caller = self.processes.call(process, operation);
         if caller.later {
             self.oddities.fresh_process(process, line);
         }
+
+        // The checks of the completion need the function, and any value that is not its argument.
         match self.words.get_mut(caller.code as usize) {
             Some(word) => *word = row.word,
             None => self.words.push(row.word),
         }
-        match row.value.told() {
-            Some(value) if placement.argument == ValueId::ABSENT => {
-                self.unused.insert(caller.code, batch.scanned.value(value));
-            }
-            _ if self.unused.is_empty() => {}
-            _ => drop(self.unused.remove(&caller.code)),
+        if let Some(value) = row.value.told()
+            && placement.argument == ValueId::ABSENT
+        {
+            self.unused.insert(caller.code, batch.scanned.value(value));
+        } else if !self.unused.is_empty() {
+            self.unused.remove(&caller.code);
         }
+
         self.history
             .rows
             .push(compact::Row::begun(placement, caller.code));
@@ -342,11 +356,14 @@ impl ColumnPairing {
             return Err(batch.complaint(row, origin.line, return_without_call(process)));
         };
         let open = operation as usize;
+
+        // Only a row that may differ from its invocation is parsed again for the general rule.
         if !self.certainly_same(row, batch, open, self.words[state.code as usize]) {
             self.apply_rule(row, origin.line, batch, open, state.code, |event, call| {
                 same_call(self.model, event, process, call)
             })?;
         }
+
         self.history.origins.end(open, number, origin.time);
         let (fate, answer) = match row.kind {
             Kind::Invoke | Kind::Info => {
@@ -356,6 +373,7 @@ impl ColumnPairing {
             Kind::Fail => (Fate::Failed, ValueId::ABSENT),
             Kind::Ok => self.answer(row, origin.line, batch, open, state.code)?,
         };
+
         self.processes.end(process, row.kind == Kind::Ok);
         self.completed += u64::from(row.kind == Kind::Ok);
         let ended = &mut self.history.rows[open];
@@ -390,6 +408,7 @@ impl ColumnPairing {
             .map_err(|complaint| batch.complaint(row, line, complaint))
     }
 
+    /// The fate and the answer of an `ok` completion of the operation `open`.
     fn answer(
         &mut self,
         row: &EventRow,
@@ -404,16 +423,22 @@ impl ColumnPairing {
         if self.is_unjudged(row, batch, open) {
             self.oddities.answer_is_unjudged(line);
         }
+
+        // Most answers can be taken from the row, without parsing the event again.
         if row.word != Word::Drain
             && let Some(certain) = self.certain_answer(row, batch, open)
         {
             return Ok(certain);
         }
+
         let answer = self.apply_rule(row, line, batch, open, code, |event, invocation| {
             // Only our own format has a key for each answer. There, times order the events, and
             // each event has a line to itself.
-            if self.order == Order::Time && line != invocation.line {
-                vocabulary::misplaced(self.model, invocation, event).map_or(Ok(()), Err)?;
+            if self.order == Order::Time
+                && line != invocation.line
+                && let Some(complaint) = vocabulary::misplaced(self.model, invocation, event)
+            {
+                return Err(complaint);
             }
             vocabulary::answer(self.model, invocation.call, event)
         })?;

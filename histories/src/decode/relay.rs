@@ -34,6 +34,8 @@ pub(crate) fn run<S: Send, Part, Found, Stop: Send>(
         }),
         has_moved: Condvar::new(),
     };
+
+    // Every thread runs this loop.
     let work = |scanner: &mut S| {
         let _guard = EndOnPanic(&turn);
         loop {
@@ -41,13 +43,18 @@ pub(crate) fn run<S: Send, Part, Found, Stop: Send>(
                 return;
             };
             let found = scan(scanner, part);
-            let is_early =
-                |state: &mut TurnState<_, _>| state.next.is_some_and(|next| next < number);
-            let state = turn.has_moved.wait_while(lock(&turn.state), is_early);
-            let mut state = state.unwrap_or_else(PoisonError::into_inner);
+
+            // Parts are taken in their order, so that the result does not depend on the threads.
+            let mut state = turn
+                .has_moved
+                .wait_while(lock(&turn.state), |state| {
+                    state.next.is_some_and(|next| next < number)
+                })
+                .unwrap_or_else(PoisonError::into_inner);
             if state.next.is_none() {
                 return;
             }
+
             state.result = (state.take)(scanner, found);
             let goes_on = state.result.is_ok();
             state.next = goes_on.then_some(number + 1);
@@ -58,6 +65,7 @@ pub(crate) fn run<S: Send, Part, Found, Stop: Send>(
             }
         }
     };
+
     thread::scope(|scope| {
         let mut scanners = scanners.iter_mut();
         let first = scanners.next();
@@ -65,8 +73,11 @@ pub(crate) fn run<S: Send, Part, Found, Stop: Send>(
             // If the system refuses a thread, the others do its work.
             drop(thread::Builder::new().spawn_scoped(scope, || work(scanner)));
         }
-        first.map(work);
+        if let Some(scanner) = first {
+            work(scanner);
+        }
     });
+
     let state = turn.state.into_inner();
     state.unwrap_or_else(PoisonError::into_inner).result
 }

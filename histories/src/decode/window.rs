@@ -113,13 +113,17 @@ impl<'a> Window<'a> {
         if at > 0 {
             self.confirm(at)?;
         }
+
+        // Count the lines up to `at` before their bytes are dropped.
         self.place(at);
+
         // The source is read straight into the text, since no other thread works meanwhile.
         let mut bytes = std::mem::take(&mut self.text).into_owned().into_bytes();
         bytes.drain(..at);
         bytes.append(&mut self.begun);
         self.lines.dropped += at;
         self.lines.counted = 0;
+
         let wanted = 4 * AHEAD;
         if let Some(source) = &mut self.source {
             bytes.reserve(wanted + 1);
@@ -128,18 +132,21 @@ impl<'a> Window<'a> {
                 self.source = None;
             }
         }
+
         // The last character may lack some of its bytes.
-        let last = bytes.iter().rposition(|byte| byte & 0xc0 != 0x80);
-        if let Some(last) = last.filter(|last| self.source.is_some() && !bytes[*last].is_ascii()) {
+        if self.source.is_some()
+            && let Some(last) = bytes.iter().rposition(|byte| byte & 0xc0 != 0x80)
+            && !bytes[last].is_ascii()
+        {
             self.begun = bytes.split_off(last);
         }
         self.text = String::from_utf8(bytes).map_err(|_| gives_up())?.into();
+
         // Zeros at the end are what a loss of power leaves.
         if self.source.is_none() && self.text.ends_with('\0') {
-            Err(gives_up())
-        } else {
-            Ok(0)
+            return Err(gives_up());
         }
+        Ok(0)
     }
 
     /// Fails if `at` is at the end of the window while the source has more, since the parser may
@@ -175,6 +182,7 @@ impl<'a> Window<'a> {
         scanners: &mut [S],
         mut take: impl FnMut(&mut S) -> Result<(), ReadError> + Send,
     ) -> Result<usize, ReadError> {
+        // Each part ends where the first record after `size` bytes seems to start.
         let text = &*self.text;
         let mut lines = self.lines;
         let mut start = at;
@@ -190,41 +198,37 @@ impl<'a> Window<'a> {
                 lines,
             })
         });
-        let scan = |scanner: &mut S, part: PartRange| {
-            let PartRange { mut at, end, lines } = part;
-            let mut window = Window {
-                lines,
-                ..Window::whole(text)
-            };
-            while at < end
-                && let Some(next) = scanner.record(&mut window, at)
-            {
-                at = next;
-            }
-            PartRange {
-                at,
-                end,
-                lines: window.lines,
-            }
-        };
+
+        // The relay stops with `Some(error)`, or with `None` at a part that was not read exactly to
+        // its end.
         let mut reached = at;
         let mut unusual_until = at + size;
         let mut counted = self.lines;
-        let stop = relay::run(scanners, parts, scan, |scanner, rest| {
-            let PartRange { at, end, lines } = rest;
-            take(scanner).map_err(Some)?;
-            reached = at;
-            unusual_until = end;
-            // A scanner that stopped may have counted lines behind the start of its last record.
-            if lines.counted <= at {
-                counted = lines;
-            }
-            if at == end { Ok(()) } else { Err(None) }
-        });
+        let outcome = relay::run(
+            scanners,
+            parts,
+            |scanner, part| scan_part(scanner, text, &part),
+            |scanner, rest| {
+                let PartRange { at, end, lines } = rest;
+                take(scanner).map_err(Some)?;
+                reached = at;
+                unusual_until = end;
+                // A scanner that stopped may have counted lines behind the start of its last
+                // record.
+                if lines.counted <= at {
+                    counted = lines;
+                }
+                if at == end { Ok(()) } else { Err(None) }
+            },
+        );
+
         self.lines = counted;
         // Starting again after each unusual record would scan the following parts many times.
         self.is_unusual_until = counted.dropped + unusual_until;
-        stop.err().flatten().map_or(Ok(reached), Err)
+        match outcome {
+            Err(Some(error)) => Err(error),
+            Ok(()) | Err(None) => Ok(reached),
+        }
     }
 
     /// Gives the column of each byte of a record that stands at `start..end` and at `place`. A byte
@@ -244,6 +248,25 @@ impl<'a> Window<'a> {
                 0
             }
         }
+    }
+}
+
+/// Scans the records of a part until the scanner leaves one. Returns the rest of the part.
+fn scan_part(scanner: &mut impl PartScanner, text: &str, part: &PartRange) -> PartRange {
+    let PartRange { mut at, end, lines } = *part;
+    let mut window = Window {
+        lines,
+        ..Window::whole(text)
+    };
+    while at < end
+        && let Some(next) = scanner.record(&mut window, at)
+    {
+        at = next;
+    }
+    PartRange {
+        at,
+        end,
+        lines: window.lines,
     }
 }
 

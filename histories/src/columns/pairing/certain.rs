@@ -25,6 +25,7 @@ impl ColumnPairing {
             None if self.rules.needs_key => return None,
             None => ValueId::ABSENT,
         };
+
         let mut replacement = ValueId::ABSENT;
         let argument = match takes {
             Takes::Nothing => ValueId::ABSENT,
@@ -36,15 +37,15 @@ impl ColumnPairing {
             }
             Takes::Needed(shape) => {
                 let given = row.value.present()?;
-                batch
-                    .admits(shape, given)
-                    .then(|| batch.id(given, values))?
+                if !batch.admits(shape, given) {
+                    return None;
+                }
+                batch.id(given, values)
             }
             Takes::Optional(shape) => match row.value.told() {
                 None => ValueId::ABSENT,
-                Some(given) => batch
-                    .admits(shape, given)
-                    .then(|| batch.id(given, values))?,
+                Some(given) if batch.admits(shape, given) => batch.id(given, values),
+                Some(_) => return None,
             },
             Takes::Step(by) => match row.value {
                 Datum::Absent | Datum::Null | Datum::Int(1) => values.intern_integer(by),
@@ -56,6 +57,7 @@ impl ColumnPairing {
                 _ => return None,
             },
         };
+
         Some(Placement {
             action,
             key,
@@ -147,48 +149,61 @@ impl ColumnPairing {
         let compact::Row {
             action, argument, ..
         } = history.rows[open];
-        let may_deny = || {
-            row.value == Datum::Truth(false)
-                || row
-                    .result
-                    .told()
-                    .is_some_and(|result| denies(&batch.scanned.value(result)))
-        };
-        let told = match self.rules.tells[action as usize][rule_index(argument)] {
-            Tells::Nothing if may_deny() => return None,
+
+        let answer = match self.rules.tells[action as usize][rule_index(argument)] {
+            Tells::Nothing if may_deny(row, batch) => return None,
             Tells::Nothing => None,
             Tells::Value(shape) => {
-                let value = row.value.present();
-                Some(value.filter(|&value| batch.admits(shape, value))?)
+                let value = row.value.present()?;
+                if !batch.admits(shape, value) {
+                    return None;
+                }
+                Some(value)
             }
             Tells::Element => Some(row.result.present()?),
             Tells::Result(shape) => match row.result.told() {
                 Some(result) if !batch.admits(shape, result) => return None,
-                // The answer may be misplaced in `value`, which the general rules report.
-                None if row
-                    .value
-                    .told()
-                    .is_some_and(|value| batch.find(value, &history.values) != Some(argument)) =>
-                {
-                    return None;
+                Some(result) => Some(result),
+                None => {
+                    // The answer may be misplaced in `value`, which the general rules report.
+                    if let Some(value) = row.value.told()
+                        && batch.find(value, &history.values) != Some(argument)
+                    {
+                        return None;
+                    }
+                    None
                 }
-                result => result,
             },
             // A successful compare-and-set that also reports an actual value is left to the general
             // rules.
             Tells::Comparison if row.swapped? => {
-                let alone = row.actual.told().is_none() && !may_deny();
-                return alone.then_some((Fate::Swapped, ValueId::ABSENT));
+                if row.actual.told().is_some() || may_deny(row, batch) {
+                    return None;
+                }
+                return Some((Fate::Swapped, ValueId::ABSENT));
             }
             Tells::Comparison => {
-                let actual = row.actual.present();
-                let actual = actual.map(|actual| batch.id(actual, &mut history.values));
-                return Some((Fate::NotSwapped, actual.unwrap_or(ValueId::ABSENT)));
+                let actual = match row.actual.present() {
+                    Some(actual) => batch.id(actual, &mut history.values),
+                    None => ValueId::ABSENT,
+                };
+                return Some((Fate::NotSwapped, actual));
             }
         };
-        let told = told.map(|told| batch.id(told, &mut history.values));
-        Some((Fate::Completed, told.unwrap_or(ValueId::ABSENT)))
+
+        let id = answer.map(|answer| batch.id(answer, &mut history.values));
+        Some((Fate::Completed, id.unwrap_or(ValueId::ABSENT)))
     }
+}
+
+/// Whether the answer of an `ok` completion may say that its update did not happen.
+#[inline]
+fn may_deny(row: &EventRow, batch: &NumberedBatch<'_>) -> bool {
+    row.value == Datum::Truth(false)
+        || row
+            .result
+            .told()
+            .is_some_and(|result| denies(&batch.scanned.value(result)))
 }
 
 /// The index of the rule for an operation with this argument.

@@ -116,22 +116,30 @@ impl Scanned {
         self.line(&event, is_indexed.then_some(event.index))
     }
 
+    /// Stores a parsed event as a scanned line. Returns `None` if it needs the general reader.
     fn line(&mut self, event: &Event, index: Option<u64>) -> Option<Line> {
         let Process::Client(process) = event.process else {
-            let is_note = event.kind == Kind::Info && event.f != Function::Txn;
-            return is_note.then(|| Line::Named(Box::new(event.clone()), index));
+            if event.kind != Kind::Info || event.f == Function::Txn {
+                return None;
+            }
+            return Some(Line::Named(Box::new(event.clone()), index));
         };
         if event.f != Function::Txn || event.key.is_some() {
             return None;
         }
+
+        // A transaction that did not complete takes its micro-operations from its call.
         let first = self.parts.len();
         if matches!(event.kind, Kind::Invoke | Kind::Ok) {
             for Micro { verb, key, value } in Micro::decode(&event.value.as_ref()?.canonical())? {
+                if verb == Verb::Select {
+                    return None;
+                }
+
                 let start = self.values.len();
                 self.values.push(key);
                 let is_list = verb == Verb::Read && matches!(value, Value::List(_));
                 match value {
-                    _ if verb == Verb::Select => return None,
                     Value::List(elements) if is_list => self.values.extend_from_slice(&elements),
                     value => self.values.push(value),
                 }
@@ -143,6 +151,7 @@ impl Scanned {
                 });
             }
         }
+
         Some(Line::Client(ClientLine {
             kind: event.kind,
             process,
@@ -163,46 +172,58 @@ fn is_comment(text: &[u8]) -> bool {
 struct TransactionCursor<'a, const EDN: bool>(&'a [u8]);
 
 impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
+    /// Scans a whole line. Returns `None` unless it is certainly a usual event of a client.
     fn event(&mut self, into: &mut Scanned) -> Option<ClientLine> {
+        // A key must not repeat. Those whose values are not kept below have a bit in `seen`.
+        const F: u8 = 1;
+        const VALUE: u8 = 2;
+        const NODE: u8 = 4;
+        const ERROR: u8 = 8;
+
         let first = into.parts.len();
         let mut kind = None;
         let mut process = None;
         let mut index = None;
         let mut time = None;
         let mut seen = 0_u8;
+
         self.expect(b'{')?;
         loop {
             let name = self.word()?;
             if !EDN {
                 self.expect(b':')?;
             }
-            let (bit, read) = match name {
-                b"f" => (1, self.word()? == b"txn"),
-                b"value" => (2, self.micros(into).is_some()),
+
+            let (bit, is_valid) = match name {
+                b"f" => (F, self.word()? == b"txn"),
+                b"value" => (VALUE, self.micros(into).is_some()),
                 b"type" => (0, kind.replace(self.kind()?).is_none()),
                 b"process" => (0, process.replace(self.natural()?).is_none()),
                 b"index" => (0, index.replace(self.natural()?).is_none()),
                 b"time" => (0, time.replace(self.natural()?).is_none()),
-                b"node" => (4, self.string().is_some()),
-                b"error" => (8, self.string().or_else(|| self.word()).is_some()),
+                b"node" => (NODE, self.string().is_some()),
+                b"error" => (ERROR, self.string().or_else(|| self.word()).is_some()),
                 _ => return None,
             };
-            if !read || seen & bit != 0 {
+            if !is_valid || seen & bit != 0 {
                 return None;
             }
             seen |= bit;
+
             if self.closes(b'}')? {
                 break;
             }
         }
-        let parts = first..into.parts.len();
-        let is_whole = seen & 3 == 3 && jsonl::is_blank(self.0);
-        is_whole.then_some(ClientLine {
+
+        if seen & (F | VALUE) != F | VALUE || !jsonl::is_blank(self.0) {
+            return None;
+        }
+        Some(ClientLine {
             kind: kind?,
             process: process?,
             index,
             time,
-            parts,
+            parts: first..into.parts.len(),
         })
     }
 
@@ -228,12 +249,16 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
                 b"delete" => Verb::Delete,
                 _ => return None,
             };
+
+            // The key comes first. A delete has nothing after it.
             let start = into.values.len();
             self.separator()?;
             self.atom(into)?;
             if verb != Verb::Delete {
                 self.separator()?;
             }
+
+            // Only a read may have a list as its value, and that list may be empty.
             let is_list = verb == Verb::Read && self.expect(b'[').is_some();
             if verb == Verb::Delete {
                 into.values.push(Value::Null);
@@ -244,6 +269,7 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
                 }
             }
             self.expect(b']')?;
+
             let values = start..into.values.len();
             into.parts.push(MicroOperation {
                 verb,

@@ -48,12 +48,19 @@ pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> 
         .read
         .format
         .unwrap_or_else(|| Format::detect(&start));
+
     // Read on to the end of the header line, which the initial values of many keys can make long.
     while format == Format::JsonLines && !start.contains(&b'\n') && start.len() < HEADER_MAX {
-        let more = source.take(start.len() as u64).read_to_end(&mut start);
-        more.ok().filter(|&bytes| bytes > 0)?;
+        let more = source
+            .take(start.len() as u64)
+            .read_to_end(&mut start)
+            .ok()?;
+        if more == 0 {
+            return None;
+        }
     }
-    let (own, rest) = match format {
+
+    let (own_header, events_start) = match format {
         Format::Edn => (edn::own_header(&String::from_utf8_lossy(&start)).ok()?, 0),
         Format::JsonLines => {
             let line = memchr::memchr(b'\n', &start)?;
@@ -62,29 +69,35 @@ pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> 
         }
         _ => return None,
     };
-    let is_ours = own.is_some();
-    let (header, order) = own.unwrap_or((Header::default(), Order::Lines));
+
+    let is_ours = own_header.is_some();
+    let (header, order) = own_header.unwrap_or((Header::default(), Order::Lines));
     let (model, model_from) =
         told_model(&header, options).unwrap_or((Model::Txn, ModelFrom::Functions));
     if model != Model::Txn || options.read.sort_by_time {
         return None;
     }
+
     let is_edn = format == Format::Edn;
     let mut pairing = TransactionPairing::new(&header, order)?;
     pairing.is_edn = is_edn;
+    // The header of JSON lines is not scanned, but it counts as a line.
     pairing.line = u32::from(!is_edn);
-    let blocks = Blocks::of(start[rest..].chain(source), options.block.min(PART));
-    let scan = |scanned: &mut Scanned, block: io::Result<Vec<u8>>| {
-        let block = block.ok()?;
-        scanned
-            .scan(&block, is_edn)
-            .map(|()| block.ends_with(b"\n"))
-    };
-    let take = |scanned: &mut Scanned, has_newline: Option<bool>| {
-        pairing.take(scanned, has_newline.ok_or(())?).ok_or(())
-    };
-    let scanners = &mut relay::scanners(options.threads, Scanned::default);
-    relay::run(scanners, blocks.all(), scan, take).ok()?;
+
+    let blocks = Blocks::of(start[events_start..].chain(source), options.block.min(PART));
+    relay::run(
+        &mut relay::scanners(options.threads, Scanned::default),
+        blocks.all(),
+        |scanned, block: io::Result<Vec<u8>>| {
+            let block = block.ok()?;
+            scanned.scan(&block, is_edn)?;
+            Some(block.ends_with(b"\n"))
+        },
+        |scanned, has_newline| pairing.take(scanned, has_newline.ok_or(())?).ok_or(()),
+    )
+    .ok()?;
+
+    // Our own files state their order and their start, so only foreign ones need an account.
     let account = (!is_ours).then(|| Account {
         records: pairing.events.into(),
         doubts: pairing.orders.doubts().collect(),
@@ -173,6 +186,7 @@ impl TransactionPairing {
         })
     }
 
+    /// Pairs the lines of the next block. `has_newline` says whether the block ends with one.
     fn take(&mut self, scanned: &Scanned, has_newline: bool) -> Option<()> {
         for (at, line) in scanned.lines.iter().enumerate() {
             self.line = match scanned.numbers.get(at) {
@@ -183,17 +197,16 @@ impl TransactionPairing {
                 }
                 None => self.line.checked_add(1)?,
             };
+
             match line {
                 Line::Blank => continue,
                 Line::Named(event, index) => {
                     let index = self.place(*index, event.time)?;
-                    self.nemesis.push((
-                        self.line,
-                        Event {
-                            index,
-                            ..(**event).clone()
-                        },
-                    ));
+                    let event = Event {
+                        index,
+                        ..(**event).clone()
+                    };
+                    self.nemesis.push((self.line, event));
                 }
                 Line::Client(line) => {
                     self.place(line.index, line.time)?;
@@ -205,6 +218,7 @@ impl TransactionPairing {
             }
             self.events += 1;
         }
+
         if !has_newline && !self.is_edn && !matches!(scanned.lines.last(), Some(Line::Blank)) {
             self.warnings
                 .push(Warning::NoFinalNewline { line: self.line });
@@ -238,6 +252,7 @@ impl TransactionPairing {
             .take(step, is_timed, &mut self.builder.history.spans);
     }
 
+    /// Opens the transaction that a line invokes.
     fn call(&mut self, line: &ClientLine, scanned: &Scanned) -> Option<()> {
         let operation = self.builder.history.numbers().end;
         let caller = self.processes.call(line.process, operation);
@@ -245,10 +260,13 @@ impl TransactionPairing {
             self.open.push(SessionCall::default());
             self.called.push(None);
         }
+
         self.called[caller.code as usize] = line.time.map(|time| self.orders.call(time, self.line));
         if let Some(time) = line.time {
             self.restarts.see(time, caller.code, line.kind, self.line);
         }
+
+        // The steps depend on the outcome, so the micro-operations wait for the completion.
         let SessionCall { open, asked } = &mut self.open[caller.code as usize];
         if open.replace(operation).is_some() || line.parts.is_empty() {
             return None;
@@ -259,18 +277,18 @@ impl TransactionPairing {
             let value = values.first().cloned().unwrap_or_default();
             asked.push(Micro::new(part.verb, key.clone(), value));
         }
+
         self.builder.call(caller.code);
         self.builder.history.origins.call(self.events, line.time);
-        self.rank(
-            RankStep::Call {
-                operation,
-                completed: None,
-            },
-            line,
-        );
+        let step = RankStep::Call {
+            operation,
+            completed: None,
+        };
+        self.rank(step, line);
         Some(())
     }
 
+    /// Ends the open transaction of a line's process, and adds its steps.
     fn end(&mut self, line: &ClientLine, scanned: &Scanned) -> Option<()> {
         let state = self.processes.state(line.process);
         let operation = state.open?;
@@ -282,10 +300,13 @@ impl TransactionPairing {
             .history
             .origins
             .end(operation as usize, self.events, line.time);
+
+        // A transaction of unknown outcome never returns, so only its call is ranked.
         if line.kind == Kind::Info {
             self.processes.end_unknown(line.process);
             return self.unanswered(session, Fate::Unknown);
         }
+
         self.processes.end(line.process, line.kind == Kind::Ok);
         self.rank(RankStep::Return { operation }, line);
         if line.kind == Kind::Fail {
@@ -294,6 +315,8 @@ impl TransactionPairing {
         if let (Some(call), Some(time)) = (self.called[session], line.time) {
             self.orders.complete(call, time);
         }
+
+        // A completion that does not repeat its call step by step is left to the general readers.
         let SessionCall { open, asked } = &mut self.open[session];
         self.builder.begin(open.take()?, Fate::Completed);
         for (part, asked) in scanned.parts[line.parts.clone()].iter().zip(&*asked) {
@@ -302,6 +325,7 @@ impl TransactionPairing {
             if !is_same || !(part.verb.reads() || values[0] == asked.value) {
                 return None;
             }
+
             if part.is_list {
                 self.builder.list(key, values).ok()?;
             } else if asked.deletes() {
@@ -310,7 +334,11 @@ impl TransactionPairing {
                 self.builder.single(part.verb, key, &values[0]).ok()?;
             }
         }
-        (line.parts.len() == asked.len()).then_some(())
+
+        if line.parts.len() != asked.len() {
+            return None;
+        }
+        Some(())
     }
 
     fn unanswered(&mut self, session: usize, fate: Fate) -> Option<()> {
