@@ -101,31 +101,27 @@ impl Rules {
     /// answer is noted as idle. A word for "absent" may go unused, unless the answers have another
     /// such word, which would then count as a value.
     pub(super) fn open_answers(&mut self, shapes: &Shapes, packed: &Packed, ledger: &mut Ledger) {
+        // A word for "absent" is compared with unwrapped answers, so those entries come last.
         let mut entries = ledger.account.reading.entries().to_vec();
         entries.sort_by_key(|entry| matches!(entry, Entry::Absent(_)));
+
         for entry in entries {
-            let fits = |answer: &Value| match &entry {
-                Entry::Unwrap(place) => {
-                    wrappers::inside(answer, place).is_some_and(|inner| inner != Value::Null)
-                }
-                // The empty text is inferred for Porcupine's map, also if no read returns it.
-                Entry::Absent(value) => value == answer || *value == Value::str(""),
-                _ => true,
-            };
             let must_fit = match entry {
                 Entry::Unwrap(_) => true,
                 Entry::Absent(_) => shapes.has_unwritten_stand_in(),
                 _ => false,
             };
             if must_fit && ledger.told.settles(&entry) {
-                let mut ends = self
+                let fits = self
                     .pairs(packed)
                     .flatten()
-                    .filter_map(|(_, pair)| pair.end);
-                if !ends.any(|end| end.event.value.as_ref().is_some_and(fits)) {
+                    .filter_map(|(_, pair)| pair.end?.event.value)
+                    .any(|answer| applies_to(&entry, &answer));
+                if !fits {
                     ledger.account.idle.push(entry.clone());
                 }
             }
+
             match entry {
                 Entry::Unwrap(member) => self.member = Some(member),
                 Entry::Absent(value) => self.absent = Some(value),
@@ -152,22 +148,30 @@ impl Rules {
         packed: &Packed,
     ) -> Result<Vec<u32>, ReadError> {
         self.model = model;
+
+        // A Jepsen thread keeps its locks when it goes on as a new process after a crash.
         if model.map(Model::contents) == Some(Contents::Holder) {
-            let number = |code: u32| self.numbers.get(&packed.processes[code as usize]);
-            let events = packed.kinds();
-            self.threads =
-                threads::count(events.filter_map(|(code, kind)| Some((number(code)?, kind))));
+            let events = packed.kinds().filter_map(|(code, kind)| {
+                let process = self.numbers.get(&packed.processes[code as usize])?;
+                Some((process, kind))
+            });
+            self.threads = threads::count(events);
         }
+
         // Without a model, assume a set: it has the most functions that accept any argument.
-        let taking = model.unwrap_or(Model::Set);
+        let assumed = model.unwrap_or(Model::Set);
+        let lacks_arguments = functions
+            .iter()
+            .any(|&(f, lacks)| lacks && arguments::needs_argument(f, assumed));
         let mut unlearnt = Vec::new();
-        let lacks = |(f, lacks): &(&Function, bool)| *lacks && arguments::needs_argument(f, taking);
-        if functions.iter().any(lacks) {
-            let mut chosen = Chosen::new(taking);
+        if lacks_arguments {
+            let mut chosen = Chosen::new(assumed);
             self.for_each_pair(packed, &mut |number, pair| chosen.see(number, pair))?;
             unlearnt = chosen.unlearnt();
             self.chosen = Some(chosen);
         }
+
+        // A call whose argument was never recorded is given a value that was seen later.
         if !unlearnt.is_empty() {
             let mut seen = Seen::default();
             self.for_each_pair(packed, &mut |_, pair| seen.see(pair))?;
@@ -175,15 +179,16 @@ impl Rules {
                 chosen.guess(seen);
             }
         }
-        let mut told = AnswerFacts::default();
+
+        let mut facts = AnswerFacts::default();
         if functions
             .iter()
             .any(|(f, _)| AnswerFacts::depends_on(f, model))
         {
-            self.for_each_pair(packed, &mut |_, pair| told.see(pair, model))?;
-            told.refuse_numbers_for_truth()?;
+            self.for_each_pair(packed, &mut |_, pair| facts.see(pair, model))?;
+            facts.refuse_numbers_for_truth()?;
         }
-        self.answers = Some(told);
+        self.answers = Some(facts);
         Ok(unlearnt)
     }
 
@@ -293,18 +298,25 @@ impl Rules {
                 clients::give_to_thread(event, threads, !self.drops_names);
             }
         }
+
+        // The other rules are for the operations of clients only.
         let Some(placed) = pair.call.as_mut().filter(|call| call.event.is_of_client()) else {
             return Ok(false);
         };
         let mut end = pair.end.as_mut().map(|end| &mut end.event);
+
+        // The key is split off first, so that the later rules see the bare value.
         self.split.apply(placed, end.as_deref_mut())?;
         let call = &mut placed.event;
         if !self.key.is_empty() {
             keys::compose(&self.key, call, end.as_deref_mut());
         }
+
         if self.has_versions {
             versions::drop(call);
-            end.as_deref_mut().map(versions::drop);
+            if let Some(end) = end.as_deref_mut() {
+                versions::drop(end);
+            }
         }
         if self.model.map(Model::contents) == Some(Contents::Number) {
             synonyms::add_steps(call, end.as_deref_mut());
@@ -312,16 +324,21 @@ impl Rules {
         if let Some(chosen) = &self.chosen {
             chosen.complete(number, call, end.as_deref());
         }
+
         if let Some(clauses) = &self.clauses {
             if self.member.is_some() {
                 let events = [Some(&mut *call), end.as_deref_mut()].into_iter().flatten();
                 let fields = events.flat_map(|event| event.extra.iter_mut().flatten());
                 for (_, answer) in fields.filter(|(name, _)| *name == clauses.answers) {
-                    *answer = self.unwrapped(answer).unwrap_or_else(|| answer.clone());
+                    if let Some(inner) = self.unwrapped(answer) {
+                        *answer = inner;
+                    }
                 }
             }
             clauses.apply(call, end.as_deref_mut());
         }
+
+        // A compare-and-set that expects the file's word for "absent" expects null.
         if let (Function::Cas, Some(Value::List(pair)), Some(absent)) =
             (&call.f, &call.value, &self.absent)
             && let [old, new] = &pair[..]
@@ -332,6 +349,7 @@ impl Rules {
                 end.value.take_if(|value| matches!(value, Value::List(_)));
             }
         }
+
         let Some(end) = end else { return Ok(false) };
         if self.member.is_some() || self.absent.is_some() {
             wrappers::open(end, self.member.as_deref(), self.absent.as_ref());
@@ -341,11 +359,24 @@ impl Rules {
         {
             answers::normalize(end, call, self.model, facts);
         }
-        if end.f != Function::Cas {
-            return Ok(false);
+
+        if end.f == Function::Cas
+            && let Some(failed_cas) = self.failed_cas
+        {
+            return Ok(comparisons::read(call, end, failed_cas));
         }
-        Ok(self
-            .failed_cas
-            .is_some_and(|failed_cas| comparisons::read(call, end, failed_cas)))
+        Ok(false)
+    }
+}
+
+/// Whether an `Unwrap` or an `Absent` entry matches an answer.
+fn applies_to(entry: &Entry, answer: &Value) -> bool {
+    match entry {
+        Entry::Unwrap(place) => {
+            wrappers::inside(answer, place).is_some_and(|inner| inner != Value::Null)
+        }
+        // The empty text is inferred for Porcupine's map, also if no read returns it.
+        Entry::Absent(value) => value == answer || *value == Value::str(""),
+        _ => true,
     }
 }

@@ -55,17 +55,26 @@ impl AnswerFacts {
         if end.kind != Kind::Ok || !AnswerFacts::depends_on(&call.f, model) {
             return;
         }
+
+        // A value that only repeats the argument may be an echo, and is no sign of an answer.
         if matches!(call.f, Function::Remove | Function::Contains) {
             self.counts_removed |=
                 matches!(end.value, Some(Value::Int(0 | 1))) && end.value != call.value;
-        } else if call.f != Function::Acquire {
+            return;
+        }
+
+        // What is left besides an acquire is an addition.
+        if call.f != Function::Acquire {
             let number = end.value.as_ref().and_then(whole_number);
             self.balances |=
                 end.value != call.value && number.is_some_and(|told| differs(told, call));
             if number.is_some() && end.result.is_none() {
                 self.first_number.get_or_insert(placed.line);
             }
-        } else if end.value != call.value {
+            return;
+        }
+
+        if end.value != call.value {
             self.locks |= !matches!(end.value, None | Some(Value::Null | Value::Bool(false)));
             match end.value {
                 Some(Value::Int(bit @ (0 | 1))) => {
@@ -99,17 +108,23 @@ impl AnswerFacts {
 
 /// Moves the answer of a successful completion into the field that our format has for it.
 pub(super) fn normalize(event: &mut Event, call: &Event, model: Option<Model>, told: &AnswerFacts) {
-    let f = model.unwrap_or(Model::Set).function(&event.f);
-    let f = f.unwrap_or_else(|| event.f.clone());
+    let f = model
+        .unwrap_or(Model::Set)
+        .function(&event.f)
+        .unwrap_or_else(|| event.f.clone());
+
     // These functions have no `result`, so a truth value there is what others have in `value`.
-    if matches!(
-        f,
-        Function::Cas | Function::Release | Function::Enqueue | Function::Append
-    ) && let Some(truth) = event.result.take_if(|result| {
-        *result == Value::Bool(false) || (f == Function::Cas && *result == Value::Bool(true))
-    }) {
-        event.value = Some(truth);
+    let is_misplaced = match f {
+        Function::Cas => matches!(event.result, Some(Value::Bool(_))),
+        Function::Release | Function::Enqueue | Function::Append => {
+            matches!(event.result, Some(Value::Bool(false)))
+        }
+        _ => false,
+    };
+    if is_misplaced {
+        event.value = event.result.take();
     }
+
     match (&f, &event.value) {
         (Function::Cas, Some(Value::Bool(matched))) => {
             event.swapped.get_or_insert(*matched);
@@ -128,6 +143,7 @@ pub(super) fn normalize(event: &mut Event, call: &Event, model: Option<Model>, t
         (Function::Acquire, Some(Value::Map(parts))) if event.result.is_none() => {
             event.result = token(parts);
         }
+
         // A release that is answered with false had no effect.
         (Function::Release, Some(Value::Bool(false))) => event.kind = Kind::Fail,
         // False suggests that the update had no effect, but does not prove it.
@@ -136,9 +152,11 @@ pub(super) fn normalize(event: &mut Event, call: &Event, model: Option<Model>, t
         {
             event.kind = Kind::Info;
         }
+        // Where successful acquires have an answer, a missing one is a refusal.
         (Function::Acquire, None | Some(Value::Null)) if told.locks => {
             event.result.get_or_insert(Value::Bool(false));
         }
+
         (Function::Read, None | Some(Value::Null)) if event.result.is_some() => {
             event.value = event.result.take();
         }
@@ -153,6 +171,7 @@ pub(super) fn normalize(event: &mut Event, call: &Event, model: Option<Model>, t
                 event.value = Some(Value::Int(number));
             }
         }
+
         (Function::Add | Function::Increment | Function::Decrement, Some(value))
             if told.balances
                 && event.result.is_none()

@@ -50,44 +50,46 @@ impl Clauses {
             let expected = self.expected(call, end.as_deref());
             let is_conditional =
                 expected.is_some() || self.has_other_condition(call, end.as_deref());
-            match (expected, &mut end) {
-                (Some(expected), end) if self.compares => {
-                    if let Some(end) = end {
-                        self.conclude(call, end, &expected);
-                    }
-                    return rewrite_as_cas(call, end.as_deref_mut(), expected);
+
+            if self.compares
+                && let Some(expected) = expected
+            {
+                if let Some(end) = &mut end {
+                    self.conclude(call, end, &expected);
                 }
-                (_, Some(end)) if end.kind == Kind::Ok && is_conditional => {
+                rewrite_as_cas(call, end, expected);
+                return;
+            }
+
+            if let Some(end) = &mut end
+                && end.kind == Kind::Ok
+            {
+                if is_conditional {
+                    // The model has no such condition, so an update that it refused has failed.
                     if self.took_effect(reply(call, end, &self.answers), None) == Some(false) {
                         end.kind = Kind::Fail;
                     }
                     end.value
                         .take_if(|value| writes(&call.f) && truth(value).is_some());
-                }
-                (_, Some(end)) if end.kind == Kind::Ok && self.compares => {
+                } else if self.compares {
                     self.replace(call, end);
                 }
-                _ => {}
             }
         }
+
         let Some(end) = end else { return };
-        match &call.f {
-            Function::Cas
-                if self.silence_refuses_cas
-                    && end.kind == Kind::Ok
-                    && reply(call, end, "").is_none() =>
-            {
+        if call.f == Function::Cas {
+            if self.silence_refuses_cas && end.kind == Kind::Ok && reply(call, end, "").is_none() {
                 end.swapped = Some(false);
             }
-            Function::Cas => {}
-            _ => {
-                if writes(&call.f) || removes(&call.f) {
-                    end.swapped = None;
-                }
-                if let Some(answer) = self.answer(call, end) {
-                    end.result = Some(answer);
-                }
-            }
+            return;
+        }
+
+        if writes(&call.f) || removes(&call.f) {
+            end.swapped = None;
+        }
+        if let Some(answer) = self.answer(call, end) {
+            end.result = Some(answer);
         }
     }
 
@@ -191,17 +193,19 @@ impl Clauses {
 
     /// Rewrites an update that reports the value it replaced as a successful compare-and-set.
     fn replace(&self, call: &mut Event, end: &mut Event) {
-        let is_value = |value: &mut Value| {
-            self.removals_tell_values && removes(&call.f) && matches!(value, Value::Int(_))
+        // A removal may answer with the number that it removed, in either field.
+        let removed = if self.removals_tell_values && removes(&call.f) {
+            end.value
+                .take_if(|value| matches!(value, Value::Int(_)))
+                .or_else(|| end.result.take_if(|value| matches!(value, Value::Int(_))))
+        } else {
+            None
         };
-        let removed = end
-            .value
-            .take_if(is_value)
-            .or_else(|| end.result.take_if(is_value));
-        let is_named = field(call, GET_AND_SET)
+
+        let is_get_and_set = field(call, GET_AND_SET)
             .or(field(end, GET_AND_SET))
             .is_some();
-        let previous = if is_named {
+        let previous = if is_get_and_set {
             let in_value = end
                 .value
                 .as_ref()
@@ -209,29 +213,35 @@ impl Clauses {
             let told = field(call, &self.answers)
                 .or(field(end, &self.answers))
                 .or(in_value);
-            // A completion that repeats its argument may have replaced anything.
-            told.cloned().or(end.value.is_none().then_some(Value::Null))
+            match told {
+                Some(previous) => previous.clone(),
+                None if end.value.is_none() => Value::Null,
+                // A completion that repeats its argument may have replaced anything.
+                None => return,
+            }
         } else {
             let told = removed.or_else(|| {
                 self.values_of(Clause::Previous, call, Some(end))
                     .next()
                     .cloned()
             });
-            told.or_else(|| self.tell_previous.contains(&call.f).then_some(Value::Null))
+            match told {
+                Some(previous) => previous,
+                // For these functions, a missing previous value means that the key was absent.
+                None if self.tell_previous.contains(&call.f) => Value::Null,
+                None => return,
+            }
         };
-        match previous {
-            Some(Value::Null) if removes(&call.f) => {
-                let found_nothing = end.value.is_none().then_some(Value::Bool(false));
-                end.result = end.result.take().or(found_nothing);
+
+        if previous == Value::Null && removes(&call.f) {
+            // A removal that found nothing replaced nothing, and has the answer false.
+            if end.value.is_none() {
+                end.result.get_or_insert(Value::Bool(false));
             }
-            Some(previous)
-                if previous == Value::Null
-                    || (self.is_value(&previous) && !is_plain_ack(&previous)) =>
-            {
-                end.swapped = Some(true);
-                rewrite_as_cas(call, Some(end), previous);
-            }
-            _ => {}
+        } else if previous == Value::Null || (self.is_value(&previous) && !is_plain_ack(&previous))
+        {
+            end.swapped = Some(true);
+            rewrite_as_cas(call, Some(end), previous);
         }
     }
 

@@ -88,24 +88,25 @@ fn numbers<'a>(
     processes: impl Iterator<Item = &'a Process>,
     names: &[Arc<str>],
 ) -> FxHashMap<Arc<str>, u64> {
-    let numbered = processes.filter_map(|process| match process {
-        Process::Client(number) => Some(*number),
-        Process::Named(_) => None,
-    });
-    let mut used: FxHashSet<u64> = numbered.collect();
-    let own = |name: &str| {
-        let digits = name.trim_start_matches(|letter: char| !letter.is_ascii_digit());
-        digits
-            .parse::<u64>()
-            .ok()
-            .filter(|number| *number < 1 << 32)
-    };
+    let mut used: FxHashSet<u64> = processes
+        .filter_map(|process| match process {
+            Process::Client(number) => Some(*number),
+            Process::Named(_) => None,
+        })
+        .collect();
+
+    // Names with a number choose first, so that no other name takes that number.
     let mut numbers = FxHashMap::default();
     for name in names {
-        if let Some(number) = own(name).filter(|number| used.insert(*number)) {
+        let digits = name.trim_start_matches(|letter: char| !letter.is_ascii_digit());
+        if let Ok(number) = digits.parse::<u64>()
+            && number < 1 << 32
+            && used.insert(number)
+        {
             numbers.insert(Arc::clone(name), number);
         }
     }
+
     let mut next = 0;
     for name in names {
         if !numbers.contains_key(name) {

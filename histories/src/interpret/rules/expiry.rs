@@ -46,6 +46,7 @@ impl<'a> Lifetimes<'a> {
         }
     }
 
+    /// Notes an operation under its key, unless it failed.
     pub(super) fn see(&mut self, number: u32, pair: &Pair) {
         let Some((call, end)) = pair.of_client() else {
             return;
@@ -53,32 +54,33 @@ impl<'a> Lifetimes<'a> {
         if end.is_some_and(|end| end.kind == Kind::Fail) {
             return;
         }
+
         let done = end.filter(|end| end.kind == Kind::Ok);
         let start = call.time.unwrap_or(0);
         let lifetime = if is_read(&call.f) {
             None
         } else {
             self.fields.iter().find_map(|name| {
-                self.nanoseconds(name, field(call, name).or_else(|| field(end?, name))?)
+                let value = field(call, name).or_else(|| field(end?, name))?;
+                self.nanoseconds(name, value)
             })
         };
+
         let is_lock = matches!(
             call.f,
             Function::Acquire | Function::Release | Function::Renew
         );
-        self.keys
-            .entry(call.key.clone())
-            .or_default()
-            .push(KeyAccess {
-                number,
-                start,
-                end: done.and_then(|end| end.time).unwrap_or(u64::MAX),
-                deadline: lifetime.map(|lifetime| start.saturating_add(lifetime)),
-                replaces: done.is_some()
-                    && (writes(&call.f) || removes(&call.f) || call.f == Function::Release),
-                finds_nothing: done.is_some_and(|end| finds_nothing(call, end)),
-                accumulates: is_lock || adds(&call.f) || call.f == Function::Append,
-            });
+        let access = KeyAccess {
+            number,
+            start,
+            end: done.and_then(|end| end.time).unwrap_or(u64::MAX),
+            deadline: lifetime.map(|lifetime| start.saturating_add(lifetime)),
+            replaces: done.is_some()
+                && (writes(&call.f) || removes(&call.f) || call.f == Function::Release),
+            finds_nothing: done.is_some_and(|end| finds_nothing(call, end)),
+            accumulates: is_lock || adds(&call.f) || call.f == Function::Append,
+        };
+        self.keys.entry(call.key.clone()).or_default().push(access);
     }
 
     /// The shortest time to live that a field's value may mean; `None` if it means no expiry.
@@ -112,38 +114,72 @@ impl<'a> Lifetimes<'a> {
     /// The operations whose answers may come from an expiry. O(n log n).
     pub(super) fn excused(self) -> FxHashSet<u32> {
         let mut excused = FxHashSet::default();
-        for mut spans in self.keys.into_values() {
-            spans.sort_by_key(|span| span.end);
-            // For each index: the latest start of an overwrite before it, and the earliest expiry
-            // from it on.
-            let mut replaced = vec![0];
-            let mut deadlines = vec![None; spans.len() + 1];
-            for (at, span) in spans.iter().enumerate() {
-                replaced.push(replaced[at].max(if span.replaces { span.start } else { 0 }));
-            }
-            for (at, span) in spans.iter().enumerate().rev() {
-                deadlines[at] = span.deadline.into_iter().chain(deadlines[at + 1]).min();
-            }
-            let ended_before = |time: u64| spans.partition_point(|span| span.end < time);
-            let gone_from = |span: &KeyAccess| {
-                // A replacement cancels the deadlines of all operations that ended before it began.
-                let last_replacement = replaced[ended_before(span.start)];
-                let deadline = deadlines[ended_before(last_replacement)];
-                deadline
-                    .filter(|deadline| *deadline <= span.end)
-                    .map(|deadline| deadline.max(span.start))
-            };
+        for mut accesses in self.keys.into_values() {
+            accesses.sort_by_key(|access| access.end);
+            let expiries = Expiries::new(&accesses);
+
             // Once an accumulating operation may have found the key expired, all later answers are
             // excused. Earlier ones are not, even if that operation never ended.
-            let builds_on_it = spans.iter().filter(|span| span.accumulates);
-            let spoilt = builds_on_it.filter_map(gone_from).min();
-            let is_excused = |span: &&KeyAccess| {
-                spoilt.is_some_and(|from| span.end >= from)
-                    || (span.finds_nothing && gone_from(span).is_some())
-            };
-            excused.extend(spans.iter().filter(is_excused).map(|span| span.number));
+            let spoilt_from = accesses
+                .iter()
+                .filter(|access| access.accumulates)
+                .filter_map(|access| expiries.gone_from(access))
+                .min();
+
+            for access in &accesses {
+                let is_spoilt = spoilt_from.is_some_and(|from| access.end >= from);
+                if is_spoilt || (access.finds_nothing && expiries.gone_from(access).is_some()) {
+                    excused.insert(access.number);
+                }
+            }
         }
         excused
+    }
+}
+
+/// Tells when one key may have expired.
+struct Expiries<'a> {
+    /// The operations of the key, sorted by their ends.
+    accesses: &'a [KeyAccess],
+    /// For each index, the latest start of an overwrite before it.
+    replaced: Vec<u64>,
+    /// For each index, the earliest expiry from it on.
+    deadlines: Vec<Option<u64>>,
+}
+
+impl<'a> Expiries<'a> {
+    fn new(accesses: &'a [KeyAccess]) -> Self {
+        let mut replaced = vec![0];
+        for (at, access) in accesses.iter().enumerate() {
+            replaced.push(replaced[at].max(if access.replaces { access.start } else { 0 }));
+        }
+
+        let mut deadlines = vec![None; accesses.len() + 1];
+        for (at, access) in accesses.iter().enumerate().rev() {
+            deadlines[at] = access.deadline.into_iter().chain(deadlines[at + 1]).min();
+        }
+
+        Expiries {
+            accesses,
+            replaced,
+            deadlines,
+        }
+    }
+
+    /// The earliest time during an operation at which the key may have been gone.
+    fn gone_from(&self, access: &KeyAccess) -> Option<u64> {
+        // A replacement cancels the deadlines of all operations that ended before it began.
+        let last_replacement = self.replaced[self.ended_before(access.start)];
+        let deadline = self.deadlines[self.ended_before(last_replacement)]?;
+        if deadline > access.end {
+            return None;
+        }
+        Some(deadline.max(access.start))
+    }
+
+    /// How many operations ended before this time.
+    fn ended_before(&self, time: u64) -> usize {
+        self.accesses.partition_point(|access| access.end < time)
     }
 }
 

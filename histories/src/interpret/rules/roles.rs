@@ -7,7 +7,7 @@ use testimony_core::{Function, Value};
 use super::synonyms::{GET_AND_SET, PUT_IF_ABSENT, is_read, writes};
 use crate::account::words::{
     EXPECTED_VALUES, IF_ABSENT, OF_CONDITIONS, OF_FENCES, OF_LIFETIMES, OF_PREVIOUS, OPTIONS,
-    OTHER_CONDITIONS, REPLACED_VALUES, VERSIONS,
+    OTHER_CONDITIONS, REPLACED_VALUES, VERSIONS, has_word,
 };
 use crate::reading::definition::{Clause, Reading};
 use crate::reading::fields::{Named, Part};
@@ -34,33 +34,45 @@ pub(in crate::interpret) enum Role {
 
 impl Role {
     pub(in crate::interpret) fn of(name: &str, holds_answers: bool, told: &Reading) -> Self {
+        if holds_answers {
+            return Role::Answers;
+        }
+        if let Some(clause) = told.clause_of(name) {
+            return Role::Told(clause);
+        }
+
+        // These two flags stand for the name of the function, so they are no guess.
+        if name == PUT_IF_ABSENT {
+            return Role::Told(Clause::IfAbsent);
+        }
+        if name == GET_AND_SET {
+            return Role::Told(Clause::Previous);
+        }
+
         let last = name.rsplit('.').next().unwrap_or(name);
         let words = words(last);
         let part = told.part_of(name).or_else(|| Named::of(last));
         let joined = words.concat();
-        let has = |list| words.iter().any(|word| lists(list, word));
-        match told.clause_of(name) {
-            _ if holds_answers => Role::Answers,
-            Some(clause) => Role::Told(clause),
-            None if name == PUT_IF_ABSENT => Role::Told(Clause::IfAbsent),
-            None if name == GET_AND_SET => Role::Told(Clause::Previous),
-            None if lists(IF_ABSENT, &joined) && joined != "absent" => {
-                Role::Named(Clause::IfAbsent)
-            }
-            // `from` names a node as often as a value.
-            None if (part.is_some_and(|named| named.part == Part::Old) && joined != "from")
-                || lists(EXPECTED_VALUES, &joined) =>
-            {
-                Role::Named(Clause::Expected)
-            }
-            None if lists(REPLACED_VALUES, &joined) => Role::Named(Clause::Previous),
-            None if has(OF_CONDITIONS) || lists(OTHER_CONDITIONS, &joined) => Role::OtherCondition,
-            None if has(OF_FENCES) => Role::Named(Clause::Answer),
-            None if (has(OF_LIFETIMES) && !has("id")) || joined == "maxage" => {
-                Role::Named(Clause::Expiry)
-            }
-            None if lists(OPTIONS, &joined) => Role::Options,
-            None => Role::None,
+        // `from` names a node as often as a value.
+        let names_old = part.is_some_and(|named| named.part == Part::Old) && joined != "from";
+
+        if lists(IF_ABSENT, &joined) && joined != "absent" {
+            Role::Named(Clause::IfAbsent)
+        } else if names_old || lists(EXPECTED_VALUES, &joined) {
+            Role::Named(Clause::Expected)
+        } else if lists(REPLACED_VALUES, &joined) {
+            Role::Named(Clause::Previous)
+        } else if has_word(&words, OF_CONDITIONS) || lists(OTHER_CONDITIONS, &joined) {
+            Role::OtherCondition
+        } else if has_word(&words, OF_FENCES) {
+            Role::Named(Clause::Answer)
+        } else if (has_word(&words, OF_LIFETIMES) && !has_word(&words, "id")) || joined == "maxage"
+        {
+            Role::Named(Clause::Expiry)
+        } else if lists(OPTIONS, &joined) {
+            Role::Options
+        } else {
+            Role::None
         }
     }
 

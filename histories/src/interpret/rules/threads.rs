@@ -22,30 +22,30 @@ pub(super) fn count(events: impl Iterator<Item = (u64, Kind)>) -> Option<u64> {
             first: index,
             crash: None,
         });
+        // A process has crashed if its last event is an unknown outcome.
         life.crash = (kind == Kind::Info).then_some(index);
     }
     if lives.len() > PROCESSES_MAX || lives.values().all(|life| life.crash.is_none()) {
         return None;
     }
-    let follows_crash = |process: u64, threads: u64| {
-        let first = lives[&process].first;
-        let before = process
-            .checked_sub(threads)
-            .and_then(|before| lives.get(&before));
-        before
-            .and_then(|life| life.crash)
-            .is_some_and(|crash| crash < first)
-    };
-    let highest = *lives.keys().max()?;
-    let fits = |threads: &u64| {
-        let mut later = lives
-            .keys()
-            .filter(|process| **process >= *threads)
-            .peekable();
-        later.peek().is_some() && later.all(|process| follows_crash(*process, *threads))
-    };
+
     // The highest process must continue a crashed one, which gives the candidates.
-    let crashed = lives.iter().filter(|(_, life)| life.crash.is_some());
-    let steps = crashed.filter_map(|(process, _)| highest.checked_sub(*process));
-    steps.filter(|threads| *threads > 0).filter(fits).min()
+    let highest = *lives.keys().max()?;
+    lives
+        .iter()
+        .filter(|(_, life)| life.crash.is_some())
+        .filter_map(|(process, _)| highest.checked_sub(*process))
+        .filter(|&threads| threads > 0 && explains_all(threads, &lives))
+        .min()
+}
+
+/// Whether, with so many threads, each further process began after its predecessor had crashed.
+fn explains_all(threads: u64, lives: &FxHashMap<u64, ProcessLife>) -> bool {
+    lives.iter().all(|(process, life)| {
+        let Some(predecessor) = process.checked_sub(threads) else {
+            return true;
+        };
+        let crash = lives.get(&predecessor).and_then(|before| before.crash);
+        crash.is_some_and(|crash| crash < life.first)
+    })
 }

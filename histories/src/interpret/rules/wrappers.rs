@@ -190,36 +190,40 @@ impl Shapes {
     /// holds one value, so that a list is a wrapper unless lists are written.
     pub(super) fn conclude(&self, holds_one: bool, ledger: &mut Ledger) {
         // Either all string answers wrap their value, as `Some(5)` does, or none does.
-        let is_written = |seen: &AnswerAt| self.arguments.contains(&seen.value);
-        let has_plain = self.answers.iter().any(is_written);
-        let may_be_wrapped = |seen: &&AnswerAt| !(has_plain && matches!(seen.value, Value::Str(_)));
+        let has_plain = self
+            .answers
+            .iter()
+            .any(|seen| self.arguments.contains(&seen.value));
+
         // An answer for a missing key may lack the value's member, so use the answer with the most
         // members.
-        let answers = self.answers.iter().filter(may_be_wrapped).rev();
-        let answers = answers.map(|seen| (seen, self.places(&seen.value, holds_one)));
-        let (record, members) = answers.max_by_key(|(_, places)| places.len()).unzip();
-        let members = members.unwrap_or_default();
-        let is_value = |name: &&Arc<str>| {
-            !name.contains(VALUE) && Named::of(name).is_some_and(|named| named.part == Part::Value)
-        };
-        let named = members
+        let richest = self
+            .answers
             .iter()
-            .filter(is_value)
-            .find(|name| name.starts_with(['v', 'V']));
-        if let Some(member) = named {
-            ledger.infer(Entry::Unwrap(Arc::clone(member)));
-        } else if let Some(AnswerAt {
-            value: answer,
-            line,
-        }) = record
-        {
-            let answer = testimony_core::place::excerpt(&answer.to_string());
-            for member in members {
-                let question = format!("the answer {answer} has the shape of no written value");
-                let otherwise = Entry::Unwrap(member);
-                ledger.doubt(Doubt::new(Concern::Violation, *line, question, otherwise));
+            .filter(|seen| !(has_plain && matches!(seen.value, Value::Str(_))))
+            .rev()
+            .map(|seen| (seen, self.places(&seen.value, holds_one)))
+            .max_by_key(|(_, members)| members.len());
+
+        if let Some((AnswerAt { value, line }, members)) = richest {
+            // A member with a name such as `value` is adopted. Any other only raises a doubt.
+            let named = members.iter().find(|name| {
+                !name.contains(VALUE)
+                    && Named::of(name).is_some_and(|named| named.part == Part::Value)
+                    && name.starts_with(['v', 'V'])
+            });
+            if let Some(member) = named {
+                ledger.infer(Entry::Unwrap(Arc::clone(member)));
+            } else {
+                let answer = testimony_core::place::excerpt(&value.to_string());
+                for member in members {
+                    let question = format!("the answer {answer} has the shape of no written value");
+                    let otherwise = Entry::Unwrap(member);
+                    ledger.doubt(Doubt::new(Concern::Violation, *line, question, otherwise));
+                }
             }
         }
+
         // If reads can return null, no other answer is a stand-in for it.
         if !holds_one || self.reads_null {
             return;
@@ -235,33 +239,31 @@ impl Shapes {
 /// The members or positions in a record, such as `kvs.0.value`, the outer ones first. Lists inside
 /// it are opened only if `opens_lists`, since they may be the value.
 fn paths(record: &Value, opens_lists: bool) -> Vec<Arc<str>> {
+    // The search goes breadth first, and `found` is also its queue.
     let mut found = vec![(String::new(), record)];
     let mut at = 0;
     while found.len() <= PATHS_MAX
         && let Some((path, value)) = found.get(at).cloned()
     {
-        let inner = |name: &str| match at {
-            0 => name.to_owned(),
-            _ => format!("{path}.{name}"),
-        };
+        let separator = if at == 0 { "" } else { "." };
         match value {
             Value::Map(entries) => {
-                let members = entries.iter().take(PATHS_MAX);
-                found.extend(
-                    members.map(|(name, member)| (inner(name.trim_start_matches(':')), member)),
-                );
+                for (name, member) in entries.iter().take(PATHS_MAX) {
+                    let name = name.trim_start_matches(':');
+                    found.push((format!("{path}{separator}{name}"), member));
+                }
             }
             Value::List(items) if opens_lists => {
-                found.extend(
-                    (0..4)
-                        .zip(&items[..])
-                        .map(|(index, element)| (inner(&index.to_string()), element)),
-                );
+                for (index, element) in items.iter().take(4).enumerate() {
+                    found.push((format!("{path}{separator}{index}"), element));
+                }
             }
             _ => {}
         }
         at += 1;
     }
+
+    // The first entry is the record itself.
     found
         .into_iter()
         .skip(1)
