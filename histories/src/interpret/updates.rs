@@ -194,17 +194,20 @@ impl Updates {
         };
         let call = &call.event;
         let end = &mut end.event;
-        let is_number = matches!(end.value, Some(Value::Int(_)));
-        let differs = || {
-            end.value != call.value
-                && !matches!(call.value, None | Some(Value::Null | Value::List(_)))
-        };
-        if end.result.is_some()
-            || model == Some(Model::Own)
-            || !(is_whole || (is_number && differs()))
-        {
+        if end.result.is_some() || model == Some(Model::Own) {
             return;
         }
+
+        // A completion of its own may echo the argument, so only a different number is an answer.
+        let is_number = matches!(end.value, Some(Value::Int(_)));
+        let has_answer = is_whole
+            || (is_number
+                && end.value != call.value
+                && !matches!(call.value, None | Some(Value::Null | Value::List(_))));
+        if !has_answer {
+            return;
+        }
+
         let is_ambiguous = match &call.f {
             Function::Add => model == Some(Model::Set),
             Function::Append => {
@@ -224,12 +227,15 @@ impl Updates {
             }
             _ => false,
         };
+
         // A call without an argument takes that of its completion.
         let has_argument =
             call.f == Function::Release || !matches!(call.value, None | Some(Value::Null));
-        if let Some(answer) = end
-            .value
-            .take_if(|answer| is_ambiguous && has_argument && !matches!(answer, Value::Bool(_)))
+        if is_ambiguous
+            && has_argument
+            && let Some(answer) = end
+                .value
+                .take_if(|answer| !matches!(answer, Value::Bool(_)))
         {
             push(end, name(), answer);
         }
@@ -257,30 +263,34 @@ impl Updates {
         let Some(first) = pair.events().next() else {
             return;
         };
-        self.writes += u64::from(writes(&first.event.f));
-        self.has_maps |= matches!(first.event.value, Some(Value::Map(_)));
+        let call = &first.event;
+        self.writes += u64::from(writes(&call.f));
+        self.has_maps |= matches!(call.value, Some(Value::Map(_)));
+
         let Some(placed) = pair.end.as_ref().filter(|end| end.event.kind == Kind::Ok) else {
             return;
         };
         let end = &placed.event;
         let line = placed.line;
-        let answer = || reply(&first.event, end, answers);
+
+        // An answer that equals the argument may tell of success, or be the value that was found.
         if expected.is_some() && writes(&end.f) && field(end, answers).is_some() {
             self.conditional_answers += 1;
-            if self.first_echo.is_none() && answer() == first.event.value {
+            if self.first_echo.is_none() && reply(call, end, answers) == call.value {
                 self.first_echo = Some(line);
             }
         }
         self.has_flags |= end.swapped.is_some() && end.f != Function::Cas;
-        match expected {
-            _ if end.f == Function::Cas => self.comparisons.see(answer(), None, line),
-            Some(_) => self.conditional.see(answer(), expected, line),
-            None if removes(&end.f) => {}
-            None => {
-                self.completed += 1;
-                if let Some(answer) = field(end, answers) {
-                    self.see_plain(answer, line);
-                }
+
+        if end.f == Function::Cas {
+            self.comparisons.see(reply(call, end, answers), None, line);
+        } else if expected.is_some() {
+            self.conditional
+                .see(reply(call, end, answers), expected, line);
+        } else if !removes(&end.f) {
+            self.completed += 1;
+            if let Some(answer) = field(end, answers) {
+                self.see_plain(answer, line);
             }
         }
     }

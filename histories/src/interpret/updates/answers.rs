@@ -23,26 +23,21 @@ impl ClauseInference<'_> {
         role: Role,
         samples: &[Sampled],
     ) -> bool {
-        let inserts = |update: &Sampled| {
-            matches!(
-                update.call.f,
-                Function::Add | Function::Append | Function::Send
-            )
-        };
-        let updates = Vec::from_iter(
-            samples
-                .iter()
-                .filter(|update| update.end.is_some() && inserts(update)),
-        );
+        let updates: Vec<&Sampled> = samples
+            .iter()
+            .filter(|update| update.end.is_some() && inserts(update))
+            .collect();
         let Some(first) = updates.first() else {
             return false;
         };
+
         let is_set = first.call.f == Function::Add;
         let is_answer = role == Role::Answers;
         let is_constant = updates.iter().all(|update| update.value == first.value);
         let echoes = updates
             .iter()
             .all(|update| update.call.value.as_ref() == Some(&update.value));
+
         // An answer that never changes is a code for success.
         let is_code = is_answer
             && is_constant
@@ -52,6 +47,7 @@ impl ClauseInference<'_> {
                 updates.len() > 2
             };
         let is_named = is_answer || ends_in(name, if is_set { NOVELTY } else { OFFSETS });
+
         // Codes and positions in bytes that begin at 0 may as well be wrong offsets.
         let begins_as_offsets = is_answer
             && first.call.f == Function::Append
@@ -59,6 +55,9 @@ impl ClauseInference<'_> {
         if !is_named || (is_code && !begins_as_offsets) || (is_answer && echoes && !is_constant) {
             return samples.iter().all(inserts);
         }
+
+        // Values that the model could judge put a pass in doubt. Other positions must at least
+        // rise.
         let fits_model = if is_set {
             updates.iter().all(|update| truth(&update.value).is_some())
         } else {
@@ -76,6 +75,7 @@ impl ClauseInference<'_> {
             self.ledger
                 .doubt(Doubt::new(Concern::Untested, update.line, question, none));
         }
+
         samples.iter().all(inserts)
     }
 
@@ -248,6 +248,14 @@ impl ClauseInference<'_> {
         };
         first.map(|update| update.line)
     }
+}
+
+/// Whether an update adds an element to a set, a log or a stream.
+fn inserts(update: &Sampled) -> bool {
+    matches!(
+        update.call.f,
+        Function::Add | Function::Append | Function::Send
+    )
 }
 
 fn two_meanings(concern: Concern, line: u32, otherwise: Entry) -> Doubt {

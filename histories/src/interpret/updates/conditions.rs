@@ -48,9 +48,63 @@ impl ClauseInference<'_> {
         samples: &[Sampled],
     ) {
         let is_condition = matches!(role, Role::OtherCondition | Role::Named(Clause::Expected));
+        let succeeded = samples
+            .iter()
+            .filter(|update| self.has_succeeded(&update.call, update.end.as_ref()));
+        let successful_writes = succeeded.clone().filter(|update| writes(&update.call.f));
+
+        // A condition that is spelled out cannot be checked, and a written key cannot be created.
+        let suspect = succeeded
+            .clone()
+            .find(|update| is_condition && is_expression(&update.value))
+            .or_else(|| {
+                let creations = successful_writes
+                    .clone()
+                    .filter(|update| self.creates(name, usage, role, &update.value));
+                self.first_on_written_key(creations.collect())
+            });
+        if let Some(update) = suspect {
+            let question = format!(
+                "this update succeeded with {name:?} as {}, and no model has such a condition",
+                update.value
+            );
+            self.forbid_pass(name, update.line, question);
+            return;
+        }
+
         // A resulting version would be on every write. One that only some have may be a condition.
         let is_optional = usage.writes < self.updates.completed;
-        let creates = |update: &&Sampled| match (&update.value, role) {
+        let holds_once = if is_condition {
+            !ends_in(name, IF_PRESENT)
+        } else {
+            names_version(name) && is_optional
+        };
+
+        // A creation, or a condition on a version, can succeed only once on a key.
+        let mut seen = FxHashSet::default();
+        let repeated = successful_writes
+            .filter(|update| {
+                let is_stated = !matches!(update.value, Value::Bool(_)) && !is_blank(&update.value);
+                self.creates(name, usage, role, &update.value) || (holds_once && is_stated)
+            })
+            .find(|update| !seen.insert((&update.call.key, &update.value)));
+
+        // A key that was removed may count its versions anew.
+        if let Some(update) = repeated
+            && !self.is_removed(update.call.key.as_ref())
+        {
+            let question = format!(
+                "a second update succeeded although {name:?} is {} again, and no model has such a \
+                 condition",
+                update.value
+            );
+            self.forbid_pass(name, update.line, question);
+        }
+    }
+
+    /// Whether this value of the field `name` says that a write is for an absent key only.
+    fn creates(&self, name: &str, usage: &Usage, role: Role, value: &Value) -> bool {
+        match (value, role) {
             (Value::Str(word), Role::Options) => lists(CREATING_MODES, &word.to_lowercase()),
             // Where plain writes lack the field, the version 0 is that of an absent key.
             (Value::Int(0), Role::OtherCondition) => {
@@ -61,47 +115,7 @@ impl ClauseInference<'_> {
                 name.starts_with("prev") || ends_in(name, "overwrite")
             }
             _ => false,
-        };
-        let holds_once = |update: &&Sampled| match (&update.value, role) {
-            _ if creates(update) => true,
-            (Value::Bool(_), _) => false,
-            (value, _) if is_blank(value) => false,
-            _ if is_condition => !ends_in(name, IF_PRESENT),
-            _ => names_version(name) && is_optional,
-        };
-        let succeeded = samples
-            .iter()
-            .filter(|update| self.has_succeeded(&update.call, update.end.as_ref()));
-        let unread =
-            (succeeded.clone()).find(|update| is_condition && is_expression(&update.value));
-        let creations = succeeded
-            .clone()
-            .filter(|update| writes(&update.call.f))
-            .filter(creates);
-        let unread = unread.or_else(|| self.first_on_written_key(creations.collect()));
-        let mut seen = FxHashSet::default();
-        let mut versions = succeeded
-            .filter(|update| writes(&update.call.f))
-            .filter(holds_once);
-        let second = versions.find(|update| !seen.insert((&update.call.key, &update.value)));
-        // A key that was removed may count its versions anew.
-        let second = second.filter(|update| !self.is_removed(update.call.key.as_ref()));
-        let (update, question) = match (unread, second) {
-            (Some(update), _) => (
-                update,
-                format!("this update succeeded with {name:?} as {}", update.value),
-            ),
-            (_, Some(update)) => (
-                update,
-                format!(
-                    "a second update succeeded although {name:?} is {} again",
-                    update.value
-                ),
-            ),
-            _ => return,
-        };
-        let question = question + ", and no model has such a condition";
-        self.forbid_pass(name, update.line, question);
+        }
     }
 
     /// Forbids a pass if a write with null in the condition field succeeded on a written key. If

@@ -30,6 +30,14 @@ pub(super) struct Written {
     pub(super) firsts: u64,
 }
 
+impl Written {
+    /// Whether an update writes a sample's value to the sample's key.
+    fn has(&self, sample: &Sampled) -> bool {
+        let row = (sample.call.key.clone(), sample.value.clone());
+        self.values.get(&row) == Some(&true)
+    }
+}
+
 /// Whether a function replaces the value of a key.
 pub(super) fn replaces_value(f: &Function) -> bool {
     writes(f) || removes(f)
@@ -68,46 +76,40 @@ impl Evidence {
         written: &Written,
         updates: &Updates,
     ) -> Self {
-        let is_written = |sample: &&Sampled| {
-            written
-                .values
-                .get(&(sample.call.key.clone(), sample.value.clone()))
-                == Some(&true)
-        };
-        let all = samples
+        let (mut zeros, mut samples): (Vec<&Sampled>, Vec<&Sampled>) = samples
             .iter()
-            .filter(|sample| replaces_value(&sample.call.f));
-        let (zeros, samples): (Vec<&Sampled>, Vec<&Sampled>) =
-            all.partition(|sample| is_blank(&sample.value));
+            .filter(|sample| replaces_value(&sample.call.f))
+            .partition(|sample| is_blank(&sample.value));
+
         // Where every write has the field, 0 stands for none.
-        let lacking = updates.writes.saturating_sub(usage.writes);
-        let zeros = zeros
-            .iter()
-            .copied()
-            .filter(|sample| lacking > 0 && is_written(sample));
-        let samples: Vec<&Sampled> = samples.into_iter().chain(zeros.clone()).collect();
+        let is_optional = usage.writes < updates.writes;
+        zeros.retain(|sample| is_optional && written.has(sample));
+        samples.extend(&zeros);
+        let zeros: FxHashSet<Value> = zeros.iter().map(|sample| sample.value.clone()).collect();
+
         let different: FxHashSet<&Value> = samples.iter().map(|sample| &sample.value).collect();
         let of_keys: FxHashSet<_> = samples
             .iter()
             .map(|sample| (&sample.call.key, &sample.value))
             .collect();
-        let is_text = |value: &&Value| matches!(value, Value::Str(_));
-        let is_alike = |value: &&Value| {
-            if is_text(value) {
-                written.has_texts
-            } else {
-                written.has_others && !matches!(value, Value::Bool(_))
-            }
-        };
         let functions: FxHashSet<&Function> = samples.iter().map(|sample| &sample.call.f).collect();
+        let are_alike = !different.is_empty()
+            && different.iter().all(|value| match value {
+                Value::Str(_) => written.has_texts,
+                Value::Bool(_) => false,
+                _ => written.has_others,
+            });
+
+        // A completed plain write that lacks the field may have found its key absent.
         let mut plain = usage.writes;
         if usage.role == Role::Answers {
             plain = plain.saturating_sub(updates.conditional_answers);
         }
         let silent = updates.completed.saturating_sub(plain);
+
         Evidence {
             count: samples.len(),
-            written: samples.iter().copied().filter(is_written).count(),
+            written: samples.iter().filter(|sample| written.has(sample)).count(),
             echoes: samples
                 .iter()
                 .filter(|sample| sample.call.value.as_ref() == Some(&sample.value))
@@ -115,15 +117,11 @@ impl Evidence {
             are_bits: different
                 .iter()
                 .all(|value| matches!(value, Value::Bool(_) | Value::Int(0 | 1))),
-            are_texts: different.iter().all(is_text),
-            are_alike: !different.is_empty() && different.iter().all(is_alike),
+            are_texts: different.iter().all(|value| matches!(value, Value::Str(_))),
+            are_alike,
             recur: different.len() > 1 && of_keys.len() < samples.len(),
             has_firsts: (1..=2 * written.firsts).contains(&silent),
-            zeros: zeros
-                .map(|sample| sample.value.clone())
-                .collect::<FxHashSet<_>>()
-                .into_iter()
-                .collect(),
+            zeros: zeros.into_iter().collect(),
             functions: functions.into_iter().cloned().collect(),
         }
     }

@@ -55,47 +55,21 @@ impl ClauseInference<'_> {
     /// Infers the clauses. This takes a pass over all operations if a field may hold values.
     pub(in crate::interpret) fn infer(mut self, extras: &Extras) -> Result<Clauses, ReadError> {
         self.clauses.answers = extras.answer();
-        let mut fields = Vec::new();
-        for (name, usage) in extras
-            .usages()
-            .filter(|&(name, _)| !matches!(&**name, PUT_IF_ABSENT | GET_AND_SET))
-        {
-            let role = match self.ledger.told.clause_of(name) {
-                Some(clause) => Role::Told(clause),
-                None if usage.holds_previous && usage.role == Role::Answers => {
-                    Role::Named(Clause::Previous)
-                }
-                None => usage.role,
-            };
-            let describes = |(_, value): &(u32, Value)| {
-                matches!(value, Value::Map(_)) && *previous_within(name, value) != Value::Null
-            };
-            if !self.updates.has_maps && usage.samples.iter().any(describes) {
-                self.clauses.descriptions.push(Arc::clone(name));
-            }
-            let is_about_updates =
-                (may_name_answer(name) || names_version(name)) && !usage.is_on_reads;
-            if role != Role::None || is_about_updates || names_answer(name) {
-                let samples = self.sampled(name, usage, &usage.samples)?;
-                fields.push(SampledField {
-                    name,
-                    usage,
-                    role,
-                    samples,
-                });
-            }
-        }
-        let may_hold_values = |role| {
-            !matches!(
-                role,
-                Role::Options | Role::Named(Clause::Expiry | Clause::IfAbsent)
-            )
-        };
-        let of_values = fields
+        let fields = self.sample_fields(extras)?;
+
+        // One pass over the file finds the written values for all fields that may hold values.
+        let candidates = fields
             .iter()
-            .filter(|field| may_hold_values(field.role))
-            .flat_map(|field| &field.samples);
-        let written = self.written(of_values.filter(|sample| replaces_value(&sample.call.f)))?;
+            .filter(|field| {
+                !matches!(
+                    field.role,
+                    Role::Options | Role::Named(Clause::Expiry | Clause::IfAbsent)
+                )
+            })
+            .flat_map(|field| &field.samples)
+            .filter(|sample| replaces_value(&sample.call.f));
+        let written = self.written(candidates)?;
+
         let mut conditional = Vec::new();
         for SampledField {
             name,
@@ -115,16 +89,61 @@ impl ClauseInference<'_> {
                             .any(|event| extras.has_condition(event))
                 }));
             }
+
             self.infer_field(name, usage, role, &samples, &written);
             self.doubt_nulls(name, usage)?;
             if self.clauses.other_conditions.contains(name) {
                 self.doubt_versions(name, extras)?;
             }
         }
+
         self.answers(extras.answer.is_some() || extras.has(&extras.answer()));
         self.found_values(&conditional, &written);
         self.doubt_offsets()?;
         Ok(self.clauses)
+    }
+
+    /// Samples each field whose role or name suggests that it may be a clause.
+    fn sample_fields<'e>(
+        &mut self,
+        extras: &'e Extras,
+    ) -> Result<Vec<SampledField<'e>>, ReadError> {
+        let mut fields = Vec::new();
+        for (name, usage) in extras.usages() {
+            // These two flags stand for the name of the function, so they need no inference.
+            if matches!(&**name, PUT_IF_ABSENT | GET_AND_SET) {
+                continue;
+            }
+
+            // A map may describe the replaced value, unless maps are written as values.
+            if !self.updates.has_maps
+                && usage.samples.iter().any(|(_, value)| {
+                    matches!(value, Value::Map(_)) && *previous_within(name, value) != Value::Null
+                })
+            {
+                self.clauses.descriptions.push(Arc::clone(name));
+            }
+
+            let role = match self.ledger.told.clause_of(name) {
+                Some(clause) => Role::Told(clause),
+                None if usage.holds_previous && usage.role == Role::Answers => {
+                    Role::Named(Clause::Previous)
+                }
+                None => usage.role,
+            };
+            let is_about_updates =
+                (may_name_answer(name) || names_version(name)) && !usage.is_on_reads;
+            if role != Role::None || is_about_updates || names_answer(name) {
+                let samples = self.sampled(name, usage, &usage.samples)?;
+                fields.push(SampledField {
+                    name,
+                    usage,
+                    role,
+                    samples,
+                });
+            }
+        }
+        Ok(fields)
     }
 
     /// Joins each sampled value of the field `name` with the call and completion of its update.
@@ -136,12 +155,14 @@ impl ClauseInference<'_> {
     ) -> Result<Vec<Sampled>, ReadError> {
         let mut samples = Vec::new();
         for (number, value) in values {
+            // An update's answer may be wrapped as those of reads are, as in `Some(5)`.
             let opened = if usage.role == Role::Answers {
                 self.rules.unwrapped(value)
             } else {
                 None
             };
             let value = opened.as_ref().unwrap_or(value);
+
             let mut pair = self.packed.pair(*number);
             self.rules.apply(*number, &mut pair)?;
             let Pair {
@@ -151,6 +172,7 @@ impl ClauseInference<'_> {
             else {
                 continue;
             };
+
             let end = end.map(|end| end.event).filter(|end| end.kind == Kind::Ok);
             samples.push(Sampled {
                 value: self.clauses.described(name, value).canonical(),
@@ -174,6 +196,7 @@ impl ClauseInference<'_> {
         if !self.clauses.compares || written.values.is_empty() {
             return Ok(written);
         }
+
         let mut keys = FxHashSet::default();
         self.rules.for_each_pair(self.packed, &mut |_, pair| {
             let Some((call, end)) = pair.of_client() else {
@@ -181,8 +204,12 @@ impl ClauseInference<'_> {
             };
             written.reads_one |=
                 is_read(&call.f) && end.is_some_and(|end| end.value == Some(Value::Int(1)));
-            written.firsts +=
-                u64::from(removes(&call.f) || (writes(&call.f) && keys.insert(call.key.clone())));
+
+            // A write can find a key absent once at the start, and once after each removal.
+            if removes(&call.f) || (writes(&call.f) && keys.insert(call.key.clone())) {
+                written.firsts += 1;
+            }
+
             let value = match (&call.f, &call.value) {
                 (Function::Cas, Some(Value::List(pair))) => pair.last(),
                 (f, value) if writes(f) => value.as_ref(),
@@ -217,6 +244,8 @@ impl ClauseInference<'_> {
             }
             return;
         };
+
+        // A name may mislead: `expected` can hold a version. So the values have to fit too.
         let evidence = Evidence::of(samples, usage, written, self.updates);
         let clause = match role {
             Role::Told(clause) => Some(clause),
@@ -224,7 +253,8 @@ impl ClauseInference<'_> {
             Role::Named(Clause::Expiry) => {
                 let question =
                     format!("with {name:?}, a key or a lock may expire, and no model has that");
-                return self.doubt(Concern::Violation, Clause::Expiry, name, line, question);
+                self.doubt(Concern::Violation, Clause::Expiry, name, line, question);
+                return;
             }
             Role::Named(Clause::Answer) if are_tokens(samples) => Some(Clause::Answer),
             Role::Named(clause @ (Clause::Expected | Clause::Previous))
@@ -242,27 +272,32 @@ impl ClauseInference<'_> {
             }
             _ => None,
         };
-        let is_settled =
-            |clause| role != Role::Told(clause) && self.ledger.told.clause(clause).is_some();
-        match clause.filter(|clause| !is_settled(*clause)) {
-            Some(clause) => {
-                self.adopt_clause(clause, name);
-                self.clauses.zeros.extend(evidence.zeros);
-                self.clauses.removals_tell_values |=
-                    usage.role == Role::Answers && evidence.functions.iter().any(removes);
-                if clause == Clause::Previous
-                    && evidence.has_firsts
-                    && !(usage.role == Role::Answers && self.updates.has_plain_acks)
-                {
-                    self.clauses.tell_previous.extend(evidence.functions);
-                    // In etcd's v2 API, `prevValue` is a condition, which a plain write lacks.
-                    if role != Role::Told(clause) && words(name) == ["prev", "value"] {
-                        let question = format!("{name:?} may be the value that an update expects");
-                        self.doubt(Concern::Violation, Clause::Expected, name, line, question);
-                    }
-                }
+
+        // A clause that the user's reading has settled is not given to a further field.
+        let clause = clause.filter(|&clause| {
+            role == Role::Told(clause) || self.ledger.told.clause(clause).is_none()
+        });
+        let Some(clause) = clause else {
+            self.doubt_field(name, usage, role, samples, &evidence);
+            return;
+        };
+
+        self.adopt_clause(clause, name);
+        self.clauses.zeros.extend(evidence.zeros);
+        self.clauses.removals_tell_values |=
+            usage.role == Role::Answers && evidence.functions.iter().any(removes);
+
+        // If few writes lack a previous value, those found their key absent.
+        if clause == Clause::Previous
+            && evidence.has_firsts
+            && !(usage.role == Role::Answers && self.updates.has_plain_acks)
+        {
+            self.clauses.tell_previous.extend(evidence.functions);
+            // In etcd's v2 API, `prevValue` is a condition, which a plain write lacks.
+            if role != Role::Told(clause) && words(name) == ["prev", "value"] {
+                let question = format!("{name:?} may be the value that an update expects");
+                self.doubt(Concern::Violation, Clause::Expected, name, line, question);
             }
-            None => self.doubt_field(name, usage, role, samples, &evidence),
         }
     }
 
@@ -311,7 +346,6 @@ impl ClauseInference<'_> {
         samples: &[Sampled],
         evidence: &Evidence,
     ) {
-        let line = samples[0].line;
         if matches!(role, Role::None | Role::Named(Clause::Previous)) {
             self.doubt_flag(name, usage, samples);
         }
@@ -322,42 +356,19 @@ impl ClauseInference<'_> {
         {
             return;
         }
-        let is_told_apart = evidence.has_firsts || (evidence.recur && !evidence.are_bits);
-        let clause = match role {
-            Role::None if may_be_answers(name, samples, usage.is_on_reads) => Some(Clause::Answer),
-            _ if usage.is_on_reads => None,
-            // A version may equal a written value by chance.
-            Role::None | Role::OtherCondition if !may_name_answer(name) => None,
-            Role::OtherCondition if evidence.are_values(75) && !ends_in(name, VERSION_MATCHES) => {
-                Some(Clause::Expected)
-            }
-            Role::Named(clause @ (Clause::Expected | Clause::Previous)) if evidence.are_alike => {
-                Some(clause)
-            }
-            Role::Answers if evidence.are_values(50) && is_told_apart => Some(Clause::Previous),
-            Role::None if evidence.are_texts && is_told_apart && evidence.are_values(50) => {
-                Some(Clause::Expected)
-            }
-            // Small numbers may equal written values by chance, so all of them have to match.
-            Role::None if !evidence.are_bits && evidence.has_firsts && evidence.are_values(100) => {
-                Some(Clause::Expected)
-            }
-            _ => None,
-        };
+
+        let clause = plausible_clause(name, usage, role, samples, evidence);
         if let Some(clause) = clause {
             let what = match clause {
                 Clause::Expected => "the value that an update expects",
                 Clause::Previous => "the value that an update replaced",
                 _ => "the answer of an update",
             };
-            self.doubt(
-                Concern::Pass,
-                clause,
-                name,
-                line,
-                format!("{name:?} is not read here, and may be {what}"),
-            );
+            let question = format!("{name:?} is not read here, and may be {what}");
+            self.doubt(Concern::Pass, clause, name, samples[0].line, question);
         }
+
+        // The field may also be a condition that no model has, such as a version.
         if matches!(role, Role::OtherCondition | Role::Named(Clause::Expected)) {
             self.clauses.other_conditions.push(Arc::clone(name));
         }
@@ -499,34 +510,76 @@ impl ClauseInference<'_> {
             .reading
             .fields(Part::Swapped)
             .and_then(<[_]>::first);
-        // If the file has no field for answers, a missing answer means nothing.
-        let has_field = has_field || flag.is_some();
+
+        // In a reading, `FIELD=` stands for a missing answer.
         let word: Arc<str> = format!("{}=", flag.unwrap_or(answers)).into();
         if let Some(meaning) = self.ledger.told_meaning(&word) {
             return meaning == Meaning::Refused;
         }
+
+        // If the file has no field for answers, a missing answer means nothing.
+        let has_field = has_field || flag.is_some();
         let tells_found = self.ledger.told.clause_of(answers) == Some(Clause::Previous);
         let refuses = replies.omit_no(has_plain_acks);
-        let (line, meanings) = if refuses {
-            (replies.silent, [Meaning::Completed, Meaning::Refused])
+        let (line, as_read, otherwise) = if refuses {
+            (replies.silent, Meaning::Refused, Meaning::Completed)
         } else if has_field && !replies.has_no && !tells_found {
             (
                 replies.silent_if_absent,
-                [Meaning::Refused, Meaning::Completed],
+                Meaning::Completed,
+                Meaning::Refused,
             )
         } else {
             return false;
         };
+
+        // Either meaning is a guess, so a violation must not rest on it.
         if let Some(line) = line {
-            let [otherwise, as_read] =
-                meanings.map(|meaning| Entry::Outcome(Arc::clone(&word), meaning));
+            let otherwise = Entry::Outcome(Arc::clone(&word), otherwise);
+            let as_read = Entry::Outcome(word, as_read);
             let question =
                 "this update has a condition, and no answer says whether it held".to_owned();
-            self.ledger.doubt(
-                Doubt::new(Concern::Violation, line, question, otherwise).confirmed_by(as_read),
-            );
+            let doubt = Doubt::new(Concern::Violation, line, question, otherwise);
+            self.ledger.doubt(doubt.confirmed_by(as_read));
         }
         refuses
+    }
+}
+
+/// The clause that a field may be, although the evidence does not suffice to adopt it.
+fn plausible_clause(
+    name: &str,
+    usage: &Usage,
+    role: Role,
+    samples: &[Sampled],
+    evidence: &Evidence,
+) -> Option<Clause> {
+    if role == Role::None && may_be_answers(name, samples, usage.is_on_reads) {
+        return Some(Clause::Answer);
+    }
+    if usage.is_on_reads {
+        return None;
+    }
+
+    let is_told_apart = evidence.has_firsts || (evidence.recur && !evidence.are_bits);
+    match role {
+        // A version may equal a written value by chance.
+        Role::None | Role::OtherCondition if !may_name_answer(name) => None,
+        Role::OtherCondition if evidence.are_values(75) && !ends_in(name, VERSION_MATCHES) => {
+            Some(Clause::Expected)
+        }
+        Role::Named(clause @ (Clause::Expected | Clause::Previous)) if evidence.are_alike => {
+            Some(clause)
+        }
+        Role::Answers if evidence.are_values(50) && is_told_apart => Some(Clause::Previous),
+        Role::None if evidence.are_texts && is_told_apart && evidence.are_values(50) => {
+            Some(Clause::Expected)
+        }
+        // Small numbers may equal written values by chance, so all of them have to match.
+        Role::None if !evidence.are_bits && evidence.has_firsts && evidence.are_values(100) => {
+            Some(Clause::Expected)
+        }
+        _ => None,
     }
 }
 
@@ -547,20 +600,6 @@ fn are_tokens(samples: &[Sampled]) -> bool {
 
 /// Whether a field has the answers that locks, additions or removals lack.
 fn may_be_answers(name: &str, samples: &[Sampled], is_on_reads: bool) -> bool {
-    let lacks_answer = |sample: &Sampled| {
-        sample.end.as_ref().is_none_or(|end| {
-            end.result.is_none() && (end.value.is_none() || end.value == sample.call.value)
-        })
-    };
-    let is_total = |sample: &Sampled| {
-        adds(&sample.call.f) && matches!(sample.value, Value::Int(_)) && lacks_answer(sample)
-    };
-    // If one struct records all operations, `false` may be only the field's default.
-    let is_set = |sample: &Sampled| {
-        removes(&sample.call.f)
-            && lacks_answer(sample)
-            && truth(&sample.value).is_some_and(|is_true| is_true || !is_on_reads)
-    };
     // A number that also appears on refused acquires is the cluster's epoch, and not a fencing
     // token.
     let is_of_cluster = !ends_in(name, "token")
@@ -572,7 +611,32 @@ fn may_be_answers(name: &str, samples: &[Sampled], is_on_reads: bool) -> bool {
                     .is_none_or(|end| end.result == Some(Value::Bool(false)))
                 && !is_zero(&sample.value)
         });
-    (ends_in(name, TOKENS) && are_tokens(samples) && !is_of_cluster)
-        || (ends_in(name, PRESENCE) && samples.iter().any(is_set))
-        || (!is_on_reads && may_name_answer(name) && samples.iter().all(is_total))
+    if ends_in(name, TOKENS) && are_tokens(samples) && !is_of_cluster {
+        return true;
+    }
+
+    // If one struct records all operations, `false` may be only the field's default.
+    let tells_presence = ends_in(name, PRESENCE)
+        && samples.iter().any(|sample| {
+            removes(&sample.call.f)
+                && lacks_answer(sample)
+                && truth(&sample.value).is_some_and(|is_true| is_true || !is_on_reads)
+        });
+    if tells_presence {
+        return true;
+    }
+
+    // The field may hold the new totals of additions.
+    !is_on_reads
+        && may_name_answer(name)
+        && samples.iter().all(|sample| {
+            adds(&sample.call.f) && matches!(sample.value, Value::Int(_)) && lacks_answer(sample)
+        })
+}
+
+/// Whether an update has no answer, apart from an echo of its argument.
+fn lacks_answer(sample: &Sampled) -> bool {
+    sample.end.as_ref().is_none_or(|end| {
+        end.result.is_none() && (end.value.is_none() || end.value == sample.call.value)
+    })
 }

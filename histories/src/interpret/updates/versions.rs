@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 use testimony_core::words::words;
-use testimony_core::{Kind, ReadError, Value};
+use testimony_core::{Event, Kind, ReadError, Value};
 
 use super::conditions::names_version;
 use super::evidence::replaces_value;
@@ -35,40 +35,39 @@ impl ClauseInference<'_> {
         extras: &Extras,
     ) -> Result<(), ReadError> {
         // A store may count both the versions of a key and its own revisions.
-        let stem = |name: &str| words(name).pop().and_then(|word| word.chars().next());
-        let is_alike = |name: &str| !names_version(condition) || stem(name) == stem(condition);
-        let Some((version, _)) = extras
-            .usages()
-            .find(|(name, usage)| usage.is_version && is_alike(name))
-        else {
+        let version_field = extras.usages().find(|(name, usage)| {
+            usage.is_version
+                && (!names_version(condition) || last_initial(name) == last_initial(condition))
+        });
+        let Some((version, _)) = version_field else {
             return Ok(());
         };
+
         let mut keys: FxHashMap<Option<Value>, Vec<Versioned>> = FxHashMap::default();
         self.rules.for_each_pair(self.packed, &mut |_, pair| {
             let (Some(call), Some(end)) = (&pair.call, &pair.end) else {
                 return;
             };
-            let value = |name| {
-                field(&end.event, name)
-                    .or(field(&call.event, name))
-                    .filter(|value| !is_blank(value))
-                    .cloned()
-            };
-            if end.event.kind == Kind::Ok {
-                let returned = end.event.time.unwrap_or(end.line.into());
-                keys.entry(call.event.key.clone())
-                    .or_default()
-                    .push(Versioned {
-                        called: call.event.time.unwrap_or(call.line.into()),
-                        returned: returned.saturating_add(self.clock_error.saturating_mul(2)),
-                        line: call.line,
-                        has_updated: replaces_value(&call.event.f)
-                            && self.has_succeeded(&call.event, Some(&end.event)),
-                        expected: value(condition),
-                        shown: value(version),
-                    });
+            if end.event.kind != Kind::Ok {
+                return;
             }
+
+            // Without times, lines give the order. Two clocks may be twice their error apart.
+            let returned = end.event.time.unwrap_or(end.line.into());
+            let operation = Versioned {
+                called: call.event.time.unwrap_or(call.line.into()),
+                returned: returned.saturating_add(self.clock_error.saturating_mul(2)),
+                line: call.line,
+                has_updated: replaces_value(&call.event.f)
+                    && self.has_succeeded(&call.event, Some(&end.event)),
+                expected: version_in(condition, &call.event, &end.event),
+                shown: version_in(version, &call.event, &end.event),
+            };
+            keys.entry(call.event.key.clone())
+                .or_default()
+                .push(operation);
         })?;
+
         if let Some(line) = keys.into_values().filter_map(first_stale).min() {
             let question = format!(
                 "this update succeeded although another had replaced its {condition:?}, and no \
@@ -78,6 +77,19 @@ impl ClauseInference<'_> {
         }
         Ok(())
     }
+}
+
+/// The first letter of a name's last word, which `rev` and `mod_revision` share.
+fn last_initial(name: &str) -> Option<char> {
+    words(name).pop()?.chars().next()
+}
+
+/// An operation's value in the field `name`, unless that is a placeholder.
+fn version_in(name: &str, call: &Event, end: &Event) -> Option<Value> {
+    field(end, name)
+        .or(field(call, name))
+        .filter(|value| !is_blank(value))
+        .cloned()
 }
 
 /// The line of the first update of a key that succeeded on a replaced version.
