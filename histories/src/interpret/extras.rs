@@ -62,22 +62,15 @@ impl Extras {
         if let Some(number) = self.numbers.get(name) {
             return self.fields.get_mut(*number);
         }
-        let is_ignored = ledger.told.ignores(name);
+
         let prefix = format!("{name}=");
-        let marks = |ledger: &Ledger| -> Vec<(Arc<str>, Meaning)> {
-            let entries = ledger.account.reading.entries().iter();
-            let marks = entries.filter_map(|entry| match entry {
-                Entry::Outcome(word, meaning) if word.starts_with(&prefix) => {
-                    Some((word.clone(), *meaning))
-                }
-                _ => None,
-            });
-            marks.collect()
-        };
         let is_told = self.key.contains(name) || ledger.told.clause_of(name).is_some();
-        if self.fields.len() >= FIELDS_MAX && !is_told && marks(ledger).is_empty() {
+        if self.fields.len() >= FIELDS_MAX && !is_told && marks(&prefix, ledger).is_empty() {
             return None;
         }
+
+        // The name alone may show that the field marks an outcome or names a transaction.
+        let is_ignored = ledger.told.ignores(name);
         let is_of_transactions =
             Named::of(name).is_some_and(|named| named.part == Part::Transaction);
         if !is_ignored && !self.key.contains(name) {
@@ -87,18 +80,22 @@ impl Extras {
                 self.transaction.get_or_insert_with(|| Arc::clone(name));
             }
         }
+
+        // Statistics serve to find out what a field holds, so only an unread field needs them.
         let is_kept = self.key.contains(name) || self.transaction.as_ref() == Some(name);
-        let usage = (!is_ignored && !is_kept)
+        let is_unread = !is_ignored && !is_kept;
+        let usage = is_unread
             .then(|| Usage::new(name, Role::of(name, *name == self.answer(), &ledger.told)));
         self.has_versions |= usage.as_ref().is_some_and(|usage| usage.is_version);
         self.carries |= usage.as_ref().is_some_and(Usage::is_carried);
+
         self.numbers.insert(Arc::clone(name), self.fields.len());
         self.fields.push(ExtraField {
             name: Arc::clone(name),
-            marks: marks(ledger),
+            marks: marks(&prefix, ledger),
             tells_outcomes: familiar_mark(name).is_some(),
             is_kept,
-            profile: (!is_ignored && !is_kept).then(|| Profile::at(line)),
+            profile: is_unread.then(|| Profile::at(line)),
             usage,
         });
         self.fields.last_mut()
@@ -165,8 +162,13 @@ impl Extras {
         class: Option<RecordClass>,
         ledger: &mut Ledger,
     ) {
-        let extra = event.extra.iter().flatten();
-        for (name, value) in extra.filter(|(_, value)| *value != Value::Null || writes(&event.f)) {
+        for (name, value) in event.extra.iter().flatten() {
+            // A null matters only on a write, where it may mean "only if absent".
+            if *value == Value::Null && !writes(&event.f) {
+                continue;
+            }
+
+            // A field that is read or ignored has no statistics.
             let Some(ExtraField {
                 profile: Some(profile),
                 usage: Some(usage),
@@ -179,6 +181,7 @@ impl Extras {
                 usage.note_null(number);
                 continue;
             }
+
             usage.note(number, &event.f, value);
             profile.note_event(value, event, is_update.is_some());
             if let Some(is_update) = is_update {
@@ -232,4 +235,17 @@ impl Extras {
             .filter(|(_, profile)| profile.has_values())
             .collect()
     }
+}
+
+/// The marks of outcomes in the reading that begin with `prefix`, which is `FIELD=`.
+fn marks(prefix: &str, ledger: &Ledger) -> Vec<(Arc<str>, Meaning)> {
+    let mut marks = Vec::new();
+    for entry in ledger.account.reading.entries() {
+        if let Entry::Outcome(word, meaning) = entry
+            && word.starts_with(prefix)
+        {
+            marks.push((Arc::clone(word), *meaning));
+        }
+    }
+    marks
 }

@@ -92,6 +92,7 @@ impl Glance {
             self.audits.see(&placed.event);
             self.keys.has_keys |= placed.event.key.is_some();
         }
+
         if !is_of_client {
             return;
         }
@@ -100,13 +101,14 @@ impl Glance {
             return;
         };
         let call = &placed.event;
-        let end = pair.end.as_ref();
         if let Process::Named(name) = &call.process
             && !self.named.contains_key(name)
         {
             self.named.insert(Arc::clone(name), number);
         }
-        let end = end.filter(|end| end.event.kind == Kind::Ok);
+
+        // The example of a function is its first completed operation, if it has one.
+        let end = pair.end.as_ref().filter(|end| end.event.kind == Kind::Ok);
         let calls = match self.functions.get_mut(&call.f) {
             Some(calls) => calls,
             None => self.functions.entry(call.f.clone()).or_insert(Calls {
@@ -116,13 +118,17 @@ impl Glance {
                 example: number,
             }),
         };
-        if end.is_some() && !std::mem::replace(&mut calls.has_completed, true) {
+        if end.is_some() && !calls.has_completed {
+            calls.has_completed = true;
             calls.example = number;
         }
         calls.lacks_argument |= lacks_argument(call.value.as_ref());
+
         self.calls += 1;
         self.keyed_calls += u64::from(!matches!(call.key, None | Some(Value::Null)));
         self.completed += u64::from(end.is_some());
+
+        // A list as a key may name several keys, as in `MGET`, unless updates have such keys too.
         if let Some(Value::List(_)) = call.key {
             self.updates_listed_key |= !finds(&call.f);
             if end
@@ -132,6 +138,7 @@ impl Glance {
                     .get_or_insert_with(|| placed.place(|columns| columns.key));
             }
         }
+
         self.keys.see(number, call, end.map(|end| &end.event));
         if matches!(call.f, Function::Acquire | Function::Release) {
             self.locks.see(pair);
@@ -139,14 +146,15 @@ impl Glance {
         if let (Function::Read, Some(asked), Some(end)) = (&call.f, &call.value, end) {
             self.see_read_argument(asked, end);
         }
-        match end {
-            // The value beside the key of a removal is a default of the recorder.
-            _ if removes(&call.f)
-                && call.key.is_some()
-                && call.value.as_ref().is_none_or(is_zero) => {}
-            _ if !finds(&call.f) => self.see_update(call, end.map(|end| &end.event)),
-            Some(end) => self.see_read(&end.event, end.line),
-            None => {}
+
+        // The value beside the key of a removal is a default of the recorder.
+        if removes(&call.f) && call.key.is_some() && call.value.as_ref().is_none_or(is_zero) {
+            return;
+        }
+        if !finds(&call.f) {
+            self.see_update(call, end.map(|end| &end.event));
+        } else if let Some(end) = end {
+            self.see_read(&end.event, end.line);
         }
     }
 

@@ -32,6 +32,7 @@ impl Messages {
         match &event.f {
             Function::Send | Function::Poll | Function::Txn => match steps(event) {
                 [] => {}
+                // A single send or poll is a plain call. Anything more is a transaction.
                 [Value::List(step)] if event.f != Function::Txn => {
                     self.is_kafka = true;
                     unwrap_step(&step.clone(), event);
@@ -42,6 +43,7 @@ impl Messages {
                     return Err(ReadError { place, problem });
                 }
             },
+
             // An assign without a value rewinds the consumer. One with an empty list only forgets
             // the consumer's positions.
             Function::Assign => {
@@ -52,6 +54,7 @@ impl Messages {
                 }
             }
             Function::Subscribe => {}
+
             // Half of Maelstrom's histories have a crash before their first send or poll.
             Function::Other(word)
                 if matches!(&**word, "crash" | "debug-topic-partitions")
@@ -66,6 +69,7 @@ impl Messages {
             Function::Echo if event.kind == Kind::Ok => unwrap_echo(event),
             _ => self.is_other = self.is_other || event.is_of_client(),
         }
+
         Ok(true)
     }
 }

@@ -158,34 +158,42 @@ impl Outcomes {
     ) {
         let is_record = said.is_some();
         let has_succeeded = has_succeeded(end, &said);
-        let mark = mark.filter(|(_, meaning)| match meaning {
-            Meaning::Absent => has_succeeded && finds(&end.f) && !is_answered(end),
-            _ => true,
-        });
-        let mark = mark.or_else(|| self.of_indeterminate(call, end, ledger));
+
+        // A mark for "no such key" counts only on a successful read without a real answer.
+        let mark = mark
+            .filter(|(_, meaning)| match meaning {
+                Meaning::Absent => has_succeeded && finds(&end.f) && !is_answered(end),
+                _ => true,
+            })
+            .or_else(|| self.of_indeterminate(call, end, ledger));
         let is_marked = mark.is_some();
-        let added = match mark {
-            Some((mark, meaning)) => Some((meaning, Why::Word(mark))),
-            None if has_succeeded => match self.of_lock(call, end, line, ledger) {
+
+        // A mark, the answer of a lock or an error overrules what the status said.
+        let refined = if let Some((mark, meaning)) = mark {
+            Some((meaning, Why::Word(mark)))
+        } else if has_succeeded {
+            match self.of_lock(call, end, line, ledger) {
                 None if !is_record => self.of_error_beside_ok(end, line, ledger),
-                said => said,
-            },
-            None if !is_record => self.of_error(end, line, ledger),
-            None => None,
+                outcome => outcome,
+            }
+        } else if !is_record {
+            self.of_error(end, line, ledger)
+        } else {
+            None
         };
-        let Some((meaning, why)) = added.or(said) else {
+        let Some((meaning, why)) = refined.or(said) else {
             note_error(end, line, ledger);
             return;
         };
+
+        // Remember the word, so that its meaning can be doubted when the file has ended.
         if !is_marked && let Why::Word(word) = &why {
             ledger.note_plain(word, meaning, line);
+            if meaning == Meaning::Absent && !is_surely_absent(word, &end.f) {
+                self.absent_words.note(word, line);
+            }
         }
-        if let (Meaning::Absent, Why::Word(word)) = (meaning, &why)
-            && !is_marked
-            && !is_surely_absent(word, &end.f)
-        {
-            self.absent_words.note(word, line);
-        }
+
         let Some((counted, why)) = self.complete(call, end, line, meaning, why, ledger) else {
             return;
         };
@@ -208,6 +216,7 @@ impl Outcomes {
         ledger: &Ledger,
     ) -> Option<(Counted, Why)> {
         let lacks_answer = (is_read(&end.f) || end.f == Function::Dequeue) && end.value.is_none();
+
         match meaning {
             Meaning::Completed if lacks_answer && end.result.is_none() => {
                 if !self.missing_answer_is_null(line, ledger) {
@@ -216,6 +225,8 @@ impl Outcomes {
                 answer_with(call, end, Value::Null);
             }
             Meaning::Completed => end.kind = Kind::Ok,
+
+            // "No such key" is the answer null to a read.
             Meaning::Absent if finds(&end.f) => answer_with(call, end, Value::Null),
             // The comparison found null. Whether that is a mismatch depends on what it expected.
             Meaning::Absent if end.f == Function::Cas && !self.starts_filled => {
@@ -225,6 +236,7 @@ impl Outcomes {
                 }
                 return Some((Counted::Failed, Why::Stated));
             }
+
             Meaning::Refused if end.f == Function::Acquire => {
                 answer_with(call, end, Value::Bool(false));
             }
@@ -232,6 +244,7 @@ impl Outcomes {
                 end.kind = Kind::Ok;
                 end.swapped = Some(false);
             }
+            // In a transaction, a delete has no answer that could say this.
             Meaning::Absent if removes(&end.f) && self.may_be_steps => {
                 return Some((Counted::Unknown, why));
             }
@@ -245,11 +258,13 @@ impl Outcomes {
                 end.result = Some(Value::Bool(false));
                 return Some((Counted::Failed, Why::Stated));
             }
+
             Meaning::Unknown => return Some((Counted::Unknown, why)),
             Meaning::Failed | Meaning::Absent | Meaning::Refused => {
                 return Some((Counted::Failed, why));
             }
         }
+
         None
     }
 
@@ -273,6 +288,7 @@ impl Outcomes {
                 ledger.note_use(word, (!reads).then_some(&end.f), can_be_refused, line);
             }
             Why::Unfamiliar(word) if finds(&end.f) => {
+                // The word that was taken for the outcome of this read may be its answer.
                 if self.misread.is_none()
                     && !word.is_empty()
                     && end.error.is_none()
@@ -288,12 +304,14 @@ impl Outcomes {
             }
             _ => {}
         }
+
         // Without its answer a read says nothing.
         end.kind = if reads || counted == Counted::Failed {
             Kind::Fail
         } else {
             Kind::Info
         };
+
         if why != Why::Stated {
             let is_left_out = reads && counted != Counted::Failed;
             let counted = if is_left_out {
@@ -468,34 +486,33 @@ impl Outcomes {
     /// read with an unclear error asked for a key that nothing had written. If reads have a
     /// stand-in for null, such as 0, a comparison that found no key may have found that.
     pub(super) fn doubt_absence(&self, of_unwritten: &[u32], shapes: &Shapes, ledger: &mut Ledger) {
-        let mut doubt = |WordAt { word, line }: &WordAt, concern, [otherwise, as_read]: [_; 2]| {
-            let question = format!(
-                "{:?} may or may not mean \"no such key\" or \"empty\"",
-                excerpt(word)
-            );
-            let entry = |meaning| Entry::Outcome(Arc::clone(word), meaning);
-            let doubt = Doubt::new(concern, *line, question, entry(otherwise));
-            ledger.doubt(doubt.confirmed_by(entry(as_read)));
-        };
+        // A violation may rest on a word that was wrongly read as "no such key".
         for word in &self.absent_words.words {
-            doubt(word, Concern::Violation, [Meaning::Failed, Meaning::Absent]);
+            ledger.doubt(word.absence_doubt(Concern::Violation, Meaning::Absent, Meaning::Failed));
         }
         if shapes.may_have_stand_in() {
             for word in &self.cas_words.words {
-                doubt(word, Concern::Violation, [Meaning::Failed, Meaning::Absent]);
+                ledger.doubt(word.absence_doubt(
+                    Concern::Violation,
+                    Meaning::Absent,
+                    Meaning::Failed,
+                ));
             }
         }
+
         // Go reports an empty queue with `ok` false. If the file has null answers, those mean
         // "empty" instead.
         if !shapes.reads_null() {
             for word in &self.dequeue_errors.words {
-                doubt(word, Concern::Pass, [Meaning::Absent, Meaning::Unknown]);
+                ledger.doubt(word.absence_doubt(Concern::Pass, Meaning::Unknown, Meaning::Absent));
             }
         }
+
+        // A pass may rest on leaving out a read whose error does mean "no such key".
         for error in &self.read_errors.words {
             let may_be_absent = denies_data(&error.word) || of_unwritten.contains(&error.line);
             if !error.word.is_empty() && may_be_absent {
-                doubt(error, Concern::Pass, [Meaning::Absent, Meaning::Failed]);
+                ledger.doubt(error.absence_doubt(Concern::Pass, Meaning::Failed, Meaning::Absent));
             }
         }
     }
@@ -526,6 +543,19 @@ impl Outcomes {
             let doubt = Doubt::new(Concern::Violation, *line, question, entry(Meaning::Refused));
             ledger.doubt(doubt.confirmed_by(entry(Meaning::Completed)));
         }
+    }
+}
+
+impl WordAt {
+    /// The doubt whether this word means "no such key".
+    fn absence_doubt(&self, concern: Concern, as_read: Meaning, otherwise: Meaning) -> Doubt {
+        let question = format!(
+            "{:?} may or may not mean \"no such key\" or \"empty\"",
+            excerpt(&self.word)
+        );
+        let otherwise = Entry::Outcome(Arc::clone(&self.word), otherwise);
+        let as_read = Entry::Outcome(Arc::clone(&self.word), as_read);
+        Doubt::new(concern, self.line, question, otherwise).confirmed_by(as_read)
     }
 }
 

@@ -112,11 +112,14 @@ impl<'a> Raw<'a> {
         conventions: &'a Conventions,
     ) -> Result<Self, ReadError> {
         let told = conventions.told()?;
+
+        // The user may have named the fields that form the key or name a transaction.
         let mut extras = Extras::default();
         extras.key = told.fields(Part::Key).unwrap_or_default().to_vec();
         extras.transaction = told
             .fields(Part::Transaction)
             .and_then(|fields| fields.first().cloned());
+
         Ok(Raw {
             skips: conventions.rereads(),
             conventions,
@@ -294,28 +297,34 @@ impl<'a> Raw<'a> {
     /// options skip the event.
     fn rename_or_skip(&mut self, event: &mut Event, line: u32) -> bool {
         if self.skips {
-            let told = self.ledger.told.function(event.f.name());
-            let is_named =
-                |name: &&Arc<str>| name.parse().map(Process::Client).as_ref() == Ok(&event.process);
-            let why = match self.conventions.not_clients.iter().find(is_named) {
-                Some(name) => Some(Why::NoClient(Arc::clone(name))),
-                None => match told {
-                    Some(None) => Some(Why::Skipped(event.f.name().into())),
-                    // Readers of records rename earlier, since the function selects the fields.
-                    Some(Some(f))
-                        if matches!(self.shape, RecordShape::Settled | RecordShape::Jepsen) =>
-                    {
-                        event.f = f.clone();
-                        None
-                    }
-                    _ => None,
-                },
-            };
-            if let Some(why) = why {
+            let excluded = self
+                .conventions
+                .not_clients
+                .iter()
+                .find(|name| name.parse().map(Process::Client).as_ref() == Ok(&event.process));
+            if let Some(name) = excluded {
+                let why = Why::NoClient(Arc::clone(name));
                 self.ledger.count(Counted::LeftOut, why, line);
                 return false;
             }
+
+            match self.ledger.told.function(event.f.name()) {
+                Some(None) => {
+                    let why = Why::Skipped(event.f.name().into());
+                    self.ledger.count(Counted::LeftOut, why, line);
+                    return false;
+                }
+                // Readers of records rename earlier, since the function selects the fields.
+                Some(Some(f))
+                    if matches!(self.shape, RecordShape::Settled | RecordShape::Jepsen) =>
+                {
+                    event.f = f.clone();
+                }
+                _ => {}
+            }
         }
+
+        // Synonyms are guessed only for the bundled models. A user's model keeps its own words.
         if let Function::Other(word) = &event.f
             && self.shape == RecordShape::Jepsen
             && self.model() != Some(Model::Own)
@@ -336,12 +345,15 @@ impl<'a> Raw<'a> {
     /// open call.
     fn pair(&mut self, slot: &mut Option<Placed>, said: SuggestedOutcome) -> Result<(), ReadError> {
         let Some(placed) = slot else { return Ok(()) };
+
         let index = if placed.is_indexed {
             placed.event.index
         } else {
             self.packed.steps.len() as u64
         };
         self.indices_rise &= self.latest_index.replace(index) < Some(index);
+
+        // Indices or times that start again suggest that the file holds several runs.
         let code = self.packed.code(&placed.event.process);
         if self.shape == RecordShape::Jepsen {
             let Event { time, kind, .. } = placed.event;
@@ -350,21 +362,26 @@ impl<'a> Raw<'a> {
                 self.restarts_of_times.see(time, code, kind, placed.line);
             }
         }
+
         if self.open.len() <= code as usize {
             self.open.resize_with(code as usize + 1, || None);
         }
         let open = self.open[code as usize].take();
+
+        // A completion closes the open call. Without one, it is stored as a pair of its own.
         if placed.event.kind != Kind::Invoke {
             let (number, mut pair) =
                 open.unwrap_or_else(|| (self.packed.reserve(code), self.blank()));
             pair.end = slot.take();
             self.packed.steps.push(PairEnd::new(number, true));
             let stored = self.store(number, &mut pair, said);
+            // The emptied pair is kept for its memory.
             pair.call = None;
             pair.end = None;
             self.spare.push(pair);
             return stored;
         }
+
         // Store a call that is still open without a completion. Building the history reports the
         // error later.
         if let Some((number, mut pair)) = open {
@@ -372,6 +389,7 @@ impl<'a> Raw<'a> {
                 && is_client(&placed.event, self.model(), &self.conventions.not_clients);
             self.store(number, &mut pair, None)?;
         }
+
         let number = self.packed.reserve(code);
         self.packed.steps.push(PairEnd::new(number, false));
         let mut pair = self.blank();

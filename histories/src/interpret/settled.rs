@@ -81,14 +81,17 @@ impl Raw<'_> {
         self.flush()?;
         self.order_events()?;
         self.complete_header();
+
         let transaction = self.transaction_field();
-        let has_transactions = self.glance.transaction.is_some() || self.glance.audits.is_bank();
-        let has_transactions = has_transactions || transaction.is_some();
+        let has_transactions = self.glance.transaction.is_some()
+            || self.glance.audits.is_bank()
+            || transaction.is_some();
         let is_txn = self
             .model()
             .map_or(has_transactions, |model| model == Model::Txn);
         let is_too_large = (is_txn || self.model() == Some(Model::Own))
             && self.reserve(TRANSACTION_BYTES).is_err();
+
         let mut events = Events {
             packed: std::mem::take(&mut self.packed),
             ..Events::default()
@@ -100,16 +103,20 @@ impl Raw<'_> {
         } else {
             self.infer(&mut events)?
         };
+
         // Transactions that already have our format need only numbers for their clients, so they
         // stay packed.
-        let are_usual = !self.glance.has_unusual_transactions && self.extras.key.is_empty();
-        let are_usual = are_usual && transaction.is_none() && !self.conventions.is_excerpt;
+        let are_usual = !self.glance.has_unusual_transactions
+            && self.extras.key.is_empty()
+            && transaction.is_none()
+            && !self.conventions.is_excerpt;
         if is_txn && is_foreign && are_usual {
             self.header.model = Some(Model::Txn);
         }
         if is_txn && (are_usual || !is_foreign) {
             self.number_clients(&mut events);
         }
+
         self.doubt_fields(is_keyed, is_txn)?;
         self.doubt_clients(&events.packed);
         events.rules.carried = self.carried();
@@ -118,14 +125,16 @@ impl Raw<'_> {
             self.ledger.account.examples = examples::of(&self.glance, &events);
         }
         self.find_idle_entries();
+
         let functions = &self.glance.functions;
-        let unknown_functions = functions.iter().filter(|(f, _)| !is_known(None, f));
-        let unknown_functions = unknown_functions.map(|(f, calls)| (f.clone(), calls.place));
-        let has_completed =
-            |f: &Function| functions.get(f).is_some_and(|calls| calls.has_completed);
+        let unknown_function = functions
+            .iter()
+            .filter(|(f, _)| !is_known(None, f))
+            .map(|(f, calls)| (f.clone(), calls.place))
+            .min_by_key(|(_, place)| *place);
         let mut settled = Settled {
             suggested: Words::of_functions(functions.keys()).suggested_model(),
-            unknown_function: unknown_functions.min_by_key(|(_, place)| *place),
+            unknown_function,
             tells_initial: !is_foreign || self.header.initial.is_some(),
             is_by_clocks: matches!(self.shape, RecordShape::Events | RecordShape::Operations),
             recording: Recording {
@@ -134,10 +143,14 @@ impl Raw<'_> {
                 warnings: self.warnings,
                 ..Recording::default()
             },
-            account: self.ledger.close(has_completed),
+            account: self
+                .ledger
+                .close(|f| functions.get(f).is_some_and(|calls| calls.has_completed)),
             events,
             is_too_large,
         };
+
+        // Any other transactions are rewritten across operations, which needs all their events.
         if is_txn && !are_usual {
             settled.events.rules.key = self.extras.key;
             settled.unpack_all()?;
@@ -152,6 +165,7 @@ impl Raw<'_> {
             }
             settled.tells_initial |= settled.recording.header.starts_by_key();
         }
+
         settled.account.lacks_initial = !settled.tells_initial;
         Ok(settled)
     }
@@ -372,6 +386,7 @@ impl Raw<'_> {
         self.number_clients(events);
         let rules = &mut events.rules;
         let packed = &events.packed;
+
         // In our own formats, and for the user's model, nothing is guessed from the words.
         let guesses = self.shape != RecordShape::Settled && self.model() != Some(Model::Own);
         if guesses && let Some(place) = self.glance.transaction {
@@ -383,6 +398,8 @@ impl Raw<'_> {
         {
             self.header.model = self.glance.store(!self.extras.key.is_empty());
         }
+
+        // Keys come first, since the shape of a value depends on whether it holds its key.
         let keyed = match self.options.keyed {
             Keyed::Detect if !guesses && !self.has_keyed_reads => Keyed::No,
             keyed => keyed,
@@ -392,18 +409,24 @@ impl Raw<'_> {
             self.warnings.push(Warning::KeyedValues);
         }
         rules.key.clone_from(&self.extras.key);
-        let suggested = || Words::of_functions(self.glance.functions.keys()).suggested_model();
-        let model = self.model().or_else(suggested);
+
+        let model = self
+            .model()
+            .or_else(|| Words::of_functions(self.glance.functions.keys()).suggested_model());
         if guesses {
             rules.infer_values(&self.glance.shapes, model, packed, &mut self.ledger)?;
         }
-        let shapes = &self.glance.shapes[usize::from(is_keyed)];
+        let [whole, unkeyed] = &self.glance.shapes;
+        let shapes = if is_keyed { unkeyed } else { whole };
         rules.open_answers(shapes, packed, &mut self.ledger);
         if guesses && model.is_some_and(|model| model.contents() == Contents::Value) {
             self.refuse_other_reads(is_keyed)?;
         }
-        let functions = self.glance.functions.iter();
-        let functions: Vec<_> = functions
+
+        let functions: Vec<_> = self
+            .glance
+            .functions
+            .iter()
             .map(|(f, calls)| (f, calls.lacks_argument))
             .collect();
         let unlearnt = if guesses {
@@ -414,6 +437,7 @@ impl Raw<'_> {
         if self.shape == RecordShape::Operations || self.answers_updates {
             rules.doubt_echoes(self.extras.answer(), &mut self.ledger);
         }
+
         if self.shape != RecordShape::Settled {
             // If reads return null for a missing key, their unclear errors do not mean "no such
             // key".
@@ -426,17 +450,24 @@ impl Raw<'_> {
             self.outcomes
                 .doubt_absence(&of_unwritten, shapes, &mut self.ledger);
         }
+
         let failed_cas = self.options.failed_cas;
         rules.failed_cas = (guesses || failed_cas != FailedCas::Detect).then_some(failed_cas);
+
         if let Some(first) = unlearnt.first() {
-            let steps = packed.steps.iter().zip(events.indices());
-            let calls = steps
+            let calls = packed
+                .steps
+                .iter()
+                .zip(events.indices())
                 .filter(|(step, _)| !step.is_end() && unlearnt.binary_search(&step.pair()).is_ok());
             self.warnings.push(Warning::UnlearntArguments {
                 line: events.packed.line(*first),
                 calls: calls.map(|(_, (index, _))| index).collect(),
             });
         }
+
+        // The conditions and answers of updates can be inferred only when all other rules are
+        // known.
         if guesses {
             self.infer_clauses(events, model)?;
         }

@@ -15,6 +15,7 @@ impl Raw<'_> {
         let Some((earliest, latest)) = self.packed.time_range() else {
             return Ok(());
         };
+
         let date = Unit::of_date(earliest.into());
         let told = if self.shape == RecordShape::Settled {
             None
@@ -22,6 +23,7 @@ impl Raw<'_> {
             self.ledger.told.unit()
         };
         let factor = told.map_or(1, |unit| u64::try_from(unit.nanoseconds()).unwrap_or(1));
+
         // Our own files have all 64 bits, and no time below zero.
         let is_below_zero = earliest < 0 && self.shape != RecordShape::Settled;
         if is_below_zero || factor > 1 {
@@ -33,14 +35,15 @@ impl Raw<'_> {
             self.packed
                 .change_times(|time| time.wrapping_sub(zero).saturating_mul(factor));
         }
+
         // Two seconds in nanoseconds look like a date in seconds. But no test ends within a
         // millisecond.
-        let is_plausible = |unit: &Unit| match unit {
+        let plausible_unit = date.filter(|unit| match unit {
             Unit::Nanoseconds => false,
             Unit::Seconds => latest - earliest < 1_000_000,
             _ => true,
-        };
-        if let Some(unit) = date.filter(is_plausible)
+        });
+        if let Some(unit) = plausible_unit
             && self.shape != RecordShape::Settled
         {
             let question = format!(

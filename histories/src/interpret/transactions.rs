@@ -169,30 +169,30 @@ fn number_unnamed(recording: &mut Recording) {
     let unnamed = unnamed_process();
     let mut unused = unused_processes(&recording.events);
     let mut open: FxHashMap<Option<Value>, Vec<Process>> = FxHashMap::default();
-    for event in recording
-        .events
-        .iter_mut()
-        .filter(|event| event.process == unnamed)
-    {
+
+    for event in &mut recording.events {
+        if event.process != unnamed {
+            continue;
+        }
+
         let asked = event.value.as_ref().and_then(Micro::decode);
         let alike = open
             .entry(asked.map(|micros| Micro::encode_call(&micros)))
             .or_default();
-        if event.kind != Kind::Invoke && alike.len() > 1 {
+        if event.kind == Kind::Invoke {
+            event.process = unused.next().unwrap_or_else(unnamed_process);
+            alike.push(event.process.clone());
+            continue;
+        }
+
+        if alike.len() > 1 {
             // A wrong guess between the calls would invent an order in time.
             recording.header.deny_real_time();
         }
-        let called = if event.kind == Kind::Invoke {
-            None
-        } else {
-            alike.pop()
-        };
-        event.process = called
+        event.process = alike
+            .pop()
             .or_else(|| unused.next())
             .unwrap_or_else(unnamed_process);
-        if event.kind == Kind::Invoke {
-            alike.push(event.process.clone());
-        }
     }
 }
 
@@ -206,24 +206,33 @@ fn name_functions(events: &mut [Event]) {
         if is_nemesis(event) {
             continue;
         }
+
         split_key(event);
         if event.value.as_ref().is_some_and(is_transaction) {
             event.f = Function::Txn;
         }
         if event.kind == Kind::Invoke {
             open.insert(event.process.clone(), at);
-        } else if let Some(call) = open.remove(&event.process).map(|call| &mut before[call])
-            && (call.f == Function::Txn || event.f == Function::Txn)
-        {
-            call.f = Function::Txn;
-            event.f = Function::Txn;
-            // An interactive client knows its transaction only at the end.
-            if !has_items(call) && (has_items(event) || event.kind != Kind::Info) {
-                call.value = if has_items(event) {
-                    event.value.clone()
-                } else {
-                    Some(Value::list([]))
-                };
+            continue;
+        }
+
+        // An operation is a transaction if either of its two events is one.
+        let Some(called_at) = open.remove(&event.process) else {
+            continue;
+        };
+        let call = &mut before[called_at];
+        if call.f != Function::Txn && event.f != Function::Txn {
+            continue;
+        }
+        call.f = Function::Txn;
+        event.f = Function::Txn;
+
+        // An interactive client knows its transaction only at the end.
+        if !has_items(call) {
+            if has_items(event) {
+                call.value = event.value.clone();
+            } else if event.kind != Kind::Info {
+                call.value = Some(Value::list([]));
             }
         }
     }
@@ -249,11 +258,11 @@ fn split_key(event: &mut Event) {
 /// Adds the writes that an excerpt of Jepsen's long fork test lacks, since it has only the reads.
 /// That workload writes each key once, in a transaction of its own, at an unknown time.
 fn add_writers(recording: &mut Recording) {
-    let answers = recording
+    // Such an excerpt has nothing but reads of registers.
+    let micros: Vec<Micro> = recording
         .events
         .iter()
-        .filter(|event| event.kind == Kind::Ok);
-    let micros: Vec<Micro> = answers
+        .filter(|event| event.kind == Kind::Ok)
         .filter_map(|event| Micro::decode(event.value.as_ref()?))
         .flatten()
         .collect();
@@ -263,6 +272,8 @@ fn add_writers(recording: &mut Recording) {
     {
         return;
     }
+
+    // Each write is a call that never completes, with a process and an index of its own.
     let mut keys = FxHashSet::default();
     let seen = micros
         .into_iter()
@@ -270,15 +281,19 @@ fn add_writers(recording: &mut Recording) {
     let used: FxHashSet<u64> = recording.events.iter().map(|event| event.index).collect();
     let names =
         unused_processes(&recording.events).zip((0..).filter(|index| !used.contains(index)));
-    let writes = seen.zip(names).map(|(read, (process, index))| Event {
-        index,
-        value: Some(Micro::encode(&[Micro {
-            verb: Verb::Write,
-            ..read
-        }])),
-        ..Event::new(process, Kind::Invoke, Function::Txn)
-    });
-    let writes: Vec<Event> = writes.collect();
+    let writes: Vec<Event> = seen
+        .zip(names)
+        .map(|(read, (process, index))| Event {
+            index,
+            value: Some(Micro::encode(&[Micro {
+                verb: Verb::Write,
+                ..read
+            }])),
+            ..Event::new(process, Kind::Invoke, Function::Txn)
+        })
+        .collect();
+
+    // The writes are not in the file, so their line is 0.
     recording.lines.splice(0..0, writes.iter().map(|_| 0));
     recording
         .columns

@@ -105,21 +105,18 @@ impl Unpacker<'_> {
         let Events { packed, rules, .. } = self.events;
         let mut silent = Silent::default();
         let mut ends = FxHashMap::default();
-        let mut show = |position: usize, placed: &mut Placed| {
-            if self.events.renumbers || !placed.is_indexed {
-                placed.event.index = position as u64;
-            }
-            see(position, placed);
-        };
+
         let mut steps = positions.clone().zip(&packed.steps[positions]).peekable();
         while let Some((position, step)) = steps.next() {
             let number = step.pair();
+            // A completion was unpacked with its call, if that lies in this range.
             if step.is_end()
                 && let Some(end) = &mut ends.remove(&number)
             {
-                show(position, end);
+                see(position, self.indexed(position, end));
                 continue;
             }
+
             let mut pair = packed.pair_with(number, &self.names);
             // A pair is unpacked twice if its call lies in an earlier range, and counted once.
             if rules.apply(number, &mut pair)? && !step.is_end() {
@@ -128,24 +125,35 @@ impl Unpacker<'_> {
                     times: 1,
                 })));
             }
+
             let half = if step.is_end() {
                 &mut pair.end
             } else {
                 &mut pair.call
             };
             if let Some(placed) = half {
-                show(position, placed);
+                see(position, self.indexed(position, placed));
             }
+
             // Keep the unpacked completion until its position comes, unless it is the next event.
             if !step.is_end()
                 && let Some(end) = &mut pair.end
             {
                 match steps.next_if(|(_, next)| next.pair() == number) {
-                    Some((position, _)) => show(position, end),
+                    Some((position, _)) => see(position, self.indexed(position, end)),
                     None => ends.extend(pair.end.map(|end| (number, end))),
                 }
             }
         }
         Ok(silent)
+    }
+
+    /// Gives an event its position as its index, unless it can keep an index of its own.
+    #[inline]
+    fn indexed<'p>(&self, position: usize, placed: &'p mut Placed) -> &'p Placed {
+        if self.events.renumbers || !placed.is_indexed {
+            placed.event.index = position as u64;
+        }
+        placed
     }
 }

@@ -16,7 +16,7 @@ use super::updates::inference::ClauseInference;
 use crate::account::unread::{self, FileFacts, Profile};
 use crate::account::{Concern, Doubt};
 use crate::reading::definition::{Clause, Entry};
-use crate::reading::fields::{Named, Part, Unit};
+use crate::reading::fields::{Part, Unit};
 use crate::reading::outcomes::Meaning;
 
 impl Raw<'_> {
@@ -45,12 +45,14 @@ impl Raw<'_> {
             },
         };
         let clauses = inference.infer(&self.extras)?;
-        let mut of_values = clauses
+
+        // A clause about values makes its write a compare-and-set, which a plain register lacks.
+        let has_value_clauses = clauses
             .fields
             .iter()
-            .filter(|(clause, _)| !matches!(clause, Clause::Answer | Clause::Expiry));
+            .any(|(clause, _)| !matches!(clause, Clause::Answer | Clause::Expiry));
         let is_named = self.extras.has(PUT_IF_ABSENT) || self.extras.has(GET_AND_SET);
-        if model == Some(Model::Register) && (is_named || of_values.next().is_some()) {
+        if model == Some(Model::Register) && (is_named || has_value_clauses) {
             if self.conventions.model.is_some() {
                 return Err(cannot_obey(
                     "these writes have a condition or tell the value that they replaced, and a \
@@ -59,15 +61,21 @@ impl Raw<'_> {
             }
             self.header.model = Some(Model::CasRegister);
         }
+
         // Most files have no clauses, so the rule is skipped for their operations.
         let has_fields = !clauses.fields.is_empty() || !clauses.other_conditions.is_empty();
         let has_any =
             has_fields || is_named || clauses.silence_refuses_cas || self.updates.has_flags;
         events.rules.clauses = has_any.then_some(clauses);
+
         if let Some(fields @ [_, ..]) = self.ledger.told.clause(Clause::Expiry) {
-            let mut doubts = self.ledger.account.doubts.iter();
-            let has_unit =
-                !doubts.any(|doubt| doubt.as_read == Some(Entry::Unit(Unit::Nanoseconds)));
+            // The unit of the file's times is known unless there is a doubt about it.
+            let has_unit = !self
+                .ledger
+                .account
+                .doubts
+                .iter()
+                .any(|doubt| doubt.as_read == Some(Entry::Unit(Unit::Nanoseconds)));
             events
                 .rules
                 .infer_expiry(fields, has_unit, &events.packed)?;
@@ -98,51 +106,45 @@ impl Raw<'_> {
     /// Raises a doubt if a lock call's value may be the lock's name, if an increment's value may be
     /// the new total, or if no read completed and an outcome word may be a read's answer.
     fn doubt_functions(&mut self, is_keyed: bool) {
+        // Without a key, the calls of several locks would be judged as those of one.
         if let Some(line) = self.glance.locks.may_be_keys()
             && !is_keyed
             && self.extras.key.is_empty()
         {
-            let field = self
-                .ledger
-                .account
-                .reading
-                .fields(Part::Value)
-                .and_then(<[_]>::first);
-            let field = field.map_or("value", |name| name);
+            let field = match self.ledger.account.reading.fields(Part::Value) {
+                Some([first, ..]) => first,
+                _ => "value",
+            };
             let field: Arc<str> = match &self.glance.locks.member {
                 Some(member) => format!("{field}.{member}").into(),
                 None => field.into(),
             };
             for concern in [Concern::Violation, Concern::Pass] {
                 let question = format!("the {field:?} of these calls may be the name of the lock");
-                let key = |names| Entry::Fields(Part::Key, names, None);
-                let doubt = Doubt::new(concern, line, question, key(vec![Arc::clone(&field)]));
-                self.ledger.doubt(doubt.confirmed_by(key(Vec::new())));
+                let otherwise = Entry::Fields(Part::Key, vec![Arc::clone(&field)], None);
+                let as_read = Entry::Fields(Part::Key, Vec::new(), None);
+                let doubt = Doubt::new(concern, line, question, otherwise);
+                self.ledger.doubt(doubt.confirmed_by(as_read));
             }
         }
+
+        // A record with one field for values may hold the argument there, or the answer.
         let reading = &self.ledger.account.reading;
-        let steps = self
-            .glance
-            .functions
-            .get(&Function::Increment)
-            .filter(|calls| !calls.lacks_argument);
         let has_one_field =
             self.shape == RecordShape::Operations && reading.fields(Part::Output).is_none();
         if has_one_field
-            && let Some(calls) = steps
+            && let Some(calls) = self.glance.functions.get(&Function::Increment)
+            && !calls.lacks_argument
             && let Some([field]) = reading.fields(Part::Value)
         {
             let question =
                 format!("the {field:?} of an increment may be its step, or the new total");
-            let entry = |part| Entry::Fields(part, vec![Arc::clone(field)], None);
-            let doubt = Doubt::new(
-                Concern::Violation,
-                calls.place.line,
-                question,
-                entry(Part::Output),
-            );
-            self.ledger.doubt(doubt.confirmed_by(entry(Part::Value)));
+            let otherwise = Entry::Fields(Part::Output, vec![Arc::clone(field)], None);
+            let as_read = Entry::Fields(Part::Value, vec![Arc::clone(field)], None);
+            let doubt = Doubt::new(Concern::Violation, calls.place.line, question, otherwise);
+            self.ledger.doubt(doubt.confirmed_by(as_read));
         }
+
         let has_read = self
             .glance
             .functions
@@ -152,10 +154,10 @@ impl Raw<'_> {
             let question = format!(
                 "no read completed, and the outcome {word:?} of this one may be its answer"
             );
-            let entry = |meaning| Entry::Outcome(Arc::clone(&word), meaning);
-            let doubt = Doubt::new(Concern::Untested, line, question, entry(Meaning::Absent));
-            self.ledger
-                .doubt(doubt.confirmed_by(entry(Meaning::Failed)));
+            let otherwise = Entry::Outcome(Arc::clone(&word), Meaning::Absent);
+            let as_read = Entry::Outcome(word, Meaning::Failed);
+            let doubt = Doubt::new(Concern::Untested, line, question, otherwise);
+            self.ledger.doubt(doubt.confirmed_by(as_read));
         }
     }
 
@@ -185,22 +187,23 @@ impl Raw<'_> {
     /// the file lacks.
     pub(super) fn doubt_fields(&mut self, is_keyed: bool, is_txn: bool) -> Result<(), ReadError> {
         let is_of_records = matches!(self.shape, RecordShape::Events | RecordShape::Operations);
-        let mut named = self.extras.key.iter().chain(&self.extras.transaction);
-        let is_there = |name: &str| {
+        for name in self.extras.key.iter().chain(&self.extras.transaction) {
             let member = self.glance.locks.member.as_deref();
             let is_member = member.is_some() && name.strip_prefix("value.") == member;
-            let is_own = matches!(name, "key" | "value") || is_member;
-            self.extras.has(name) || (is_own && !is_of_records)
-        };
-        if let Some(name) = named.find(|name| !is_there(name)) {
-            return Err(ReadError::of_file(ReadProblem::MissingColumn(
-                name.as_ref().into(),
-            )));
+            let is_own = matches!(&**name, "key" | "value") || is_member;
+            let is_present = self.extras.has(name) || (is_own && !is_of_records);
+            if !is_present {
+                let problem = ReadProblem::MissingColumn(name.as_ref().into());
+                return Err(ReadError::of_file(problem));
+            }
         }
+
+        // An unambiguous format leaves nothing to doubt.
         if self.shape == RecordShape::Settled {
             return Ok(());
         }
         self.doubt_functions(is_keyed);
+
         let file = self.file_facts(is_keyed, is_txn);
         let reading = &self.ledger.account.reading;
         let answers = self.extras.answer();
@@ -208,51 +211,43 @@ impl Raw<'_> {
         fields.retain(|&(field, _)| {
             reading.clause_of(field).is_none() && !matches!(&**field, PUT_IF_ABSENT | GET_AND_SET)
         });
+
         // Fields that may hold an update's condition or answer were already checked for ambiguity,
         // so skip them.
-        let is_of_cas = |named: Named| matches!(named.part, Part::Old | Part::New);
         let (partly, fields): (Vec<_>, Vec<_>) = fields.into_iter().partition(|&(field, _)| {
-            *field == answers || reading.part_of(field).is_some_and(is_of_cas)
+            *field == answers
+                || reading
+                    .part_of(field)
+                    .is_some_and(|named| matches!(named.part, Part::Old | Part::New))
         });
-        let partly = partly
+        self.ledger.account.partly_read = partly
             .into_iter()
-            .filter(|(_, profile)| profile.has_informative_value());
-        self.ledger.account.partly_read = partly.map(|(name, _)| Arc::clone(name)).collect();
-        let is_clause = |name: &Arc<str>| {
-            let role = self
-                .extras
-                .usages()
-                .find(|&(field, _)| field == name)
-                // A field such as `was` may hold the answers that reads lack.
-                .filter(|(_, usage)| file.has_answers || !usage.is_on_reads)
-                .map(|(_, usage)| usage.role);
-            matches!(
-                role,
-                Some(
-                    Role::Named(Clause::Expected | Clause::IfAbsent | Clause::Previous)
-                        | Role::OtherCondition
-                )
-            )
-        };
+            .filter(|(_, profile)| profile.has_informative_value())
+            .map(|(name, _)| Arc::clone(name))
+            .collect();
         let others: Vec<_> = fields
             .iter()
             .copied()
-            .filter(|(name, _)| !is_clause(name))
+            .filter(|(name, _)| !self.may_be_clause(name, &file))
             .collect();
+
         if self.model() != Some(Model::Own) {
             refuse_buried_keys(&others, &file)?;
         }
         unread::doubt_all(&others, &file, &mut self.ledger);
         self.swaps.doubt(self.extras.answer(), &mut self.ledger);
         self.outcomes.doubt_successes(&mut self.ledger);
+
+        // Of the fields that may hold the missing answers, prefer one that updates leave empty.
         if let Some(line) = self.outcomes.unanswered {
-            let holders = fields
+            let field = fields
                 .iter()
-                .filter(|(name, profile)| profile.may_be_answer(name));
-            let field = holders.min_by_key(|(_, profile)| !profile.is_empty_on_updates());
+                .filter(|(name, profile)| profile.may_be_answer(name))
+                .min_by_key(|(_, profile)| !profile.is_empty_on_updates());
             let doubt = missing_answers(line, field.map(|(name, _)| *name), file.has_answers);
             self.ledger.doubt(doubt);
         }
+
         let account = &mut self.ledger.account;
         account
             .unread
@@ -266,6 +261,22 @@ impl Raw<'_> {
             self.warnings.extend(account.unread_warning());
         }
         Ok(())
+    }
+
+    /// Whether a field's name suggests the condition of an update, or the value that it replaced.
+    fn may_be_clause(&self, name: &Arc<str>, file: &FileFacts) -> bool {
+        let Some((_, usage)) = self.extras.usages().find(|&(field, _)| field == name) else {
+            return false;
+        };
+        // A field such as `was` may hold the answers that reads lack.
+        if !file.has_answers && usage.is_on_reads {
+            return false;
+        }
+        matches!(
+            usage.role,
+            Role::Named(Clause::Expected | Clause::IfAbsent | Clause::Previous)
+                | Role::OtherCondition
+        )
     }
 }
 

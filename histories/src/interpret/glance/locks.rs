@@ -36,6 +36,7 @@ impl LockNames {
         let Some(call) = &pair.call else {
             return;
         };
+
         // If one record holds both call and completion, an `acquire`'s value was put on the
         // completion.
         let of_record = pair.end.as_ref().filter(|end| end.line == call.line);
@@ -48,6 +49,8 @@ impl LockNames {
         if name.is_none() && of_record.is_some_and(|end| end.event.kind != Kind::Ok) {
             return;
         }
+
+        // The value can name a lock only if the call has no key, and it is a text or an integer.
         if call.event.key.is_some() {
             self.has_unnamed = true;
             return;
@@ -58,12 +61,14 @@ impl LockNames {
             self.has_unnamed = true;
             return;
         };
+
         let is_holder = match (&call.event.process, name) {
             (Process::Client(client), _) if name.to_u64() == Some(*client) => true,
             (Process::Named(client), Value::Str(name)) if client == name => true,
             _ => names_no_object(name),
         };
         self.has_objects |= !is_holder;
+
         self.line.get_or_insert(call.line);
         if self.names.len() < NAMES_MAX {
             self.acquired += usize::from(call.event.f == Function::Acquire);

@@ -12,11 +12,12 @@ impl Packed {
     /// names. O(n).
     pub(crate) fn coarseness(&self, clients: usize) -> Option<Warning> {
         let mut first_caller = None;
-        let mut has_several = false;
+        let mut has_several_callers = false;
         let mut tick = Tick::default();
         let mut operations = 0;
         let mut concurrent = 0;
-        let mut largest = 0;
+        let mut largest_tick = 0;
+
         for step in &self.steps {
             let slot = self.slot(*step);
             if let Process::Named(_) = self.processes[slot.process as usize]
@@ -24,16 +25,21 @@ impl Packed {
             {
                 continue;
             }
+
             if !step.is_end() {
+                // A call without a time leaves no clock to warn about.
                 slot.time(false)?;
-                has_several |= *first_caller.get_or_insert(slot.process) != slot.process;
+                has_several_callers |= *first_caller.get_or_insert(slot.process) != slot.process;
                 continue;
             }
+
             if slot.kinds[1] != Some(Kind::Ok) {
                 continue;
             }
             let time = slot.time(true)?;
             operations += 1;
+
+            // Only an operation that began and ended in the same tick shows a coarse clock.
             if slot.time(false) != Some(time) {
                 continue;
             }
@@ -42,12 +48,19 @@ impl Packed {
                 tick.time = time;
             }
             tick.instants += 1;
-            largest = largest.max(tick.instants);
+            largest_tick = largest_tick.max(tick.instants);
         }
         concurrent += tick.close(clients);
-        let concurrent = concurrent.max(if 2 * largest > operations { largest } else { 0 });
-        let matters = has_several && operations > 1 && 2 * concurrent > operations;
-        matters.then_some(Warning::MostlyConcurrent {
+
+        // A tick that holds most operations counts, however many clients there are.
+        if 2 * largest_tick > operations {
+            concurrent = concurrent.max(largest_tick);
+        }
+
+        if !has_several_callers || operations <= 1 || 2 * concurrent <= operations {
+            return None;
+        }
+        Some(Warning::MostlyConcurrent {
             concurrent,
             operations,
         })

@@ -72,10 +72,13 @@ impl Packed {
             let slot = &self.slots[number as usize];
             (slot.start(), slot.free())
         });
+
+        // The file's processes become clients, each of which may need several processes.
         let mut clients: Vec<Client> = self.processes.drain(..).map(Client::new).collect();
         self.codes.clear();
         let warning = self.find_pools(&mut clients, &order);
         let numbers = ProcessNumbers::of(&clients);
+
         for &number in &order {
             let slot = &self.slots[number as usize];
             let client = &mut clients[slot.process as usize];
@@ -84,6 +87,8 @@ impl Packed {
                 Process::Client(_) => true,
             };
             let process = if is_client { client.process(slot) } else { 0 };
+
+            // A lock belongs to its process, so a client that may hold one cannot be split.
             if process > 0 && has_holders {
                 return Err(ReadError {
                     place: Place {
@@ -93,9 +98,11 @@ impl Packed {
                     problem: ReadProblem::HoldersOverlap,
                 });
             }
+
             self.slots[number as usize].process =
                 self.code(&numbers.process(&client.name, process));
         }
+
         self.steps = self.interleave(&order);
         Ok(warning)
     }

@@ -20,14 +20,19 @@ const STR: u8 = 5;
 const LIST: u8 = 6;
 const MAP: u8 = 7;
 
-/// The bits for the parts that an event has, behind one bit for each of its five values.
+/// The bits for the parts that an event has.
+const KEY: u64 = 1 << 0;
+const VALUE: u64 = 1 << 1;
+const ACTUAL: u64 = 1 << 2;
+const RESULT: u64 = 1 << 3;
+const ERROR: u64 = 1 << 4;
 const NODE: u64 = 1 << 5;
 const EXTRA: u64 = 1 << 6;
 const INDEX: u64 = 1 << 7;
 const COMPARED: u64 = 1 << 8;
 const SWAPPED: u64 = 1 << 9;
 /// The flag for a completion that shares its call's record, function, key and columns. Only the
-/// column of its value is its own.
+/// column of its value is its own. It is set only together with [`SAME_KEY`].
 const IN_CALL: u64 = 1 << 10;
 /// The flag for a completion that has the key of its call.
 const SAME_KEY: u64 = 1 << 11;
@@ -83,6 +88,8 @@ impl Tape {
     pub(super) fn write(&mut self, placed: &Placed, call: Option<&Placed>, first_line: u32) {
         let event = &placed.event;
         let at = &placed.columns;
+
+        // A completion does not store again what it shares with its call.
         let has_same_key = call.is_some_and(|call| is_same_key(&call.event, event));
         let is_in_call = has_same_key
             && call.is_some_and(|call| {
@@ -92,6 +99,7 @@ impl Tape {
                 };
                 call.line == placed.line && columns == *at && call.event.f == event.f
             });
+
         let key = if has_same_key {
             None
         } else {
@@ -104,8 +112,13 @@ impl Tape {
             event.result.as_ref(),
             event.error.as_ref(),
         ];
-        let bit = |is: bool, bit: u64| if is { bit } else { 0 };
-        let flags = (0..5).fold(0, |bits, at| bits | bit(values[at].is_some(), 1 << at))
+
+        // The flags tell the reader which parts follow.
+        let flags = bit(key.is_some(), KEY)
+            | bit(event.value.is_some(), VALUE)
+            | bit(event.actual.is_some(), ACTUAL)
+            | bit(event.result.is_some(), RESULT)
+            | bit(event.error.is_some(), ERROR)
             | bit(event.node.is_some(), NODE)
             | bit(event.extra.is_some(), EXTRA)
             | bit(placed.is_indexed, INDEX)
@@ -114,12 +127,14 @@ impl Tape {
             | bit(has_same_key, SAME_KEY)
             | bit(is_in_call, IN_CALL);
         self.number(flags);
+
         self.number(at.value.into());
         if !is_in_call {
             self.function(&event.f);
             let line = placed.line.wrapping_sub(first_line);
             self.numbers([line, at.event, at.process, at.f, at.key, at.result]);
         }
+
         for value in values.into_iter().flatten() {
             self.value(value);
         }
@@ -238,6 +253,12 @@ impl Tape {
     }
 }
 
+/// The flag if it is set, or else no bits.
+#[inline(always)]
+fn bit(is_set: bool, flag: u64) -> u64 {
+    if is_set { flag } else { 0 }
+}
+
 /// Whether two events have the same key. Comparing pointers first mostly saves comparing strings.
 #[inline(always)]
 fn is_same_key(call: &Event, end: &Event) -> bool {
@@ -267,40 +288,42 @@ impl TapeCursor<'_> {
     ) -> Placed {
         let flags = self.number();
         let has = |bit: u64| flags & bit != 0;
-        let value = self.small();
-        let (f, line, columns, key) = match call {
-            Some(Placed {
-                event,
-                line,
-                columns,
-                ..
-            }) if has(IN_CALL) => {
-                let columns = Columns { value, ..*columns };
-                (event.f.clone(), *line, columns, event.key.clone())
-            }
-            _ => (
-                self.names.functions[self.count()].clone(),
-                self.small().wrapping_add(first_line),
-                Columns {
-                    event: self.small(),
-                    process: self.small(),
-                    f: self.small(),
-                    key: self.small(),
-                    value,
-                    result: self.small(),
-                },
-                match call {
-                    Some(call) if has(SAME_KEY) => call.event.key.clone(),
-                    _ => has(1).then(|| self.value()),
-                },
-            ),
+        let value_column = self.small();
+
+        // A completion does not store again what it shares with its call.
+        let (f, line, columns) = if let Some(call) = call
+            && has(IN_CALL)
+        {
+            let columns = Columns {
+                value: value_column,
+                ..call.columns
+            };
+            (call.event.f.clone(), call.line, columns)
+        } else {
+            let f = self.names.functions[self.count()].clone();
+            let line = self.small().wrapping_add(first_line);
+            let columns = Columns {
+                event: self.small(),
+                process: self.small(),
+                f: self.small(),
+                key: self.small(),
+                value: value_column,
+                result: self.small(),
+            };
+            (f, line, columns)
         };
+        let key = match call {
+            Some(call) if has(SAME_KEY) => call.event.key.clone(),
+            _ => has(KEY).then(|| self.value()),
+        };
+
+        // These fields must stand in the order in which they were written to the tape.
         let event = Event {
             key,
-            value: has(2).then(|| self.value()),
-            actual: has(4).then(|| self.value()),
-            result: has(8).then(|| self.value()),
-            error: has(16).then(|| self.value()),
+            value: has(VALUE).then(|| self.value()),
+            actual: has(ACTUAL).then(|| self.value()),
+            result: has(RESULT).then(|| self.value()),
+            error: has(ERROR).then(|| self.value()),
             node: has(NODE).then(|| self.text()),
             extra: has(EXTRA).then(|| self.entries()),
             index: if has(INDEX) { self.number() } else { 0 },

@@ -40,40 +40,46 @@ pub(super) fn of(glance: &Glance, events: &Events) -> Vec<Example> {
         .collect()
 }
 
+/// Describes an operation in one line: its call, its times and its outcome.
 fn in_words(call: &Event, end: Option<&Event>) -> String {
     let mut text = call.f.name().to_owned();
     if let Process::Client(_) = call.process {
         let _ = write!(text, " by {}", call.process);
     }
-    let part = |text: &mut String, name: &str, value: Option<&Value>| {
-        if let Some(value) = value {
-            let _ = write!(text, ", {name} {}", excerpt(&value.to_string()));
-        }
-    };
-    part(&mut text, "key", call.key.as_ref());
-    part(
-        &mut text,
-        "argument",
-        call.value.as_ref().filter(|value| **value != Value::Null),
-    );
-    for (word, time) in [(", from", call.time), (" to", end.and_then(|end| end.time))] {
-        if let Some(time) = time {
-            let _ = write!(text, "{word} {:?}", Duration::from_nanos(time));
-        }
+    let argument = call.value.as_ref().filter(|value| **value != Value::Null);
+    push_part(&mut text, "key", call.key.as_ref());
+    push_part(&mut text, "argument", argument);
+
+    if let Some(time) = call.time {
+        let _ = write!(text, ", from {:?}", Duration::from_nanos(time));
     }
-    match end.map(|end| (end.kind, end)) {
-        Some((Kind::Ok, end)) => {
+    if let Some(time) = end.and_then(|end| end.time) {
+        let _ = write!(text, " to {:?}", Duration::from_nanos(time));
+    }
+
+    match end {
+        Some(end) if end.kind == Kind::Ok => {
             text += ": completed";
-            let is_told = |value: &&Value| is_read(&call.f) || Some(*value) != call.value.as_ref();
-            let answer = end.result.as_ref().or(end.value.as_ref().filter(is_told));
-            if end.swapped.is_none() {
-                part(&mut text, "answer", answer);
+            if let Some(swapped) = end.swapped {
+                push_part(&mut text, "swapped", Some(&Value::Bool(swapped)));
+            } else {
+                // The value of an update is no answer if it only repeats the argument.
+                let value = end
+                    .value
+                    .as_ref()
+                    .filter(|value| is_read(&call.f) || Some(*value) != call.value.as_ref());
+                push_part(&mut text, "answer", end.result.as_ref().or(value));
             }
-            part(&mut text, "swapped", end.swapped.map(Value::Bool).as_ref());
-            part(&mut text, "found", end.actual.as_ref());
+            push_part(&mut text, "found", end.actual.as_ref());
         }
-        Some((Kind::Fail, _)) => text += ": failed, or left out",
+        Some(end) if end.kind == Kind::Fail => text += ": failed, or left out",
         _ => text += ": unknown outcome",
     }
     text
+}
+
+fn push_part(text: &mut String, name: &str, value: Option<&Value>) {
+    if let Some(value) = value {
+        let _ = write!(text, ", {name} {}", excerpt(&value.to_string()));
+    }
 }

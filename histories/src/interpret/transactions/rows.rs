@@ -40,20 +40,28 @@ pub(crate) fn join(
     field: &Arc<str>,
     has_clients: bool,
 ) -> Result<(), ReadError> {
-    let all = gather(recording, field, has_clients)?;
-    let has_commits = all.iter().any(|rows| rows.closed == Some(Kind::Ok));
+    let transactions = gather(recording, field, has_clients)?;
+    let has_commits = transactions
+        .iter()
+        .any(|steps| steps.closed == Some(Kind::Ok));
     let mut is_kept: Vec<bool> = recording.events.iter().map(is_nemesis).collect();
-    for (number, rows) in (0..).zip(all) {
-        let is_whole = !has_commits && !rows.has_unsuccessful_step && rows.open == 0;
+
+    for (number, steps) in (0..).zip(transactions) {
+        // In a file that records no commits, a transaction completed if all its steps did.
+        let is_whole = !has_commits && !steps.has_unsuccessful_step && steps.open == 0;
         let unclosed = if is_whole { Kind::Ok } else { Kind::Info };
+        let kind = steps.closed.unwrap_or(unclosed);
         let process = if has_clients {
-            recording.events[rows.first].process.clone()
+            recording.events[steps.first].process.clone()
         } else {
             Process::Client(number)
         };
-        let call = (rows.first, Kind::Invoke, Micro::encode_call(&rows.micros));
-        let kind = rows.closed.unwrap_or(unclosed);
-        let end = rows.last.map(|at| (at, kind, Micro::encode(&rows.micros)));
+
+        // The first call and the last completion become the two events of the transaction.
+        let call = (steps.first, Kind::Invoke, Micro::encode_call(&steps.micros));
+        let end = steps
+            .last
+            .map(|at| (at, kind, Micro::encode(&steps.micros)));
         for (at, kind, value) in [call].into_iter().chain(end) {
             let event = &mut recording.events[at];
             event.process = process.clone();
@@ -62,9 +70,10 @@ pub(crate) fn join(
             event.key = None;
             event.value = Some(value);
             event.result = None;
-            is_kept[at] = !rows.micros.is_empty();
+            is_kept[at] = !steps.micros.is_empty();
         }
     }
+
     keep_events(recording, &is_kept);
     Ok(())
 }
@@ -80,6 +89,7 @@ fn keep<T>(items: &mut Vec<T>, is_kept: &[bool]) {
     items.retain(|_| is_kept.next() == Some(&true));
 }
 
+/// Groups the steps by the transaction that `field` names, in the order of the first calls.
 fn gather(
     recording: &Recording,
     field: &str,
@@ -88,12 +98,18 @@ fn gather(
     let mut all = Vec::<TransactionSteps>::new();
     let mut numbers = FxHashMap::default();
     let mut open: FxHashMap<&Process, (usize, &Event)> = FxHashMap::default();
-    let events = recording.events.iter().enumerate();
-    for (at, event) in events.filter(|(_, event)| !is_nemesis(event)) {
+
+    for (at, event) in recording.events.iter().enumerate() {
+        if is_nemesis(event) {
+            continue;
+        }
+
         if event.kind == Kind::Invoke {
-            // A step outside of any transaction is one by itself.
-            let name = name(event, field, has_clients);
-            let number = name.map_or(all.len(), |name| *numbers.entry(name).or_insert(all.len()));
+            let number = match name(event, field, has_clients) {
+                Some(name) => *numbers.entry(name).or_insert(all.len()),
+                // A step outside of any transaction is one by itself.
+                None => all.len(),
+            };
             if number == all.len() {
                 all.push(TransactionSteps::default());
                 all[number].first = at;
@@ -101,16 +117,19 @@ fn gather(
             all[number].open += 1;
             open.insert(&event.process, (number, event));
         } else if let Some((number, call)) = open.remove(&event.process) {
-            all[number]
-                .take(call, Some(event))
-                .ok_or_else(|| ReadError {
+            let steps = &mut all[number];
+            if steps.take(call, Some(event)).is_none() {
+                return Err(ReadError {
                     place: recording.place(at, |columns| columns.f),
                     problem: ReadProblem::NoStep(call.f.name().into()),
-                })?;
-            all[number].last = Some(at);
-            all[number].open -= 1;
+                });
+            }
+            steps.last = Some(at);
+            steps.open -= 1;
         }
     }
+
+    // A step that never completed still belongs to its transaction.
     for (number, call) in open.into_values() {
         all[number].take(call, None);
     }

@@ -18,12 +18,17 @@ pub(super) fn take_first_rows(recording: &mut Recording) {
     {
         return;
     }
+
     let mut is_kept = vec![true; recording.events.len()];
     let mut first_values = FirstValues::new();
     let mut open = FxHashMap::default();
+    // The databases in which a transaction or an earlier `init` may have run.
     let mut begun = FxHashSet::default();
-    let events = recording.events.iter_mut().enumerate();
-    for (at, event) in events.filter(|(_, event)| !is_nemesis(event)) {
+    for (at, event) in recording.events.iter_mut().enumerate() {
+        if is_nemesis(event) {
+            continue;
+        }
+
         match event.f.name() {
             // Jepsen polls with these until the rows are everywhere, and does not judge them.
             "await-init" => is_kept[at] = false,
@@ -44,13 +49,15 @@ pub(super) fn take_first_rows(recording: &mut Recording) {
                     }));
                 }
             }
-            _ if event.kind == Kind::Invoke => {
-                split_key(event);
-                begun.insert(event.key.clone());
+            _ => {
+                if event.kind == Kind::Invoke {
+                    split_key(event);
+                    begun.insert(event.key.clone());
+                }
             }
-            _ => {}
         }
     }
+
     keep_events(recording, &is_kept);
     recording.header.set_first_values(first_values);
 }
@@ -82,15 +89,18 @@ pub(crate) fn restore_calls(recording: &mut Recording) {
     let time = recording.events.first().and_then(|event| event.time);
     let used: FxHashSet<u64> = recording.events.iter().map(|event| event.index).collect();
     let mut unused = (0..).filter(|index| !used.contains(index));
-    let mut met = FxHashSet::default();
+
+    let mut seen_processes = FxHashSet::default();
     let mut calls = Vec::new();
     let mut lines = Vec::new();
     let mut columns = Vec::new();
     let mut is_kept = vec![true; recording.events.len()];
     for (at, end) in recording.events.iter().enumerate() {
-        if !end.is_of_client() || !met.insert(&end.process) || end.kind == Kind::Invoke {
+        let is_first = end.is_of_client() && seen_processes.insert(&end.process);
+        if !is_first || end.kind == Kind::Invoke {
             continue;
         }
+
         let value = match (&end.f, &end.value) {
             (Function::Read, _) => None,
             (_, None | Some(Value::Null)) => {
@@ -101,6 +111,8 @@ pub(crate) fn restore_calls(recording: &mut Recording) {
                 Some(Micro::decode(told).map_or(told.clone(), |micros| Micro::encode_call(&micros)))
             }
         };
+
+        // The call is not in the file, so it gets the line and columns of its completion.
         let call = Event {
             index: unused.next().unwrap_or_default(),
             time,
@@ -112,6 +124,7 @@ pub(crate) fn restore_calls(recording: &mut Recording) {
         lines.push(recording.lines[at]);
         columns.push(recording.columns[at]);
     }
+
     keep_events(recording, &is_kept);
     recording.lines.splice(0..0, lines);
     recording.columns.splice(0..0, columns);
