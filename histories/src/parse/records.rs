@@ -159,46 +159,42 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         let Some(mut rows) = self.sample.take() else {
             return Ok(());
         };
-        let arranged = |collector: &mut Self| {
-            let mut records = rows.clone();
-            records
-                .iter_mut()
-                .for_each(|record| collector.layout.arrange(record));
-            if let Some(mut returns) = collector.returns.clone() {
-                // Ignore errors here; they are reported when the record is really read.
-                records
-                    .iter_mut()
-                    .for_each(|record| drop(returns.link(record)));
-            }
-            records
-        };
-        let mut records = arranged(self);
-        let are_events = records
+
+        // The first operation shows whether the records are events or whole operations.
+        let mut records = self.arranged(&rows);
+        let first_operation = records
             .iter()
             .find(|record| record.called().is_some() && !self.is_marker(record));
-        self.has_operations = are_events.is_some();
-        let are_events = are_events.is_some_and(event::is_event);
+        self.has_operations = first_operation.is_some();
+        let are_events = first_operation.is_some_and(event::is_event);
+
         // Arrange the records again, since a later one may have shown how to split an earlier one's
         // maps.
-        records = arranged(self);
+        records = self.arranged(&rows);
         if are_events {
             // A completion with only an id looks like a phase marker. Keep it if calls have the
             // same field.
-            let calls = records
+            let ids: FxHashSet<u32> = records
                 .iter()
-                .filter(|record| event::invokes(record).is_some() && !self.is_marker(record));
-            let unread = calls
+                .filter(|record| event::invokes(record).is_some() && !self.is_marker(record))
                 .flat_map(|call| &call.cells)
-                .filter(|cell| cell.named.is_none_or(|named| named.part == Part::Index));
-            let ids: FxHashSet<u32> = unread.map(|cell| cell.field).collect();
-            let is_id =
-                |cell: &record::Cell| ids.contains(&cell.field) && cell.value != Value::Null;
-            records.retain(|record| !self.is_marker(record) || record.cells.iter().any(is_id));
+                .filter(|cell| cell.named.is_none_or(|named| named.part == Part::Index))
+                .map(|cell| cell.field)
+                .collect();
+            records.retain(|record| {
+                !self.is_marker(record)
+                    || record
+                        .cells
+                        .iter()
+                        .any(|cell| ids.contains(&cell.field) && cell.value != Value::Null)
+            });
             self.returns = Returns::infer(&records, self.raw.needs_ids);
         }
         if self.returns.is_some() {
-            records = arranged(self);
+            records = self.arranged(&rows);
         }
+
+        // The values of a foreign file may show other parts than the names of its fields suggest.
         if !self.outcomes.are_ours {
             let sample = Sample::of(&records);
             sample.correct(&mut self.layout, are_events);
@@ -207,24 +203,27 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             self.outcomes.writes_error_texts = sample.writes_error_texts();
             self.outcomes.has_empty_errors =
                 sample.omits_errors() || self.raw.ledger.told_meaning(EMPTY_ERROR).is_some();
-            records = arranged(self);
+            records = self.arranged(&rows);
             if !are_events {
                 durations::settle(&records, &mut self.layout, &mut self.raw.ledger);
-                records = arranged(self);
+                records = self.arranged(&rows);
             }
         }
+
+        // The field of answers is taken from an update if possible, and from one with a value.
         let answered = records
             .iter()
-            .filter_map(|record| Some((record.reads(), record.cell(Part::Output)?)));
-        if let Some((_, cell)) =
-            answered.min_by_key(|(reads, cell)| (*reads, cell.value == Value::Null))
-        {
+            .filter_map(|record| Some((record.reads(), record.cell(Part::Output)?)))
+            .min_by_key(|(reads, cell)| (*reads, cell.value == Value::Null));
+        if let Some((_, cell)) = answered {
             let has_fillers = records
                 .iter()
                 .any(|record| record.reads() && record.value(Part::Output).is_some());
             self.name_answers(cell, has_fillers, records[0].line);
         }
+
         records.retain(|record| !self.is_marker(record));
+        // Recorders that write `invoke`, as Jepsen does, count in nanoseconds.
         self.are_invoked = are_events && records.iter().find_map(event::invokes) == Some(true);
         self.clock.usual = self.are_invoked.then_some(Unit::Nanoseconds);
         let mut times = Vec::new();
@@ -239,7 +238,23 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             }
         }
         self.clock.settle(&times)?;
+
         rows.iter_mut().try_for_each(|row| self.apply(row))
+    }
+
+    /// Copies of the sampled rows, with the parts that the present layout gives them.
+    fn arranged(&mut self, rows: &[Record]) -> Vec<Record> {
+        let mut records = rows.to_vec();
+        for record in &mut records {
+            self.layout.arrange(record);
+        }
+        if let Some(mut returns) = self.returns.clone() {
+            for record in &mut records {
+                // Ignore errors here; they are reported when the record is really read.
+                drop(returns.link(record));
+            }
+        }
+        records
     }
 
     /// Makes the field of `cell` the field of answers, and doubts it if it is always empty.
@@ -275,6 +290,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         if !are_events || event::returns(record) {
             self.outcomes.preview(record, f, &mut self.raw.ledger);
         }
+
         let Ok((start, end)) = self.layout.moments(record) else {
             return;
         };
@@ -284,14 +300,14 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         if !are_events && let Some(end) = end {
             self.clock.see(end, record.place(Part::End));
         }
+
+        // An unread field with a time may hold the ends of operations.
         if self.possible_end.is_none() {
-            let is_time =
-                |cell: &&record::Cell| matches!(Moment::of(&cell.value, None), Ok(Some(_)));
             let cell = record
                 .cells
                 .iter()
                 .filter(|cell| cell.named.is_none())
-                .rfind(is_time);
+                .rfind(|cell| matches!(Moment::of(&cell.value, None), Ok(Some(_))));
             self.possible_end =
                 cell.map(|cell| Arc::clone(&self.layout.fields[cell.field as usize].name));
         }
@@ -331,11 +347,13 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         let told = &self.raw.ledger.told;
         let f = record.f.as_ref().map(Function::name);
         let is_skipped = f.is_some_and(|f| told.function(f) == Some(None));
+
         // Lists and maps are harmless in a header, which holds settings, and in a fault, which
         // lists nodes.
         let may_have_data = self.first.is_none()
             || f.is_some_and(names_fault)
             || record.value(Part::Process).is_some();
+
         for cell in &record.cells {
             let name = &self.layout.fields[cell.field as usize].name;
             let is_data = match &cell.value {
@@ -348,6 +366,8 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 }
                 _ => false,
             };
+
+            // Leaving out operations could change the verdict, so the user has to ask for it.
             let is_suspect = (is_data && !may_have_data) || holds_operation(&cell.value);
             if is_suspect && !is_skipped && !told.ignores(name) {
                 let why = format!(
@@ -362,6 +382,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 });
             }
         }
+
         let ledger = &mut self.raw.ledger;
         ledger.account.records += 1;
         ledger.count(Counted::LeftOut, Why::NoOperation, record.line);
@@ -386,8 +407,11 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         let header = &mut self.raw.header;
         for cell in &record.cells {
             let name = &self.layout.fields[cell.field as usize].name;
+            if self.raw.ledger.told.ignores(name) {
+                continue;
+            }
+
             match (&*words(name).concat(), &cell.value) {
-                _ if self.raw.ledger.told.ignores(name) => {}
                 ("model", Value::Str(word)) if let Some(model) = Model::from_name(word) => {
                     header.model = Some(model);
                 }
@@ -399,27 +423,27 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 }
                 ("initial" | "initialvalue", value) if is_one_value(value) => {
                     header.initial = Some(value.clone());
+
+                    // That meaning is a guess, so a violation must not rest on it.
                     let question = format!(
                         "{name:?} may mean something else than the initial value of every key, \
                          which --initial states"
                     );
                     let otherwise = Entry::Ignore(vec![Arc::clone(name)]);
                     let doubt = Doubt::new(Concern::Violation, record.line, question, otherwise);
-                    if !self
-                        .raw
-                        .ledger
-                        .account
-                        .doubts
+                    let doubts = &self.raw.ledger.account.doubts;
+                    if !doubts
                         .iter()
                         .any(|known| known.otherwise == doubt.otherwise)
                     {
                         self.raw.ledger.doubt(doubt);
                     }
                 }
-                _ if self.raw.members.len() < MEMBERS_MAX && !self.raw.members.contains(name) => {
-                    self.raw.members.push(Arc::clone(name));
+                _ => {
+                    if self.raw.members.len() < MEMBERS_MAX && !self.raw.members.contains(name) {
+                        self.raw.members.push(Arc::clone(name));
+                    }
                 }
-                _ => {}
             }
         }
     }

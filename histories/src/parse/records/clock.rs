@@ -317,24 +317,27 @@ impl Clock {
     /// Checks that all times have one unit, and returns the first if they are dates or go below
     /// zero, else 0.
     pub(super) fn zero(&self) -> Result<u64, ReadError> {
-        let start = match self.counted {
+        let (start, is_date) = match self.counted {
             None => {
                 let start = self.known.map_or(0, |earliest| earliest.number);
-                Unit::of_date(start).map_or(start.min(0), |_| start)
+                (start, Unit::of_date(start).is_some())
             }
             Some([least, most]) => {
-                let units = [least, most].map(|bound| Unit::of_date(bound.number / FINE));
+                let first_unit = Unit::of_date(least.number / FINE);
+                let last_unit = Unit::of_date(most.number / FINE);
                 // Nanoseconds since a start pass through the range of dates in seconds.
-                let are_counted = units[0].is_none() && self.usual.is_some();
-                if (units[0] != units[1] && !are_counted) || self.known.is_some() {
+                let are_counted = first_unit.is_none() && self.usual.is_some();
+                if (first_unit != last_unit && !are_counted) || self.known.is_some() {
                     let line = self.known.unwrap_or(least).place.line;
                     return Err(ReadError {
                         place: most.place,
                         problem: ReadProblem::TimesOfTwoUnits { line },
                     });
                 }
+
+                // The unit was guessed from the first records, and must fit the whole file.
                 let latest = most.number.saturating_mul(self.suggested().nanoseconds()) / FINE;
-                let is_cut = self.usual.is_some() && units[0].is_none() && !self.has_usual_span();
+                let is_cut = are_counted && !self.has_usual_span();
                 let loses_digits = self.has_fractions && (is_cut || latest > u64::MAX.into());
                 if loses_digits || self.unit.is_some_and(|unit| unit != self.suggested()) {
                     return Err(ReadError {
@@ -342,25 +345,26 @@ impl Clock {
                         problem: ReadProblem::TimesWithoutUnit,
                     });
                 }
+
                 let start = least.number.saturating_mul(self.suggested().nanoseconds()) / FINE;
-                units[0].map_or(start.min(0), |_| start)
+                (start, first_unit.is_some())
             }
         };
+
         // Times beyond 64 bits would all be clamped to one instant.
-        if let Some(TimeBound {
-            number: earliest,
-            place,
-        }) = self.known
-            && !(i64::MIN.into()..u64::MAX.into()).contains(&earliest)
+        if let Some(TimeBound { number, place }) = self.known
+            && !(i64::MIN.into()..u64::MAX.into()).contains(&number)
         {
             let expected = "times within 292 years of zero (is their unit right?)";
-            let found = format!("{earliest} ns").into();
+            let found = format!("{number} ns").into();
             return Err(ReadError {
                 place,
                 problem: ReadProblem::Expected { expected, found },
             });
         }
-        Ok(self.wrapped(start))
+
+        let zero = if is_date { start } else { start.min(0) };
+        Ok(self.wrapped(zero))
     }
 
     /// Raises doubts if the unit of the times was guessed, and returns the warning about it. Only
@@ -374,9 +378,8 @@ impl Clock {
         let Some([least, most]) = self.counted else {
             return Ok(None);
         };
-        let unit = self.suggested();
-        let line = first.line;
-        let span = most.number.saturating_sub(least.number) / FINE;
+
+        // The size of a date shows its unit, and a plausible span confirms the format's own.
         let is_usual = self.usual.is_some() && self.has_usual_span();
         if Unit::of_date(least.number / FINE).is_some() || is_usual {
             return Ok(None);
@@ -387,17 +390,27 @@ impl Clock {
                 problem: ReadProblem::TimesWithoutUnit,
             });
         }
+
+        // Another unit is plausible if the test then lasts less than a month.
+        let unit = self.suggested();
+        let line = first.line;
+        let span = most.number.saturating_sub(least.number) / FINE;
         let month = 30 * 86_400 * 1_000_000_000;
-        let is_plausible = |other: &Unit| {
-            let is_whole = *other == Unit::Nanoseconds && self.has_fractions;
-            *other != unit && !is_whole && span.saturating_mul(other.nanoseconds()) < month
-        };
-        use Unit::{Microseconds, Milliseconds, Nanoseconds, Seconds};
-        let others = [Milliseconds, Seconds, Microseconds, Nanoseconds];
-        for other in others.into_iter().filter(is_plausible) {
+        for other in [
+            Unit::Milliseconds,
+            Unit::Seconds,
+            Unit::Microseconds,
+            Unit::Nanoseconds,
+        ] {
+            let splits_nanoseconds = other == Unit::Nanoseconds && self.has_fractions;
+            let is_too_long = span.saturating_mul(other.nanoseconds()) >= month;
+            if other == unit || splits_nanoseconds || is_too_long {
+                continue;
+            }
+
             let question = format!("the times have no unit, and were read as {}", unit.name());
-            let doubt = Doubt::new(Concern::Durations, line, question, Entry::Unit(other));
-            let doubt = doubt.confirmed_by(Entry::Unit(unit));
+            let doubt = Doubt::new(Concern::Durations, line, question, Entry::Unit(other))
+                .confirmed_by(Entry::Unit(unit));
             // If the assumed unit is too small, the clock error makes all calls concurrent, and
             // anything passes.
             if clock_error > 0 {
@@ -408,11 +421,12 @@ impl Clock {
             }
             ledger.doubt(doubt);
         }
+
+        if self.usual.is_some() {
+            return Ok(None);
+        }
         let unit = unit.name();
-        Ok(self
-            .usual
-            .is_none()
-            .then_some(Warning::TimesWithoutUnit { line, unit }))
+        Ok(Some(Warning::TimesWithoutUnit { line, unit }))
     }
 }
 

@@ -25,41 +25,47 @@ struct SampledSpan<'a> {
 /// Decides whether the one timestamp of a record with a duration is its start or its end. It is the
 /// end if only that keeps each client's calls from overlapping. Raises a doubt if it stays unclear.
 pub(super) fn settle(records: &[Record], layout: &mut Layout, ledger: &mut Ledger) {
-    let lasts = |record: &&Record| {
-        record.value(Part::End).is_none() && record.value(Part::Duration).is_some()
-    };
-    let records: Vec<&Record> = records.iter().filter(lasts).collect();
-    let spans = records.iter().filter_map(|record| {
-        let (start, end) = layout.moments(record).ok()?;
-        let client = record.value(Part::Process);
-        let time = start.number();
-        let took = end?.number().saturating_sub(time);
-        Some(SampledSpan { client, time, took })
-    });
-    let spans: Vec<SampledSpan<'_>> = spans.collect();
+    let records: Vec<&Record> = records
+        .iter()
+        .filter(|record| {
+            record.value(Part::End).is_none() && record.value(Part::Duration).is_some()
+        })
+        .collect();
     let Some(first) = records.first() else { return };
+
+    let spans: Vec<SampledSpan<'_>> = records
+        .iter()
+        .filter_map(|record| {
+            let (start, end) = layout.moments(record).ok()?;
+            let client = record.value(Part::Process);
+            let time = start.number();
+            let took = end?.number().saturating_sub(time);
+            Some(SampledSpan { client, time, took })
+        })
+        .collect();
+
+    // A client makes one call at a time, so overlaps speak against a reading.
     let as_start = overlaps(&spans, |span| {
         (span.time, span.time.saturating_add(span.took))
     });
     let as_end = overlaps(&spans, |span| {
         (span.time.saturating_sub(span.took), span.time)
     });
-    let stamp = if first.cell(Part::Start).is_none() {
-        first.cell(Part::Time)
-    } else {
-        None
-    };
-    let stamp = stamp.map(|cell| &mut layout.fields[cell.field as usize]);
-    match stamp.filter(|field| !field.is_told && as_end.overlapping == 0) {
-        Some(field) if as_start.overlapping > 0 => field
-            .named
-            .iter_mut()
-            .for_each(|named| named.part = Part::End),
-        Some(field) => doubt_stamp(&field.name, &spans, first.line, ledger),
-        None if 2 * as_start.overlapping > as_start.successions => {
-            doubt_unit(first, layout, ledger);
+
+    // Only a plain timestamp may be the end, and only if the user has not named its part.
+    if first.cell(Part::Start).is_none()
+        && let Some(stamp) = first.cell(Part::Time)
+        && !layout.fields[stamp.field as usize].is_told
+        && as_end.overlapping == 0
+    {
+        let field = &mut layout.fields[stamp.field as usize];
+        if as_start.overlapping == 0 {
+            doubt_stamp(&field.name, &spans, first.line, ledger);
+        } else if let Some(named) = &mut field.named {
+            named.part = Part::End;
         }
-        None => {}
+    } else if 2 * as_start.overlapping > as_start.successions {
+        doubt_unit(first, layout, ledger);
     }
 }
 

@@ -227,9 +227,12 @@ impl RecordCollector<'_, '_> {
     ) -> Result<(Kind, SuggestedOutcome), ReadError> {
         let value = record.cell(Part::Type).map(|cell| &cell.value);
         let ledger = &mut self.raw.ledger;
-        let is_told = |value: &Value| ledger.told_meaning(&word_of(value)).is_some();
-        let otherwise = |value| is_told(value).then_some(EventWord::Otherwise);
-        let word = value.and_then(|value| EventWord::of(value).or_else(|| otherwise(value)));
+
+        // An unfamiliar type is accepted if the user's reading gives it a meaning.
+        let word = value.and_then(|value| match EventWord::of(value) {
+            None if ledger.told_meaning(&word_of(value)).is_some() => Some(EventWord::Otherwise),
+            word => word,
+        });
         let (Some(word), Some(value)) = (word, value) else {
             let found = value.map_or("nothing".into(), |value| excerpt(&value.to_string()));
             let problem = ReadProblem::WrongType {
@@ -239,8 +242,10 @@ impl RecordCollector<'_, '_> {
             };
             return Err(record.error(Part::Type, problem));
         };
+
         Ok(match word {
             EventWord::Call => (Kind::Invoke, None),
+            // `fail` is certain only where calls are named `invoke`, as in Jepsen.
             EventWord::Told(kind) if kind != Kind::Fail || self.are_invoked => (kind, None),
             EventWord::Told(_) | EventWord::Otherwise => {
                 // Treat the event's type as its status, which an error field may refine.

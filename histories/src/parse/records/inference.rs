@@ -156,32 +156,29 @@ impl<'a> Sample<'a> {
     /// Fields that the user named are left alone.
     pub(super) fn correct(&self, layout: &mut Layout, are_events: bool) {
         let has_outcomes = self.has(Part::Status) || self.has(Part::Error);
-        let has_two_ends = |field: usize| {
-            let ends = |record: &Record| {
-                record
-                    .cell(Part::End)
-                    .is_some_and(|end| end.field as usize != field)
-            };
-            !self.values(field, ends).is_empty()
-        };
         let mut answers = Vec::new();
+
         for number in 0..layout.fields.len().min(256) {
             let field = &layout.fields[number];
-            let all = || self.values(number, |_| true);
+            if field.is_told {
+                continue;
+            }
+
             let part = match field.part() {
-                _ if field.is_told => continue,
                 // If another field holds the end time, as in `"end":20,"return":7`, then `return`
                 // is the answer.
-                Some(Part::End) if field.is_called(&["return"]) && has_two_ends(number) => {
+                Some(Part::End) if field.is_called(&["return"]) && self.has_other_end(number) => {
                     Some(Part::Output)
                 }
+                // If a whole operation names its function elsewhere, its type is at most a status.
                 Some(Part::Type) if !are_events && self.has(Part::F) => {
-                    self.are_outcomes(&all()).then_some(Part::Status)
+                    self.holds_outcomes(number).then_some(Part::Status)
                 }
                 Some(Part::Output) if self.are_outcomes(&self.values(number, Record::reads)) => {
                     Some(Part::Status)
                 }
                 Some(Part::Status) if self.tells_swaps(number) => Some(Part::Swapped),
+                // A field that may be a key loses its part, so that it can be doubted.
                 Some(Part::Node | Part::Index) => {
                     let of_calls =
                         self.values(number, |record| !are_events || invokes(record).is_some());
@@ -190,7 +187,7 @@ impl<'a> Sample<'a> {
                     }
                     None
                 }
-                None if !are_events && !has_outcomes && self.are_outcomes(&all()) => {
+                None if !are_events && !has_outcomes && self.holds_outcomes(number) => {
                     Some(Part::Status)
                 }
                 None if may_name_answer(&field.name) && self.holds_answers(number) => {
@@ -201,9 +198,26 @@ impl<'a> Sample<'a> {
             };
             assign_part(layout, number, part);
         }
+
+        // An unread field becomes that of the answers only if no other could be.
         if let [only] = answers[..] {
             assign_part(layout, only, Some(Part::Output));
         }
+    }
+
+    /// Whether a record has a value in this field, and its end time in another.
+    fn has_other_end(&self, field: usize) -> bool {
+        let values = self.values(field, |record| {
+            record
+                .cell(Part::End)
+                .is_some_and(|end| end.field as usize != field)
+        });
+        !values.is_empty()
+    }
+
+    /// Whether the values of a field, in all records, are words for outcomes.
+    fn holds_outcomes(&self, field: usize) -> bool {
+        self.are_outcomes(&self.values(field, |_| true))
     }
 }
 

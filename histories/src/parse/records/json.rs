@@ -39,12 +39,16 @@ pub(super) fn read(
         at: 0,
         record: Record::default(),
     };
+
     while let Some(next) = objects.next()? {
         if next == b'[' {
             objects.list()?;
             continue;
         }
+
+        // This leaves at least one object, which is read below.
         objects.read_in_parts(false)?;
+
         // The recorder may have been killed while it wrote the last of several lines.
         let (before, rest) = objects.text.text().split_at(objects.at);
         let is_last_line =
@@ -54,13 +58,10 @@ pub(super) fn read(
                 place,
                 problem: ReadProblem::Unfinished(_),
             }) if is_last_line => {
+                // The end of a window must not be taken for the end of the file.
                 objects.text.confirm(usize::MAX)?;
-                let line = place.line;
-                objects
-                    .collector
-                    .raw
-                    .warnings
-                    .push(Warning::TornLastLine { line });
+                let warning = Warning::TornLastLine { line: place.line };
+                objects.collector.raw.warnings.push(warning);
                 return Ok(());
             }
             read => read?,
@@ -242,6 +243,8 @@ impl Fields {
     ) -> Result<(usize, bool), LineError> {
         let place = text.place(start);
         record.begin(place);
+
+        // Until the first record, an object may be the one that encloses the list of records.
         let may_list = !self.has_records;
         let mut has_list = false;
         let mut syntax = JsonSyntax::new(text.text(), &mut self.strings);
@@ -249,28 +252,29 @@ impl Fields {
         let read = syntax.members(|syntax| {
             let at = syntax.at;
             let position = record.cells.len();
-            let is_next = |field: &u32| {
-                let field = layout.fields.get(*field as usize);
-                field.is_some_and(|field| field.is_plain && syntax.has_key(&field.name))
-            };
-            let expected = if may_list {
-                None
+
+            // Most records have the fields of the record before, which saves looking up the key.
+            let field = if !may_list
+                && let Some(&expected) = self.expected.get(position)
+                && let Some(known) = layout.fields.get(expected as usize)
+                && known.is_plain
+                && syntax.has_key(&known.name)
+            {
+                expected
             } else {
-                self.expected.get(position)
-            };
-            let field = match expected.copied().filter(is_next) {
-                Some(field) => field,
-                None => {
-                    let key = syntax.key()?;
-                    let names_list = || LISTS.iter().any(|list| list.eq_ignore_ascii_case(&key));
-                    if may_list && names_list() && syntax.upcoming() == Some(b'[') {
-                        has_list = true;
-                        return Err(syntax.error(ReadProblem::NoRecord));
-                    }
-                    self.expected.truncate(position);
-                    *self.expected.push_mut(layout.field(&key))
+                let key = syntax.key()?;
+                if may_list
+                    && LISTS.iter().any(|list| list.eq_ignore_ascii_case(&key))
+                    && syntax.upcoming() == Some(b'[')
+                {
+                    // This error only stops the parser at the list, and is not reported.
+                    has_list = true;
+                    return Err(syntax.error(ReadProblem::NoRecord));
                 }
+                self.expected.truncate(position);
+                *self.expected.push_mut(layout.field(&key))
             };
+
             // Until the end of the object is known, a cell has its distance in place of its column.
             let distance = u32::try_from(syntax.at - start).unwrap_or(u32::MAX);
             let value = match layout.fields[field as usize].part() {
@@ -286,15 +290,18 @@ impl Fields {
             record.cells.push(Cell::new(field, value, distance));
             Ok(())
         });
+
         let end = syntax.at;
-        if !has_list {
-            read?;
-            let column = text.columns(place, start, end);
-            for cell in &mut record.cells {
-                cell.column = column(start + cell.column as usize);
-            }
+        if has_list {
+            return Ok((end, true));
         }
-        Ok((end, has_list))
+        read?;
+
+        let column = text.columns(place, start, end);
+        for cell in &mut record.cells {
+            cell.column = column(start + cell.column as usize);
+        }
+        Ok((end, false))
     }
 }
 
@@ -323,25 +330,31 @@ impl Parser for Fields {
     ) -> Option<usize> {
         let place = text.place(start);
         reader.begin(record, place);
+
+        // Each field has a bit in `seen`, so the fast path knows only the first 64.
         let fields = layout.fields[..layout.fields.len().min(64)].iter();
         self.keys
             .extend(fields.skip(self.keys.len()).map(QuotedKey::of));
+
         let text = text.text();
         let mut at = start;
         let bytes = text.as_bytes();
         let mut seen = 0_u64;
         let mut field = 0;
-        let mut follows = b'{';
-        while *bytes.get(at)? == follows {
+        let mut delimiter = b'{';
+        while *bytes.get(at)? == delimiter {
             at = behind_spaces(bytes, at + 1);
-            follows = b',';
+            delimiter = b',';
+
             // Most records have their fields in the order in which the first had them.
-            let is_next = |field: &usize| self.keys[*field].begins(&bytes[at..]);
-            field = (field..self.keys.len()).chain(0..field).find(is_next)?;
+            field = (field..self.keys.len())
+                .chain(0..field)
+                .find(|&next| self.keys[next].begins(&bytes[at..]))?;
             if seen >> field & 1 == 1 {
                 return None;
             }
             seen |= 1 << field;
+
             at = behind_spaces(bytes, at + self.keys[field].length);
             let column = place.column.checked_add(u32::try_from(at - start).ok()?)?;
             let (token, end) = token(text, at)?;
@@ -349,6 +362,7 @@ impl Parser for Fields {
             at = behind_spaces(bytes, end);
             field += 1;
         }
+
         if seen == 0 || bytes[at] != b'}' {
             return None;
         }

@@ -326,74 +326,61 @@ impl Layout {
         let entries = Arc::clone(entries);
         let parent = cell.field;
         let column = cell.column;
+
         let field = &self.fields[parent as usize];
-        let is_answer = field.part() == Some(Part::Output);
-        let inside = if is_answer { in_answer } else { in_call };
-        let known = |inside: fn(Named) -> Option<Named>| {
-            let names = entries.iter().map(|(name, _)| Named::of(name));
-            names
-                .filter(|named| named.and_then(inside).is_some())
-                .count()
-        };
-        let marks = || {
-            entries
-                .iter()
-                .filter(|(name, value)| {
-                    matches!(value, Value::Bool(_)) && familiar_mark(name).is_some()
-                })
-                .count()
-        };
-        let has_word = || {
-            entries
-                .iter()
-                .any(|(_, value)| matches!(value, Value::Str(_)))
-        };
-        let is_nested = field.name.contains('.');
-        let opens = match field.part() {
-            _ if field.is_opened => true,
-            // Split a map in the function field, so that one of its members can name the operation.
-            Some(Part::F) => known(in_call) > 0 || has_word(),
-            Some(Part::Type) => record.cell(Part::F).is_none() && has_word(),
-            Some(Part::Output)
-                if !is_nested
-                    && entries.iter().any(|(name, _)| self.is_tag(name))
-                    && !self.writes_maps =>
-            {
-                true
-            }
-            // In a field called `value`, a map is the written value itself.
-            Some(Part::Value) => !is_nested && !field.is_called(&["value"]) && known(in_call) > 0,
-            Some(Part::Output) if is_nested => false,
-            Some(Part::Output) if self.writes_maps => {
-                !self.writes_answers
-                    && !entries.is_empty()
-                    && known(in_answer) + marks() == entries.len()
-            }
-            // Go leaves out the members that are empty, and that may be all of them.
-            Some(Part::Output) => {
-                known(in_answer) + marks() > 0 || (self.opens_answers && entries.is_empty())
-            }
-            _ => false,
-        };
-        if !opens {
+        if !field.is_opened && !self.describes_operation(field, &entries, record) {
+            // Once a map is written as a value, a map in an answer may be that value.
             if field.part() == Some(Part::Value) {
                 self.writes_maps = true;
-                self.writes_answers |= known(in_answer) == entries.len();
+                self.writes_answers |= count_known(&entries, in_answer) == entries.len();
             }
             return;
         }
+
+        // The members of a field without a part get no part from their names.
+        let is_answer = field.part() == Some(Part::Output);
         self.opens_answers |= is_answer;
-        let inside = if field.named.is_some() {
-            inside
-        } else {
+        let inside: fn(Named) -> Option<Named> = if field.named.is_none() {
             |_| None
+        } else if is_answer {
+            in_answer
+        } else {
+            in_call
         };
+
         record.remove(at);
         for (name, value) in entries.iter() {
             let field = self.member(parent, name, inside);
             self.fields[field as usize].is_met = true;
             record.cells.push(Cell::new(field, value.clone(), column));
             record.place_cell(record.cells.len() - 1, self.fields[field as usize].named);
+        }
+    }
+
+    /// Whether a map in a field describes a call or an answer, and is no stored value.
+    fn describes_operation(&self, field: &Field, entries: &Members, record: &Record) -> bool {
+        let is_nested = field.name.contains('.');
+        match field.part() {
+            // Split a map in the function field, so that one of its members can name the operation.
+            Some(Part::F) => count_known(entries, in_call) > 0 || has_text(entries),
+            Some(Part::Type) => record.cell(Part::F).is_none() && has_text(entries),
+            // In a field called `value`, a map is the written value itself.
+            Some(Part::Value) => {
+                !is_nested && !field.is_called(&["value"]) && count_known(entries, in_call) > 0
+            }
+            Some(Part::Output) if is_nested => false,
+            Some(Part::Output) if self.writes_maps => {
+                !self.writes_answers
+                    && !entries.is_empty()
+                    && count_of_answer(entries) == entries.len()
+            }
+            // Go leaves out the members that are empty, and that may be all of them.
+            Some(Part::Output) => {
+                entries.iter().any(|(name, _)| self.is_tag(name))
+                    || count_of_answer(entries) > 0
+                    || (self.opens_answers && entries.is_empty())
+            }
+            _ => false,
         }
     }
 
@@ -466,4 +453,29 @@ impl Layout {
         };
         parts.filter_map(entry).collect()
     }
+}
+
+/// The entries of a map.
+type Members = [(Arc<str>, Value)];
+
+/// How many members have a role under the translation `inside`.
+fn count_known(entries: &Members, inside: fn(Named) -> Option<Named>) -> usize {
+    entries
+        .iter()
+        .filter(|(name, _)| Named::of(name).and_then(inside).is_some())
+        .count()
+}
+
+/// How many members have a role in an answer, plus how many are flags that mark an outcome.
+fn count_of_answer(entries: &Members) -> usize {
+    let marks = entries
+        .iter()
+        .filter(|(name, value)| matches!(value, Value::Bool(_)) && familiar_mark(name).is_some());
+    count_known(entries, in_answer) + marks.count()
+}
+
+fn has_text(entries: &Members) -> bool {
+    entries
+        .iter()
+        .any(|(_, value)| matches!(value, Value::Str(_)))
 }

@@ -14,12 +14,15 @@ use crate::reading::fields::Part;
 use crate::reading::outcomes::Meaning;
 
 impl RecordCollector<'_, '_> {
+    /// Makes a call and a completion of the record of a whole operation.
     pub(super) fn take_operation(&mut self, record: &mut Record) -> Result<(), ReadError> {
         let (start, returned) = self.times(record)?;
         let columns = record.columns();
         let f = record.function()?;
         self.are_numbered |=
             matches!(record.called(), Some(Value::Int(_))) && !self.layout.renames_numbers;
+
+        // An operation without an end has an unknown outcome, whatever its status says.
         let said = Some(match returned {
             Some(_) => self
                 .outcomes
@@ -27,25 +30,31 @@ impl RecordCollector<'_, '_> {
             None if self.outcomes.are_ours => (Meaning::Unknown, Why::Stated),
             None => (Meaning::Unknown, Why::NoEnd),
         });
+
         record.spread(&f, &self.layout);
         let process = record
             .process()
             .unwrap_or_else(|| self.raw.nameless_client());
-        let placed = |event, value| {
-            Some(Placed {
-                event,
-                line: record.line,
-                columns: Columns { value, ..columns },
-                is_indexed: false,
-            })
-        };
+
+        // The completion is `info` until the suggested outcome has been weighed.
         let mut pair = Pair {
-            call: placed(
-                Event::new(process.clone(), Kind::Invoke, f.clone()),
-                columns.value,
-            ),
-            end: placed(Event::new(process, Kind::Info, f), columns.result),
+            call: Some(Placed {
+                event: Event::new(process.clone(), Kind::Invoke, f.clone()),
+                line: record.line,
+                columns,
+                is_indexed: false,
+            }),
+            end: Some(Placed {
+                event: Event::new(process, Kind::Info, f),
+                line: record.line,
+                columns: Columns {
+                    value: columns.result,
+                    ..columns
+                },
+                is_indexed: false,
+            }),
         };
+
         if let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
             call.event.time = Some(start);
             end.event.time = returned;
@@ -68,6 +77,7 @@ impl RecordCollector<'_, '_> {
         call.node = record.node();
         end.key.clone_from(&call.key);
         end.error = record.told(Part::Error);
+
         let answer = record.take(Part::Output);
         (call.value, end.value) = argument_and_answer(
             &call.f,
@@ -75,6 +85,8 @@ impl RecordCollector<'_, '_> {
             answer,
             self.reads_into_values,
         );
+
+        // A flag says whether a comparison matched, a lock was granted or an update took effect.
         if call.f == Function::Cas {
             let answer = end.value.take();
             self.compare(record, end, answer);
@@ -90,6 +102,7 @@ impl RecordCollector<'_, '_> {
                 _ => {}
             }
         }
+
         end.actual = self.actual(record, end, said);
         end.extra = record.rest(&self.layout, false);
     }

@@ -56,6 +56,7 @@ impl RecordOutcomes {
         layout: &Layout,
         ledger: &mut Ledger,
     ) -> (Meaning, Why) {
+        // Our own tables state each outcome by its name.
         if self.are_ours {
             let meaning = match record.value(Part::Status) {
                 Some(Value::Str(word)) => Meaning::from_name(word),
@@ -63,25 +64,24 @@ impl RecordOutcomes {
             };
             return (meaning.unwrap_or(Meaning::Unknown), Why::Stated);
         }
+
         let said = self.words_remembering_success(record, f, ledger);
         self.has_failures |= matches!(said, Some((Meaning::Unknown | Meaning::Failed, _)));
         let (meaning, why) = said.unwrap_or_else(|| self.of_unstated(record, f, ledger));
+
         // Where one struct serves all operations, a write also says that it did not swap.
-        let flag = record
-            .cell(Part::Swapped)
-            .filter(|cell| cell.value == Value::Bool(false));
-        let flag = flag.map(|cell| &layout.fields[cell.field as usize]);
-        match flag {
-            Some(field)
-                if !is_read(f)
-                    && !matches!(f, Function::Cas | Function::Acquire)
-                    && meaning == Meaning::Completed
-                    && !field.is_called(&["swapped", "matched", "acquired", "granted"]) =>
-            {
-                ledger.unfamiliar(format!("{}=false", field.name).into())
+        if let Some(flag) = record.cell(Part::Swapped)
+            && flag.value == Value::Bool(false)
+            && !is_read(f)
+            && !matches!(f, Function::Cas | Function::Acquire)
+            && meaning == Meaning::Completed
+        {
+            let field = &layout.fields[flag.field as usize];
+            if !field.is_called(&["swapped", "matched", "acquired", "granted"]) {
+                return ledger.unfamiliar(format!("{}=false", field.name).into());
             }
-            _ => (meaning, why),
         }
+        (meaning, why)
     }
 
     fn is_no_error(&self, error: &Value) -> bool {
@@ -164,19 +164,25 @@ impl RecordOutcomes {
     /// The outcome given by a record's status, its error or else its answer, if any.
     fn words(&self, record: &Record, f: &Function, ledger: &mut Ledger) -> Option<(Meaning, Why)> {
         let error = record.cell(Part::Error).map(|cell| &cell.value);
-        let trouble = error.filter(|error| !self.is_no_error(error)).map(word_of);
-        let status = record.value(Part::Status).map(word_of);
-        let status = status.filter(|word| !word.is_empty());
-        if trouble.is_none() && status.is_none() {
+        let error_word = error.filter(|error| !self.is_no_error(error)).map(word_of);
+        let status_word = record
+            .value(Part::Status)
+            .map(word_of)
+            .filter(|word| !word.is_empty());
+        if error_word.is_none() && status_word.is_none() {
             return match error {
                 // An error field that is present but nil means success, as in Go.
                 Some(_) => Some((Meaning::Completed, Why::Word(Arc::default()))),
                 None => self.of_answer(record, f, ledger),
             };
         }
-        let is_troubled = trouble.is_some();
-        let mut meant = |word: Arc<str>| (meaning(&word, f, record, ledger), word);
-        let first = match (trouble.map(&mut meant), status.map(&mut meant)) {
+
+        // The error counts, unless the status says "no such key", or is exact where the error is
+        // unfamiliar, or the error itself tells of success.
+        let has_error = error_word.is_some();
+        let by_error = error_word.map(|word| (meaning(&word, f, record, ledger), word));
+        let by_status = status_word.map(|word| (meaning(&word, f, record, ledger), word));
+        let (mut meant, mut word) = match (by_error, by_status) {
             (_, Some(absent @ (Some(Meaning::Absent), _))) => absent,
             (Some((None, _)), Some((Some(meaning), word)))
                 if meaning != Meaning::Completed && !is_vague(&word) =>
@@ -184,38 +190,42 @@ impl RecordOutcomes {
                 (Some(meaning), word)
             }
             (Some((Some(Meaning::Completed), _)), Some(status)) => status,
-            (trouble, status) => trouble.or(status)?,
+            (error, status) => error.or(status)?,
         };
+
         // Check further status fields: one may explain a bare `false`, and a timeout in one
         // outweighs a success.
-        let mut others = record.outranked(Part::Status).map(word_of).map(&mut meant);
-        // If an update has no other answer, `"succeeded":false` counts even beside the status 200.
-        let is_bare = || {
-            !is_read(f)
-                && record
-                    .value(Part::Swapped)
-                    .or(record.value(Part::Output))
-                    .is_none()
-        };
-        let (first_meaning, _) = first;
-        let second = others.find(|(meaning, word)| match first_meaning {
-            Some(Meaning::Completed) if meaning.is_none() => is_bare() && looks_like_failure(word),
-            Some(Meaning::Completed)
-                if matches!(meaning, Some(Meaning::Failed | Meaning::Refused)) =>
-            {
-                is_bare()
+        for other in record.outranked(Part::Status).map(word_of) {
+            let other_meant = meaning(&other, f, record, ledger);
+            let outweighs = match (meant, other_meant) {
+                (None, _) => !has_error && other_meant != Some(Meaning::Completed),
+                (Some(Meaning::Completed), Some(Meaning::Unknown)) => true,
+                // If an update has no other answer, `"succeeded":false` counts even beside the
+                // status 200.
+                (Some(Meaning::Completed), Some(Meaning::Failed | Meaning::Refused)) => {
+                    is_bare_update(record, f)
+                }
+                (Some(Meaning::Completed), None) => {
+                    is_bare_update(record, f) && looks_like_failure(&other)
+                }
+                _ => false,
+            };
+            if outweighs {
+                meant = other_meant;
+                word = other;
+                break;
             }
-            None => !is_troubled && *meaning != Some(Meaning::Completed),
-            Some(first) => first == Meaning::Completed && *meaning == Some(Meaning::Unknown),
-        });
-        Some(match second.unwrap_or(first) {
-            (Some(Meaning::Absent), word)
+        }
+
+        Some(match meant {
+            // "No such key" answers only a lookup, and the user may explain it for one function.
+            Some(Meaning::Absent)
                 if !looks_up(f) || ledger.told_meaning(&format!("{f} {word}")).is_some() =>
             {
                 ledger.unfamiliar(format!("{f} {word}").into())
             }
-            (Some(meaning), word) => (meaning, Why::Word(word)),
-            (None, word) => ledger.unfamiliar(word),
+            Some(meaning) => (meaning, Why::Word(word)),
+            None => ledger.unfamiliar(word),
         })
     }
 
@@ -236,6 +246,8 @@ impl RecordOutcomes {
         let Value::Str(text) = answer else {
             return Some(success);
         };
+
+        // The answer of a call that asks for a value may be any text, so fewer texts are errors.
         let fails = if record.asks() {
             !self.writes_error_texts && *f != Function::Acquire && is_error_text(text)
         } else {
@@ -244,15 +256,18 @@ impl RecordOutcomes {
         if !fails || record.value(Part::Value) == Some(answer) {
             return Some(success);
         }
+
         let word = word_of(answer);
-        Some(match meaning(&word, f, record, ledger) {
-            Some(meaning) if meaning != Meaning::Absent || looks_up(f) => {
-                (meaning, Why::Word(word))
-            }
-            // Raise no doubt here, or every file with error texts as answers would be undecided.
-            _ if is_read(f) => (Meaning::Unknown, Why::Word(word)),
-            _ => ledger.unfamiliar(word),
-        })
+        if let Some(meaning) = meaning(&word, f, record, ledger)
+            && (meaning != Meaning::Absent || looks_up(f))
+        {
+            return Some((meaning, Why::Word(word)));
+        }
+        // Raise no doubt here, or every file with error texts as answers would be undecided.
+        if is_read(f) {
+            return Some((Meaning::Unknown, Why::Word(word)));
+        }
+        Some(ledger.unfamiliar(word))
     }
 
     /// Doubts the operations without an outcome, and returns the warning about those that count as
@@ -280,6 +295,11 @@ impl RecordOutcomes {
         }
         Some(Warning::SuccessUntold { line })
     }
+}
+
+/// Whether a record is of an update that has neither a flag nor an answer.
+fn is_bare_update(record: &Record, f: &Function) -> bool {
+    !is_read(f) && record.value(Part::Swapped).is_none() && record.value(Part::Output).is_none()
 }
 
 fn meaning(word: &Arc<str>, f: &Function, record: &Record, ledger: &mut Ledger) -> Option<Meaning> {

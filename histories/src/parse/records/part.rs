@@ -81,6 +81,7 @@ impl<P: Parser> RecordScanner<P> {
 
 impl<P: Parser> PartScanner for RecordScanner<P> {
     fn record(&mut self, text: &mut Window<'_>, at: usize) -> Option<usize> {
+        // After many unusual records in a row, the fast path is tried only now and then.
         if (self.unusual < PAUSE_MAX || self.unusual.is_multiple_of(PAUSE_MAX))
             && let Some(next) = self.usual_record(text, at)
         {
@@ -89,6 +90,7 @@ impl<P: Parser> PartScanner for RecordScanner<P> {
             return Some(next);
         }
         self.unusual = self.unusual.wrapping_add(1);
+
         if self.record_count == self.records.len() {
             self.records.push(Record::default());
         }
@@ -105,9 +107,12 @@ impl<P: Parser> PartScanner for RecordScanner<P> {
                 .flatten()
                 .map(|time| (time, None)),
         };
+
+        // This layout is a copy, so a record that changes it is left to the collector.
         if self.layout.version() != version {
             return None;
         }
+
         self.record_count += 1;
         self.are_usual.push(false);
         Some(next)
@@ -149,6 +154,8 @@ impl RecordCollector<'_, '_> {
         if !is_settled || !text.has_parts(at, size) {
             return Ok(at);
         }
+
+        // The collector may have learnt more about the file since the scanners last ran.
         for scanner in &mut *scanners {
             scanner.layout = self.layout.copy();
             scanner.shape = self.raw.shape;
@@ -159,6 +166,8 @@ impl RecordCollector<'_, '_> {
             scanner.usual_count = 0;
             scanner.are_usual.clear();
         }
+
+        // A scanner keeps two kinds of records apart, and `are_usual` has their order in the file.
         text.read_in_parts(at, size, starts, scanners, |scanner| {
             let mut records = 0;
             let mut usual = 0;

@@ -171,12 +171,14 @@ impl Record {
 
     /// The fields that no part was read from, and the one that names a transaction.
     pub(super) fn rest(&mut self, layout: &Layout, are_events: bool) -> Option<Extra> {
-        let places = &self.places;
         let f = self.f.as_ref();
-        let cells = (0..)
-            .zip(&mut self.cells)
-            .filter(|(at, cell)| match cell.named {
-                _ if cell.is_taken => false,
+        let mut rest = Vec::new();
+        for (at, cell) in (0..).zip(&mut self.cells) {
+            if cell.is_taken {
+                continue;
+            }
+
+            let is_extra = match cell.named {
                 None => true,
                 Some(named) if named.part == Part::Transaction => true,
                 // Only a `cas` reads the old and new values, so other calls keep them as extra
@@ -190,15 +192,18 @@ impl Record {
                         && (layout.spells_null || cell.value != Value::Null);
                     f != Some(&Function::Cas) && (may_expect || !is_zero(&cell.value))
                 }
+                // A cell that lost its part to another field is unread.
                 Some(named) => {
                     let may_matter = matches!(named.part, Part::Key | Part::Value | Part::Output);
                     may_matter
-                        && places[named.part as usize] != Some(*at)
+                        && self.places[named.part as usize] != Some(at)
                         && cell.value != Value::Null
                 }
-            });
-        let mut rest = Vec::new();
-        for (_, cell) in cells {
+            };
+            if !is_extra {
+                continue;
+            }
+
             let name = &layout.fields[cell.field as usize].name;
             // An unread `index` field may be a key, so keep it for inference. It is dropped
             // afterwards.
@@ -206,7 +211,12 @@ impl Record {
                 rest.push((Arc::clone(name), std::mem::take(&mut cell.value)));
             }
         }
-        (!rest.is_empty()).then(|| rest.into())
+
+        if rest.is_empty() {
+            None
+        } else {
+            Some(rest.into())
+        }
     }
 
     pub(super) fn column(&self, part: Part) -> u32 {
@@ -313,6 +323,8 @@ impl Record {
         if !field.is_called(&["args", "arguments", "params"]) || *f == Function::Txn {
             return;
         }
+
+        // A pair is a key and a value, except for a compare-and-set, where it is `[old, new]`.
         let (key, value) = match (&parts[..], *f == Function::Cas) {
             ([key], _) if is_read(f) => (Some(key), None),
             ([value], _) => (None, Some(value.clone())),
@@ -320,6 +332,8 @@ impl Record {
             ([key, old, new], true) => (Some(key), Some(Value::list([old.clone(), new.clone()]))),
             _ => return,
         };
+
+        // The new cells keep the field and the column of the list.
         let key = key.cloned();
         let cell = cell.clone();
         self.take(Part::Value);

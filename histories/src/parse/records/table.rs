@@ -146,23 +146,27 @@ impl Rows<'_> {
         record.begin(place);
         let line = place.line as usize - 1;
         let mut cells = Cells::of(text.text(), self.heading.separator, at, line);
+
         let mut count = 0;
         let mut is_blank = true;
         let mut surplus = None;
         let has_newline = cells.row(|cell| {
-            let is_empty = || cell.text.trim().is_empty();
-            is_blank = is_blank && is_empty();
+            is_blank = is_blank && cell.text.trim().is_empty();
             match self.fields.get(count) {
                 Some(Some(field)) => {
                     let value = self.heading.value(&cell, &mut self.strings);
                     let cell = record::Cell::new(*field, value, cell.place.column);
                     record.cells.push(cell);
                 }
-                None if surplus.is_none() && !is_empty() => surplus = Some(cell.place),
+                // A cell behind the last column matters only if it has a value.
+                None if surplus.is_none() && !cell.text.trim().is_empty() => {
+                    surplus = Some(cell.place);
+                }
                 _ => {}
             }
             count += 1;
         })?;
+
         Ok(RowTraits {
             cells: count,
             is_blank,
@@ -199,19 +203,24 @@ impl Parser for Rows<'_> {
         if self.heading.comment_end(text.text(), start).is_some() {
             return None;
         }
+
         let place = text.place(start);
         reader.begin(record, place);
         let text = text.text();
         let separator = self.heading.separator;
+
         let mut at = start;
         for (number, field) in (1..).zip(self.fields) {
             let column = u32::try_from(at - start + 1).ok()?;
             let (token, end) = self.token(text, at)?;
+
+            // A row with too few or too many cells is left to the general parser.
             let is_last = number == self.fields.len();
             let terminator = if is_last { b'\n' } else { separator };
             if text.as_bytes()[end] != terminator {
                 return None;
             }
+
             if let Some(field) = field {
                 reader.cell(*field, column, token, layout, record)?;
             }
@@ -226,16 +235,23 @@ impl Rows<'_> {
     #[inline(always)]
     fn token<'t>(&mut self, text: &'t str, at: usize) -> Option<(Found<'t>, usize)> {
         let rest = text.as_bytes().get(at..)?;
-        let ends = |next: &u8| *next == self.heading.separator || *next == b'\n';
+        let separator = self.heading.separator;
+
+        // A whole number is parsed in the same pass that finds its end.
         if let Some((number, digits)) = Found::natural(rest)
-            && ends(rest.get(digits)?)
+            && let Some(&next) = rest.get(digits)
+            && (next == separator || next == b'\n')
         {
             return Some((Found::Other(number), at + digits));
         }
-        let length = rest.iter().position(|next| ends(next) || *next == b'"')?;
+
+        let length = rest
+            .iter()
+            .position(|&next| next == separator || next == b'\n' || next == b'"')?;
         if rest[length] == b'"' {
             return None;
         }
+
         let cell = text.get(at..at + length)?;
         let token = match cell.trim_end_matches('\r') {
             "" => Found::Other(Value::Null),
@@ -322,28 +338,11 @@ impl Heading {
         let mut end = 0;
         for line in text.split_inclusive('\n').take(lines) {
             end += line.len();
-            let headings = SEPARATORS.map(|separator| {
-                let mut cells = Vec::new();
-                Cells::of(line, separator, 0, 0)
-                    .row(|cell| cells.push(cell))
-                    .ok()?;
-                let titles = cells.iter().map(|cell| cell.text.trim());
-                let named = titles
-                    .clone()
-                    .map(|title| layout.part_of(title, Named::of(title)));
-                let parts: Vec<Part> = named.flatten().map(|named| named.part).collect();
-                Some(Heading {
-                    lacking: lacking(&parts),
-                    titles: titles.map(str::to_owned).collect(),
-                    known: parts.len(),
-                    separator,
-                    end,
-                    is_ours: line.trim_end() == COLUMNS.trim_end(),
-                })
-            });
-            let best = headings
+
+            // The right separator is the one that gives the most known columns.
+            let best = SEPARATORS
                 .into_iter()
-                .flatten()
+                .filter_map(|separator| Heading::parse(line, separator, end, layout))
                 .filter(&fits)
                 .max_by_key(|heading| heading.known);
             if best.is_some() {
@@ -351,6 +350,29 @@ impl Heading {
             }
         }
         None
+    }
+
+    /// Reads a line as the names of columns. The rows begin at `end`.
+    fn parse(line: &str, separator: u8, end: usize, layout: &Layout) -> Option<Self> {
+        let mut cells = Vec::new();
+        Cells::of(line, separator, 0, 0)
+            .row(|cell| cells.push(cell))
+            .ok()?;
+
+        let titles = cells.iter().map(|cell| cell.text.trim());
+        let parts: Vec<Part> = titles
+            .clone()
+            .filter_map(|title| layout.part_of(title, Named::of(title)))
+            .map(|named| named.part)
+            .collect();
+        Some(Heading {
+            lacking: lacking(&parts),
+            titles: titles.map(str::to_owned).collect(),
+            known: parts.len(),
+            separator,
+            end,
+            is_ours: line.trim_end() == COLUMNS.trim_end(),
+        })
     }
 
     /// The field of each column that is read. Of two columns with one name, the first is.

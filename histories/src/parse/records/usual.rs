@@ -167,25 +167,28 @@ impl UsualReader {
                 record.extra.push((name, self.value(token)));
                 return Some(());
             }
+            // Only the general reader can choose between two fields for one part.
             _ => return None,
         };
         self.parts |= 1 << part as u32;
+
         let columns = &mut record.columns;
-        let told = |value: &Value| *value != Value::Null;
         match (part, token) {
             (Part::Type, Found::Text(word)) if self.are_events => {
                 record.kind = Some(remembered(&mut self.kinds, word, || usual_kind(word))?);
             }
             (Part::F, Found::Text(word)) => {
-                let is_plain =
-                    |f: &Function| !matches!(f, Function::Cas | Function::Txn | Function::Acquire);
-                let meaning = || Some(layout.function(&word.into())).filter(is_plain);
                 columns.f = column;
-                record.f = Some(remembered(&mut self.functions, word, meaning)?);
+                record.f = Some(remembered(&mut self.functions, word, || {
+                    match layout.function(&word.into()) {
+                        Function::Cas | Function::Txn | Function::Acquire => None,
+                        f => Some(f),
+                    }
+                })?);
             }
             (Part::Process, token) => {
                 columns.process = column;
-                record.process = Some(process_named(Some(self.value(token)).filter(told)?));
+                record.process = Some(process_named(unless_null(self.value(token))?));
             }
             (Part::Key, token) => {
                 columns.key = column;
@@ -200,9 +203,9 @@ impl UsualReader {
                 record.answer = Some(token.owned());
             }
             (Part::Node, token) => {
-                record.node = Some(self.value(token)).filter(told).map(node_named);
+                record.node = unless_null(self.value(token)).map(node_named);
             }
-            (Part::Error, token) => record.error = Some(self.value(token)).filter(told),
+            (Part::Error, token) => record.error = unless_null(self.value(token)),
             (Part::Status, Found::Other(Value::Null)) => {}
             (Part::Status, token) => {
                 self.has_succeeded = Some(
@@ -211,22 +214,29 @@ impl UsualReader {
                         .is_some_and(|success| token.is(success)),
                 );
             }
+
             (Part::Start | Part::Time | Part::End | Part::Duration, token) => {
                 let moment = Moment::of(&token.owned(), unit.or(layout.unit)).ok()??;
                 match part {
                     Part::Duration => self.duration = Some(moment),
-                    _ => record.times[usize::from(part == Part::End)] = Some((moment, column)),
+                    Part::End => record.times[1] = Some((moment, column)),
+                    _ => record.times[0] = Some((moment, column)),
                 }
             }
-            (Part::Index, _) | (Part::New | Part::Swapped, Found::Other(Value::Null)) => {}
+
+            (Part::Index, _) => {}
+            // The fields of a compare-and-set are usual only while they hold a default.
+            (Part::New | Part::Swapped, Found::Other(Value::Null)) => {}
             (Part::Old, Found::Other(Value::Null)) if !layout.spells_null => {}
             (Part::Old | Part::New, token) => {
-                let zero = Some(self.value(token)).filter(is_zero)?;
+                let zero = self.value(token);
+                if !is_zero(&zero) {
+                    return None;
+                }
                 if part == Part::Old {
                     self.expected = Some(record.extra.len());
-                    record
-                        .extra
-                        .push((Arc::clone(&layout.fields[field as usize].name), zero));
+                    let name = Arc::clone(&layout.fields[field as usize].name);
+                    record.extra.push((name, zero));
                 }
             }
             (Part::Actual, Found::Other(Value::Null)) if !self.are_events => {}
@@ -251,13 +261,18 @@ impl UsualReader {
         if !self.has(Part::Process) || !self.has(Part::F) || has_two_starts {
             return None;
         }
+
+        // Only a write may expect a zero. On any other call it is a default, and is dropped.
         if self.has(Part::Old) || self.has(Part::New) {
-            match (record.f.as_ref().is_some_and(writes), self.expected) {
-                (true, _) if matches!(record.value, None | Some(Value::Null)) => return None,
-                (false, Some(at)) => drop(record.extra.remove(at)),
-                _ => {}
+            if record.f.as_ref().is_some_and(writes) {
+                if matches!(record.value, None | Some(Value::Null)) {
+                    return None;
+                }
+            } else if let Some(at) = self.expected {
+                record.extra.remove(at);
             }
         }
+
         // An error about a time points at the record, unless the field has the expected part.
         let expected = if self.are_events {
             Part::Time
@@ -269,23 +284,32 @@ impl UsualReader {
         {
             *column = record.columns.event;
         }
+
         if self.are_events {
             let has_only_end = record.times[0].is_none() && self.has(Part::End);
             if !self.has(Part::Type) || has_only_end {
                 return None;
             }
-            let is_return = record.kind?.is_return;
-            return (!is_return || self.has_completed(record)).then_some(());
+            if record.kind?.is_return && !self.has_completed(record) {
+                return None;
+            }
+            return Some(());
         }
+
+        // A whole operation needs an end, which may come from its duration.
         let (start, _) = record.times[0]?;
         if record.times[1].is_none() {
-            let took = self
-                .duration
-                .filter(|took| !(took.is_counted() && start.is_date()))?;
+            let took = self.duration?;
+            if took.is_counted() && start.is_date() {
+                return None;
+            }
             record.times[1] = Some((start.after(took)?, record.columns.event));
         }
-        let has_ended = record.times[1].is_some_and(|(end, _)| !end.is_never(start));
-        (has_ended && self.has_completed(record)).then_some(())
+        let (end, _) = record.times[1]?;
+        if end.is_never(start) || !self.has_completed(record) {
+            return None;
+        }
+        Some(())
     }
 
     /// Whether it is certain that [`RecordOutcomes`](super::outcome::RecordOutcomes) would count
@@ -308,6 +332,15 @@ impl UsualReader {
             }
         };
         is_success && record.error.as_ref().is_none_or(is_no_error)
+    }
+}
+
+#[inline(always)]
+fn unless_null(value: Value) -> Option<Value> {
+    if value == Value::Null {
+        None
+    } else {
+        Some(value)
     }
 }
 

@@ -70,23 +70,24 @@ fn rows(events: &[Event]) -> Vec<TableRow<'_>> {
 }
 
 impl TableRow<'_> {
+    /// Appends the row as a line of CSV.
     fn append(self, text: &mut String) {
         let Some(first) = self.call.or(self.end) else {
             return;
         };
+
         let process = match &first.process {
             Process::Client(number) => number.to_string(),
             Process::Named(name) => name.to_string(),
         };
         let (argument, [old, new]) = self.argument();
-        let time = |event: Option<&Event>| {
-            let time = event.and_then(|event| event.time);
-            time.map_or_else(String::new, |time| time.to_string())
-                .into()
-        };
-        let node = [self.call, self.end].into_iter().flatten();
-        let node = node.filter_map(|event| event.node.as_deref()).next();
+        let node = [self.call, self.end]
+            .into_iter()
+            .flatten()
+            .find_map(|event| event.node.as_deref());
         let key = self.told(|event| event.key.as_ref());
+
+        // The fields stand in the order of `COLUMNS`.
         let fields: [Cow<'_, str>; 14] = [
             first.index.to_string().into(),
             process.into(),
@@ -98,13 +99,16 @@ impl TableRow<'_> {
             self.answer(),
             optional_field(self.completed().and_then(|end| end.actual.as_ref())),
             self.outcome().into(),
-            time(self.call),
-            time(self.end),
+            time_field(self.call),
+            time_field(self.end),
             node.map_or("".into(), |node| quoted(marked(node))),
             optional_field(self.end.and_then(|end| end.error.as_ref())),
         ];
+
         for (number, field) in fields.iter().enumerate() {
-            text.push_str(if number > 0 { "," } else { "" });
+            if number > 0 {
+                text.push(',');
+            }
             text.push_str(field);
         }
         text.push_str("\r\n");
@@ -151,6 +155,13 @@ impl TableRow<'_> {
     fn told<'b>(&'b self, part: impl Fn(&'b Event) -> Option<&'b Value>) -> Option<&'b Value> {
         let told_by = |event: Option<&'b Event>| event.and_then(|event| told(part(event)));
         told_by(self.call).or_else(|| told_by(self.end))
+    }
+}
+
+fn time_field(event: Option<&Event>) -> Cow<'static, str> {
+    match event.and_then(|event| event.time) {
+        Some(time) => time.to_string().into(),
+        None => "".into(),
     }
 }
 
