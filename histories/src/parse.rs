@@ -95,29 +95,28 @@ pub fn draft(
         .format
         .or_else(|| detection::detect(&bytes, conventions));
     let text = String::from_utf8_lossy(&bytes);
+
+    // EDN with one map for each operation has to become JSON, so the draft is for that JSON.
     if matches!(format, Some(Format::Edn | Format::PorcupineKv)) && !text.contains(":type :invoke")
     {
         let options = ReadOptions {
             format: Some(Format::Records),
             ..*options
         };
-        let draft = draft(
-            edn::first_operation(&text)?.as_bytes(),
-            &options,
-            conventions,
-        )?;
+        let json = edn::first_operation(&text)?;
+        let draft = draft(json.as_bytes(), &options, conventions)?;
         return Some(DraftReading {
             needs_json: true,
             ..draft
         });
     }
-    let format = format.filter(|format| matches!(format, Format::Records | Format::Table))?;
-    let text = &mut Window::whole(text.trim_start_matches('\u{feff}'));
-    records::draft(
-        format,
-        text,
-        &mut Raw::new(format, options, conventions).ok()?,
-    )
+
+    let Some(format @ (Format::Records | Format::Table)) = format else {
+        return None;
+    };
+    let mut window = Window::whole(text.trim_start_matches('\u{feff}'));
+    let mut raw = Raw::new(format, options, conventions).ok()?;
+    records::draft(format, &mut window, &mut raw)
 }
 
 /// A file that has been read.
@@ -148,11 +147,13 @@ pub(crate) fn parse_file(
     options: &ReadOptions,
     conventions: &Conventions,
 ) -> Result<ParsedFile, ReadError> {
-    let binary = sessions::detect_binary(bytes);
-    if let Some(format) = binary.filter(|format| options.format.is_none_or(|told| told == *format))
+    // A binary file must not be decoded as text.
+    if let Some(format) = sessions::detect_binary(bytes)
+        && options.format.is_none_or(|told| told == format)
     {
         return read_foreign(format, bytes, options, conventions);
     }
+
     let bytes = encoding::plain(bytes);
     let format = match options.format {
         Some(format) => format,
@@ -163,25 +164,31 @@ pub(crate) fn parse_file(
     if format == Format::JsonLines {
         return read_foreign(format, &bytes, options, conventions);
     }
+
+    // Zeros at the end are what a loss of power leaves.
     let zeros = Zeros::at_the_end(&bytes);
     let saved = zeros.as_ref().map_or(&*bytes, |zeros| zeros.before);
-    let mut told = match read_foreign(format, saved, options, conventions) {
+    let mut parsed = match read_foreign(format, saved, options, conventions) {
+        // The file may be in Windows-1252. If that fails too, the first error counts.
         Err(error) if error.problem == ReadProblem::NotUtf8 => {
             let decoded = encoding::of_code_page(saved);
-            let read = read_foreign(format, &decoded, options, conventions);
-            let mut told = read.map_err(|_| error.clone())?;
+            let Ok(mut parsed) = read_foreign(format, &decoded, options, conventions) else {
+                return Err(error);
+            };
             let line = error.place.line;
-            told.warn(Warning::CodePage { line });
-            told
+            parsed.warn(Warning::CodePage { line });
+            parsed
         }
         read => read?,
     };
+
     if let Some(zeros) = zeros {
-        told.warn(Warning::TornLastLine { line: zeros.line });
+        parsed.warn(Warning::TornLastLine { line: zeros.line });
     }
-    Ok(told)
+    Ok(parsed)
 }
 
+/// Parses the bytes of a file whose format and encoding are settled.
 fn read_foreign(
     format: Format,
     bytes: &[u8],
@@ -190,30 +197,40 @@ fn read_foreign(
 ) -> Result<ParsedFile, ReadError> {
     if is_read_in_parts(format) {
         let text = &mut Window::whole(encoding::utf8(bytes)?);
-        return read_window(format, text, options, conventions)
-            .map(|settled| ParsedFile::Settled(settled.into()));
+        let settled = read_window(format, text, options, conventions)?;
+        return Ok(ParsedFile::Settled(settled.into()));
     }
+
     let mut raw = Raw::new(format, options, conventions)?;
     // Fields for the key or the transaction may be named in any format, since `interpret` reads
     // them.
-    let names_fields = |entry: &Entry| match entry {
+    let names_fields = raw.ledger.told.entries().iter().any(|entry| match entry {
         Entry::Fields(part, ..) => !matches!(part, Part::Key | Part::Transaction),
         _ => false,
-    };
-    if raw.ledger.told.entries().iter().any(names_fields) {
+    });
+    if names_fields {
         let why = format!(
             "the format {} has fixed fields, so --columns cannot name others",
             format.name()
         );
         return Err(ReadError::of_file(ReadProblem::CannotObey(why.into())));
     }
+
+    // Jepsen's texts need inference, so their events go straight into `raw`.
     let stated = match format {
-        Format::JepsenText => jepsen::read_text(encoding::utf8(bytes)?, &mut raw).map(|()| None)?,
-        Format::JepsenLog => jepsen::read_log(encoding::utf8(bytes)?, &mut raw).map(|()| None)?,
+        Format::JepsenText => {
+            jepsen::read_text(encoding::utf8(bytes)?, &mut raw)?;
+            None
+        }
+        Format::JepsenLog => {
+            jepsen::read_log(encoding::utf8(bytes)?, &mut raw)?;
+            None
+        }
         Format::JsonLines => Some(jsonl::read(bytes, options)?),
         Format::PorcupineLog => Some(porcupine::read_log(bytes, options)?),
         _ => Some(sessions::read(format, bytes)?),
     };
+
     let mut is_as_stated = !rereads(options, conventions) && conventions.clock_error == 0;
     if format == Format::PorcupineLog {
         raw.ledger.account.restarts = jepsen::restarts(encoding::utf8(bytes)?);
@@ -223,15 +240,14 @@ fn read_foreign(
         raw.has_keyed_reads = events.any(porcupine::asks_for_key);
         is_as_stated &= !raw.has_keyed_reads;
     }
-    match stated {
-        Some(recording) if is_as_stated => {
+
+    if let Some(recording) = stated {
+        if is_as_stated {
             return Ok(ParsedFile::Stated(recording.into()));
         }
-        Some(recording) => raw.take_settled(recording)?,
-        None => {}
+        raw.take_settled(recording)?;
     }
-    raw.settle()
-        .map(|settled| ParsedFile::Settled(settled.into()))
+    Ok(ParsedFile::Settled(raw.settle()?.into()))
 }
 
 /// Whether a format can be read through a [`Window`].

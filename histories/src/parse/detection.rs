@@ -51,9 +51,12 @@ fn detect_from_start(bytes: &[u8], conventions: &Conventions) -> Option<Format> 
     if let Some(format) = binary.or_else(|| sessions::detect(&start)) {
         return Some(format);
     }
+
+    // JSON and EDN share their brackets, so what stands inside them decides.
     let line = start.lines().next().unwrap_or("");
-    let blank = |next: char| next.is_whitespace() || matches!(next, '[' | '(' | '{' | ',');
-    let inside = start.trim_start_matches(blank);
+    let inside = start.trim_start_matches(|next: char| {
+        next.is_whitespace() || matches!(next, '[' | '(' | '{' | ',')
+    });
     match bytes {
         [] => Some(Format::JsonLines),
         [b'{', ..] if line.starts_with("{:process ") && is_porcupine_kv(line) => {
@@ -68,13 +71,30 @@ fn detect_from_start(bytes: &[u8], conventions: &Conventions) -> Option<Format> 
         }
         [b'[' | b'(' | b';', ..] => Some(Format::Edn),
         [b'#', next, ..] if !next.is_ascii_whitespace() => Some(Format::Edn),
-        _ if jepsen::is_event(line) => Some(Format::JepsenText),
-        _ if jepsen::is_log(&start) => Some(Format::JepsenLog),
-        [b'A'..=b'Z', ..] if line.contains("jepsen.") && is_porcupine_log(bytes) => {
-            Some(Format::PorcupineLog)
-        }
-        _ if records::has_columns(&start, conventions) => Some(Format::Table),
-        _ => is_log(bytes).then_some(Format::JepsenLog),
+        _ => detect_lines(bytes, &start, line, conventions),
+    }
+}
+
+/// The format of a file that is neither JSON nor EDN. `line` is the first line of its `start`.
+fn detect_lines(
+    bytes: &[u8],
+    start: &str,
+    line: &str,
+    conventions: &Conventions,
+) -> Option<Format> {
+    let begins_with_capital = bytes.first().is_some_and(u8::is_ascii_uppercase);
+    if jepsen::is_event(line) {
+        Some(Format::JepsenText)
+    } else if jepsen::is_log(start) {
+        Some(Format::JepsenLog)
+    } else if begins_with_capital && line.contains("jepsen.") && is_porcupine_log(bytes) {
+        Some(Format::PorcupineLog)
+    } else if records::has_columns(start, conventions) {
+        Some(Format::Table)
+    } else if is_log(bytes) {
+        Some(Format::JepsenLog)
+    } else {
+        None
     }
 }
 

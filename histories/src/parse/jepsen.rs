@@ -32,6 +32,7 @@ pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> 
     let expected = "an event such as 0 :invoke :write 1, with tabs between its parts";
     let mut events = JepsenEvents { raw, count: 0 };
     let mut is_in_error = false;
+
     for TextLine {
         number,
         line,
@@ -42,6 +43,7 @@ pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> 
             events.raw.ledger.count_comment(number);
             continue;
         }
+
         match JepsenLine::of(line, 0) {
             Some(words) => {
                 is_in_error = words.ends_in_free_text();
@@ -49,13 +51,14 @@ pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> 
             }
             // Jepsen writes the text of an exception with its line breaks.
             None if is_in_error && !begins_as_event(line) => {}
-            None if !has_newline => events
-                .raw
-                .warnings
-                .push(Warning::TornLastLine { line: number }),
+            None if !has_newline => {
+                let warning = Warning::TornLastLine { line: number };
+                events.raw.warnings.push(warning);
+            }
             None => return Err(unexpected(expected, number, line)),
         }
     }
+
     events.finish(text, expected)
 }
 
@@ -181,6 +184,7 @@ struct JepsenEvents<'a, 'r> {
 }
 
 impl JepsenEvents<'_, '_> {
+    /// Parses the words of a line, and hands their event on.
     fn take(
         &mut self,
         words: JepsenLine<'_>,
@@ -189,6 +193,7 @@ impl JepsenEvents<'_, '_> {
     ) -> Result<(), ReadError> {
         let (event, columns) = match words.event() {
             Ok(event) => event,
+            // Only the last line can lack its newline, and it may have been cut off.
             Err(_) if !has_newline => {
                 self.raw.warnings.push(Warning::TornLastLine { line });
                 return Ok(());
@@ -202,6 +207,7 @@ impl JepsenEvents<'_, '_> {
         if !has_newline {
             self.raw.warnings.push(Warning::NoFinalNewline { line });
         }
+
         self.count += 1;
         let placed = Placed {
             event,

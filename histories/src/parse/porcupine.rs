@@ -21,6 +21,7 @@ pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording,
         place: Place::of(bytes, error.valid_up_to()),
         problem: ReadProblem::NotUtf8,
     })?;
+
     let header = Header {
         model: Some(Model::CasRegister),
         ..Header::default()
@@ -32,17 +33,19 @@ pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording,
         if line.trim().is_empty() {
             continue;
         }
-        let Some((event, columns)) = event_line(line).map_err(|error| ReadError {
+
+        let parsed = event_line(line).map_err(|error| ReadError {
             place: Place {
                 line: number,
                 column: ordinal(error.at),
             },
             problem: error.problem,
-        })?
-        else {
+        })?;
+        let Some((event, columns)) = parsed else {
             skipped.note(number);
             continue;
         };
+
         events += 1;
         let time = Place {
             line: number,
@@ -50,6 +53,7 @@ pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording,
         };
         gather.push(event, false, number, columns, time)?;
     }
+
     if events == 0 {
         return Err(no_event(text));
     }
@@ -141,16 +145,10 @@ fn from_forms(
     start: usize,
 ) -> Result<(Event, Columns), SyntaxError> {
     let mut forms = forms.into_iter();
-    let mut next_form = |key| {
-        forms.next().ok_or(SyntaxError {
-            at: 0,
-            problem: ReadProblem::MissingKey(key),
-        })
-    };
-    let process = next_form("process")?;
-    next_form("type")?;
-    let f = next_form("f")?;
-    let value = next_form("value")?;
+    let process = required(forms.next(), "process")?;
+    required(forms.next(), "type")?;
+    let f = required(forms.next(), "f")?;
+    let value = required(forms.next(), "value")?;
     let columns = Columns {
         event: ordinal(start),
         process: ordinal(start + process.at),
@@ -158,20 +156,21 @@ fn from_forms(
         value: ordinal(start + value.at),
         ..Columns::default()
     };
+
     let mut event = Event::new(edn::process(process)?, kind, edn::function(f)?);
-    match value {
-        // An operation that timed out has a keyword here.
-        Form {
-            what: FormKind::Keyword(error),
-            ..
-        } if kind == Kind::Info => {
-            event.error = Some(Value::str(&error));
-        }
-        value => event.value = Some(value.value()?),
+    // An operation that timed out has a keyword here.
+    if kind == Kind::Info
+        && let FormKind::Keyword(error) = &value.what
+    {
+        event.error = Some(Value::str(error));
+    } else {
+        event.value = Some(value.value()?);
     }
     if let Some(error) = forms.next() {
         event.error = Some(edn::error_value(error)?);
     }
+
+    // In these logs, a compare-and-set that failed did not match.
     if event.f == Function::Cas && event.is_of_client() {
         match kind {
             Kind::Ok => event.swapped = Some(true),
@@ -180,4 +179,11 @@ fn from_forms(
         }
     }
     Ok((event, columns))
+}
+
+fn required<'a>(form: Option<Form<'a>>, key: &'static str) -> Result<Form<'a>, SyntaxError> {
+    form.ok_or(SyntaxError {
+        at: 0,
+        problem: ReadProblem::MissingKey(key),
+    })
 }

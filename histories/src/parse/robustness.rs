@@ -178,6 +178,7 @@ impl Robustness {
         Ok(())
     }
 
+    /// Adds a range request as a read of the keys that it covered.
     fn range(
         &mut self,
         range: GoJson<'_>,
@@ -192,17 +193,20 @@ impl Robustness {
                 return Ok(());
             }
         };
+
+        // In etcd, an empty end means one key, and a zero byte all keys from the start on. An
+        // answer that reached its limit covers only the keys up to its last.
         let start = range.at("Start").text();
         let found = output.at("Range").at("KVs");
-        let behind = |key: Arc<str>| Value::str(&format!("{key}\0"));
         let limit = range.number("Limit").ok().filter(|limit| *limit > 0);
         let is_cut = limit.is_some_and(|limit| found.items().count() as u64 >= limit);
         let end = match (&*range.at("End").text(), found.items().last()) {
-            ("", _) => behind(Arc::clone(&start)),
-            (_, Some(last)) if is_cut => behind(last.at("Key").text()),
+            ("", _) => key_after(&start),
+            (_, Some(last)) if is_cut => key_after(&last.at("Key").text()),
             ("\0", _) => Value::Null,
             (end, _) => Value::str(end),
         };
+
         let mut listed = Vec::new();
         for entry in found.items() {
             let key = Value::Str(entry.at("Key").text());
@@ -213,6 +217,8 @@ impl Robustness {
                 value,
             ]));
         }
+
+        // Unless the call names a past revision, the answer ends with the revision that it shows.
         let past = range
             .number("Revision")
             .ok()
@@ -220,6 +226,7 @@ impl Robustness {
         if past.is_none() {
             listed.push(Value::list([output.number("Revision")?.into()]));
         }
+
         let read = self.begin(Function::Read, times);
         read.call.key = Some(Value::list([Value::Str(start), end]));
         read.call.value = past.map(Value::from);
@@ -229,6 +236,7 @@ impl Robustness {
         Ok(())
     }
 
+    /// Adds the changes of a transaction as one update.
     fn transaction(
         &mut self,
         txn: GoJson<'_>,
@@ -236,9 +244,12 @@ impl Robustness {
         client: u64,
         times: [u64; 2],
     ) -> Result<(), String> {
-        let branches = [txn.at("OperationsOnSuccess"), txn.at("OperationsOnFailure")];
+        let on_success = txn.at("OperationsOnSuccess");
+        let on_failure = txn.at("OperationsOnFailure");
+
+        // Without a response, either branch may have taken effect.
         let Some(output) = output else {
-            for branch in branches {
+            for branch in [on_success, on_failure] {
                 let changes = self.changes(branch, None)?;
                 if !changes.is_empty() {
                     update(self.begin(Function::Batch, times), changes);
@@ -246,21 +257,32 @@ impl Robustness {
             }
             return Ok(());
         };
+
         let told = output.at("Txn");
         let revision = output.number("Revision")?;
-        let branch = branches[usize::from(told.at("Failure").is_set())];
+        let branch = if told.at("Failure").is_set() {
+            on_failure
+        } else {
+            on_success
+        };
         if !told.is_set() || told.at("Results").items().count() != branch.items().count() {
             return Err("the transaction has not one result for each operation".to_owned());
         }
+
         let changes = self.changes(branch, Some(told.at("Results")))?;
         if changes.is_empty() {
             self.pass_over("transactions that changed nothing");
             return Ok(());
         }
-        let reads = |step: GoJson<'_>| &*step.at("Type").text() == "range-operation";
-        if txn.at("Conditions").items().next().is_some() || branch.items().any(reads) {
+        let has_conditions = txn.at("Conditions").items().next().is_some();
+        if has_conditions
+            || branch
+                .items()
+                .any(|step| &*step.at("Type").text() == "range-operation")
+        {
             self.pass_over("the conditions and ranges of transactions, whose changes are judged");
         }
+
         let operation = self.begin(Function::Batch, times);
         operation.process = Some(client);
         operation.ending = Kind::Ok;
@@ -299,13 +321,16 @@ impl Robustness {
     /// Adds a watch with the events that it received. A report does not say when a watch was
     /// opened, so the operation begins with its first response.
     fn watch(&mut self, record: GoJson<'_>) -> Result<(), String> {
-        let request = record.at("Request");
-        let responses = record.at("Responses").items();
         let mut listed = Vec::new();
         let mut times = None::<[u64; 2]>;
-        for response in responses.filter(|response| !response.at("Error").is_set()) {
+        for response in record.at("Responses").items() {
+            if response.at("Error").is_set() {
+                continue;
+            }
             let time = response.number("Time")?;
-            times = Some([times.map_or(time, |times| times[0].min(time)), time]);
+            let start = times.map_or(time, |[start, _]| start.min(time));
+            times = Some([start, time]);
+
             let mut reached = None;
             for event in response.at("Events").items() {
                 let value = match &*event.at("Type").text() {
@@ -321,23 +346,31 @@ impl Robustness {
                     self.pass_over("`IsCreate` and `PrevValue` of events");
                 }
             }
+
+            // A revision by itself marks how far the watch has come.
             if response.at("IsProgressNotify").is_set() {
                 reached = Some(response.number("Revision")?);
             }
-            listed.extend(reached.map(|revision| Value::list([revision.into()])));
+            if let Some(revision) = reached {
+                listed.push(Value::list([revision.into()]));
+            }
         }
+
         let Some(times) = times else {
             self.pass_over("watches that received nothing");
             return Ok(());
         };
+
+        let request = record.at("Request");
         // The tests also ask for revisions below 0. etcd cancels those watches at once.
         let from = Some(request.number("Revision")?).filter(|revision| *revision > 0);
         let key = request.at("Key").text();
+
         let watch = self.begin(Function::Watch, times);
         watch.call.key = Some(if request.at("WithPrefix").is_set() {
             Value::Str(key)
         } else {
-            Value::list([Value::str(&key), Value::str(&format!("{key}\0"))])
+            Value::list([Value::str(&key), key_after(&key)])
         });
         watch.call.value = from.map(Value::from);
         watch.ending = Kind::Ok;
@@ -345,28 +378,35 @@ impl Robustness {
         Ok(())
     }
 
+    /// Makes a call and a completion of each operation, in the order of their times.
     fn finish(self) -> Recording {
-        let known = self
+        let mut last_process = self
             .operations
             .iter()
-            .filter_map(|operation| operation.process);
-        let mut last = known.max().unwrap_or(0);
+            .filter_map(|operation| operation.process)
+            .max()
+            .unwrap_or(0);
         let mut events = Vec::new();
         for mut operation in self.operations {
+            // Revoking a lease removes its keys, which are known only when all files are read.
             if let Some(lease) = &operation.revokes {
                 let keys = self.leased.get(lease).into_iter().flatten();
-                update(
-                    &mut operation,
-                    keys.map(|key| (Arc::clone(key), Value::Null)).collect(),
-                );
+                let removals = keys.map(|key| (Arc::clone(key), Value::Null)).collect();
+                update(&mut operation, removals);
             }
-            last = last.wrapping_add(operation.process.is_none().into());
+
+            // An operation without a client gets a process of its own.
+            if operation.process.is_none() {
+                last_process = last_process.wrapping_add(1);
+            }
+            let [called, returned] = operation.times;
             let mut call = operation.call;
-            call.process = Process::Client(operation.process.unwrap_or(last));
-            call.time = Some(operation.times[0]);
+            call.process = Process::Client(operation.process.unwrap_or(last_process));
+            call.time = Some(called);
+
             let mut end = call.clone();
             end.kind = operation.ending;
-            end.time = Some(operation.times[1]);
+            end.time = Some(returned);
             end.extra = None;
             if call.f == Function::Read && call.value.is_none() {
                 end.value = operation.answer;
@@ -375,11 +415,13 @@ impl Robustness {
             }
             events.extend([call, end]);
         }
+
         let mut recording = Recording::from_events(Header::default(), events);
         recording.sort_by_time();
         for (event, index) in recording.events.iter_mut().zip(0..) {
             event.index = index;
         }
+
         let unjudged = self
             .unjudged
             .iter()
@@ -390,6 +432,11 @@ impl Robustness {
         recording.header.set("not-judged", Value::list(unjudged));
         recording
     }
+}
+
+/// The least key above this one.
+fn key_after(key: &str) -> Value {
+    Value::str(&format!("{key}\0"))
 }
 
 /// Makes an operation a `remove` or a `write` if it has one change, and otherwise a `batch`.

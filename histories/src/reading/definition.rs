@@ -223,11 +223,14 @@ impl Entry {
     /// Says which keys or values there are.
     pub fn parse(key: &[&str], value: &Value) -> Result<Self, String> {
         let wrong = |expected: &str| format!("{} must be {expected}, not {value}", key.join("."));
+        let names = || names(value).ok_or_else(|| wrong("a name or a list of names"));
+
+        // A value that is no string counts as the empty word.
         let word = match value {
             Value::Str(word) => &**word,
             _ => "",
         };
-        let names = || names(value).ok_or_else(|| wrong("a name or a list of names"));
+
         Ok(match (key, word) {
             (["fields", part], _) => {
                 let named = Named::of(part).ok_or_else(|| {
@@ -239,11 +242,11 @@ impl Entry {
                 let clause = Clause::ALL
                     .into_iter()
                     .find(|clause| clause.name() == *name);
-                let choices = "expected, if-absent, previous, answer and expiry";
-                Entry::Updates(
-                    clause.ok_or_else(|| format!("updates has no key {name}; it has {choices}"))?,
-                    names()?,
-                )
+                let Some(clause) = clause else {
+                    let choices = "expected, if-absent, previous, answer and expiry";
+                    return Err(format!("updates has no key {name}; it has {choices}"));
+                };
+                Entry::Updates(clause, names()?)
             }
             (["unit"], _) => {
                 Entry::Unit(Unit::from_name(word).ok_or_else(|| wrong("ns, us, ms or s"))?)
@@ -254,9 +257,9 @@ impl Entry {
                 Entry::Outcome((*outcome).into(), meaning)
             }
             (["operations", _], "") => return Err(wrong("the name of a function, or skip")),
+            (["operations", name], SKIP) => Entry::Operation((*name).into(), None),
             (["operations", name], _) => {
-                let f = (word != SKIP).then(|| Function::from_name(word));
-                Entry::Operation((*name).into(), f)
+                Entry::Operation((*name).into(), Some(Function::from_name(word)))
             }
             (["ignore"], _) => Entry::Ignore(names()?),
             (["unwrap"], "") => {
@@ -267,7 +270,8 @@ impl Entry {
             }
             (["unwrap"], _) => Entry::Unwrap(word.into()),
             (["absent"], _) => Entry::Absent(value.clone()),
-            (["missing-answer"], "null" | SKIP) => Entry::MissingAnswerIsNull(word != SKIP),
+            (["missing-answer"], "null") => Entry::MissingAnswerIsNull(true),
+            (["missing-answer"], SKIP) => Entry::MissingAnswerIsNull(false),
             (["missing-answer"], _) => return Err(wrong("\"null\" or \"skip\"")),
             (["order"], "time") => Entry::Order(Order::Time),
             (["order"], "lines") => Entry::Order(Order::Lines),

@@ -178,6 +178,7 @@ pub(crate) fn event(syntax: &mut EdnSyntax<'_>, keys: &mut Keys) -> Parsed<Draft
 }
 
 impl<'a> EdnParts<'a> {
+    /// Takes one entry of an event's map, as a part of the event or as an extra field.
     fn entry(&mut self, key: Form<'a>, value: Form<'a>, keys: &mut Keys) -> Parsed<()> {
         let Some(word) = key.word() else {
             let found = excerpt(&key.value()?.to_string());
@@ -189,11 +190,16 @@ impl<'a> EdnParts<'a> {
                 },
             });
         };
-        let told = keys.told.iter_mut().find(|renamed| *renamed.name == *word);
-        let meant = told.map_or(word, |renamed| {
-            renamed.is_met = true;
-            renamed.usual
-        });
+
+        // The user's reading may put this key in the place of a standard one.
+        let meant = match keys.told.iter_mut().find(|renamed| *renamed.name == *word) {
+            Some(renamed) => {
+                renamed.is_met = true;
+                renamed.usual
+            }
+            None => word,
+        };
+
         let is_new = match KEYS.iter().position(|(usual, _)| *usual == meant) {
             Some(bit) => {
                 let is_new = self.seen & 1 << bit == 0;
@@ -203,16 +209,16 @@ impl<'a> EdnParts<'a> {
             }
             None => self.extra.push(keys.strings.shared(word), value.value()?),
         };
-        if is_new {
-            Ok(())
-        } else {
-            Err(SyntaxError {
+        if !is_new {
+            return Err(SyntaxError {
                 at: key.at,
                 problem: ReadProblem::DuplicateKey(excerpt(word)),
-            })
+            });
         }
+        Ok(())
     }
 
+    /// Sets the part that one of the [`KEYS`] names.
     fn set_part(&mut self, key: &str, form: Form<'a>, keys: &Keys) -> Parsed<()> {
         let at = form.at;
         match key {
@@ -247,12 +253,9 @@ impl<'a> EdnParts<'a> {
         Ok(())
     }
 
+    /// Makes the event. Fails if it lacks its function, its process or its type.
     fn finish(self) -> Parsed<Draft> {
-        let at = self.offsets.event;
-        let missing = |key| SyntaxError {
-            at,
-            problem: ReadProblem::MissingKey(key),
-        };
+        // A value keeps neither tags nor sets, so look for them in its form first.
         let pairs = match &self.value {
             Some(value) if is_tagged_tuple(value) => Pairs::Tagged,
             Some(value) if is_set(value) => Pairs::None,
@@ -264,11 +267,21 @@ impl<'a> EdnParts<'a> {
         }
         let no_match = self.error.as_ref().is_some_and(says_no_match);
         let value = self.value.map(Form::value).transpose()?;
+
         // Elle's own examples leave out the function and the process.
-        let is_txn = || value.as_ref().is_some_and(is_transaction);
-        let f = self.f.or_else(|| is_txn().then_some(Function::Txn));
-        let f = f.ok_or_else(|| missing("f"))?;
-        let process = self.process.or_else(|| is_txn().then(unnamed_process));
+        let at = self.offsets.event;
+        let f = match self.f {
+            Some(f) => f,
+            None if value.as_ref().is_some_and(is_transaction) => Function::Txn,
+            None => return Err(missing_key(at, "f")),
+        };
+        let process = match self.process {
+            Some(process) => process,
+            None if value.as_ref().is_some_and(is_transaction) => unnamed_process(),
+            None => return Err(missing_key(at, "process")),
+        };
+        let kind = self.kind.ok_or_else(|| missing_key(at, "type"))?;
+
         let extra = self.extra.list;
         Ok(Draft {
             indexed: self.index.is_some(),
@@ -279,8 +292,8 @@ impl<'a> EdnParts<'a> {
             event: Event {
                 index: self.index.unwrap_or_default(),
                 time: self.time,
-                process: process.ok_or_else(|| missing("process"))?,
-                kind: self.kind.ok_or_else(|| missing("type"))?,
+                process,
+                kind,
                 f,
                 key: self.key,
                 value,
@@ -292,6 +305,13 @@ impl<'a> EdnParts<'a> {
                 extra: (!extra.is_empty()).then(|| extra.into()),
             },
         })
+    }
+}
+
+fn missing_key(at: usize, key: &'static str) -> SyntaxError {
+    SyntaxError {
+        at,
+        problem: ReadProblem::MissingKey(key),
     }
 }
 

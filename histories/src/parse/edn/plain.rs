@@ -18,23 +18,22 @@ pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut Placed) -> O
     let mut seen = 0_u8;
     let Placed { event, columns, .. } = placed;
     let first = columns.event;
-    let column =
-        |cursor: &EdnCursor<'_>| first.saturating_add(index32(text.len() - cursor.0.len()));
+
     cursor.take(b'{')?;
     while cursor.take(b'}').is_none() {
         let bit = if cursor.key(b":type ") {
             event.kind = cursor.kind()?;
             TYPE
         } else if cursor.key(b":f ") {
-            columns.f = column(&cursor);
+            columns.f = cursor.column(text, first);
             event.f = Function::from_name(&cursor.keyword(text)?[1..]);
             F
         } else if cursor.key(b":value ") {
-            columns.value = column(&cursor);
+            columns.value = cursor.column(text, first);
             event.value = Some(cursor.value(text, strings)?);
             VALUE
         } else if cursor.key(b":process ") {
-            columns.process = column(&cursor);
+            columns.process = cursor.column(text, first);
             event.process = Process::Client(cursor.natural()?);
             PROCESS
         } else if cursor.key(b":time ") {
@@ -44,7 +43,7 @@ pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut Placed) -> O
             event.index = cursor.natural()?;
             INDEX
         } else if cursor.key(b":key ") {
-            columns.key = column(&cursor);
+            columns.key = cursor.column(text, first);
             event.key = Some(cursor.atom(text, strings)?);
             KEY
         } else if cursor.key(b":node ") {
@@ -53,13 +52,19 @@ pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut Placed) -> O
         } else {
             return None;
         };
+
+        // A repeated key is an error, which the general parser reports.
         if seen & bit != 0 {
             return None;
         }
         seen |= bit;
     }
+
     placed.is_indexed = seen & INDEX != 0;
-    (seen & (PROCESS | TYPE | F) == PROCESS | TYPE | F).then_some(text.len() - cursor.0.len())
+    if seen & (PROCESS | TYPE | F) != PROCESS | TYPE | F {
+        return None;
+    }
+    Some(text.len() - cursor.0.len())
 }
 
 // One bit for each key of an event, to find repeated and missing keys.
@@ -77,6 +82,12 @@ const NODE: u8 = 128;
 struct EdnCursor<'a>(&'a [u8]);
 
 impl<'a> EdnCursor<'a> {
+    /// The column of the cursor in a text that begins in the column `first`.
+    #[inline(always)]
+    fn column(&self, text: &str, first: u32) -> u32 {
+        first.saturating_add(index32(text.len() - self.0.len()))
+    }
+
     /// The next byte that is no space or comma.
     #[inline(always)]
     fn peek(&mut self) -> Option<u8> {

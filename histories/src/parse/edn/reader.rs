@@ -26,6 +26,8 @@ pub(crate) fn read(
     if text.text().trim_start().is_empty() {
         return Err(ReadError::of_file(ReadProblem::Empty));
     }
+
+    // Our own EDN has a header in a comment, and needs no inference.
     if let Some((header, order)) = own_header(text.text())? {
         raw.header = header;
         raw.order = order;
@@ -33,6 +35,7 @@ pub(crate) fn read(
             raw.shape = RecordShape::Settled;
         }
     }
+
     let keys = Keys::of(&raw.ledger).map_err(|part| {
         let why = format!("events of EDN have no field for the part {:?}", part.name());
         ReadError::of_file(ReadProblem::CannotObey(why.into()))
@@ -50,6 +53,8 @@ pub(crate) fn read(
         keys,
         scanners,
     };
+
+    // The maps may stand bare, or in a vector or a list that may have a tag.
     while let Some(byte) = maps.next()? {
         match byte {
             b'#' if maps.parse(|syntax, _| passes_tag_of_container(syntax))? => {}
@@ -58,6 +63,7 @@ pub(crate) fn read(
             _ => maps.event(raw)?,
         }
     }
+
     raw.settle_times()?;
     match maps.keys.missing() {
         Some(name) => Err(ReadError::of_file(ReadProblem::MissingColumn(name.into()))),
@@ -254,6 +260,8 @@ fn map(
         },
         is_indexed: false,
     });
+
+    // Most events fit the fast path, which knows only the usual meanings of keys.
     if keys.are_usual()
         && let Some(length) = plain::event(&text.text()[at..], &mut keys.strings, placed)
     {
@@ -262,12 +270,15 @@ fn map(
         }
         return Ok((at + length, Pairs::Possible));
     }
+
     let mut syntax = EdnSyntax::new(text.text());
     syntax.at = at;
     let draft = events::event(&mut syntax, keys)?;
+
+    // The offset 0 marks a part that is absent.
     let offsets = draft.offsets;
-    let column = text.columns(place, at, syntax.at);
-    let column = |offset| if offset == 0 { 0 } else { column(offset) };
+    let column_at = text.columns(place, at, syntax.at);
+    let column = |offset| if offset == 0 { 0 } else { column_at(offset) };
     placed.columns = Columns {
         event: place.column,
         process: column(offsets.process),
@@ -281,8 +292,14 @@ fn map(
     if is_ours {
         settle(&mut placed.event, draft.told_swapped, draft.no_match);
     }
-    let shows = draft.pairs == Pairs::Tagged || placed.event.is_call();
-    Ok((syntax.at, if shows { draft.pairs } else { Pairs::Possible }))
+
+    // The value of a completion shows something about pairs only if it is tagged as one.
+    let pairs = if draft.pairs == Pairs::Tagged || placed.event.is_call() {
+        draft.pairs
+    } else {
+        Pairs::Possible
+    };
+    Ok((syntax.at, pairs))
 }
 
 /// Sets `swapped` on the completion of a compare-and-set in our own EDN.

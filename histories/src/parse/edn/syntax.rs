@@ -319,14 +319,18 @@ impl<'a> EdnSyntax<'a> {
         }
     }
 
+    /// Parses a number, a keyword, a symbol, `nil` or a truth value.
     fn token(&mut self) -> Parsed<FormKind<'a>> {
         let start = self.at;
         let token = self.take_token();
+
+        // A plain integer needs none of the rules for other numbers.
         if let [b'1'..=b'9', ..] | [b'0'] = token.as_bytes()
             && let Ok(number) = token.parse()
         {
             return Ok(FormKind::Number(Value::Int(number)));
         }
+
         let digits = token.strip_prefix(['+', '-']).unwrap_or(token);
         if digits.starts_with(|first: char| first.is_ascii_digit()) {
             return atoms::number(token).ok_or_else(|| SyntaxError {
@@ -337,6 +341,7 @@ impl<'a> EdnSyntax<'a> {
                 },
             });
         }
+
         Ok(match token {
             "" | ":" => {
                 self.at = start;

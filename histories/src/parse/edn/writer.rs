@@ -34,11 +34,13 @@ pub(crate) fn write(recording: &Recording, out: &mut impl io::Write) -> io::Resu
 const CHUNK: usize = 1 << 16;
 
 fn write_event(out: &mut Vec<u8>, event: &Event) {
+    // A comparison that did not match is written as Jepsen's clients would: as a `:fail`.
     let refused = event.f == Function::Cas
         && event.kind == Kind::Ok
         && event.swapped == Some(false)
         && event.is_of_client();
     let kind = if refused { Kind::Fail } else { event.kind };
+
     out.extend_from_slice(b"{:index ");
     number(out, event.index);
     if let Some(time) = event.time {
@@ -54,6 +56,7 @@ fn write_event(out: &mut Vec<u8>, event: &Event) {
     word(out, kind.name());
     out.extend_from_slice(b", :f ");
     word(out, event.f.name());
+
     field(out, "key", event.key.as_ref());
     let micros = if event.f == Function::Txn {
         event.value.as_ref().and_then(Micro::decode)
@@ -64,6 +67,7 @@ fn write_event(out: &mut Vec<u8>, event: &Event) {
         Some(micros) => transaction_field(out, &micros),
         None => field(out, "value", event.value.as_ref()),
     }
+
     if !refused {
         swapped(out, event);
     }
@@ -77,6 +81,7 @@ fn write_event(out: &mut Vec<u8>, event: &Event) {
     } else {
         field(out, "error", event.error.as_ref());
     }
+
     for (key, value) in event.extra.as_deref().unwrap_or_default() {
         field(out, key, Some(value));
     }
@@ -155,11 +160,13 @@ fn value(out: &mut Vec<u8>, given: &Value) {
         Value::Int(int) => number(out, int),
         Value::Number(digits) => {
             out.extend_from_slice(digits.as_bytes());
+            // The suffix marks an integer of any size.
             if !digits.contains(['.', 'e', 'E']) {
                 out.push(b'N');
             }
         }
         Value::Str(text) => string(out, text),
+
         Value::List(items) => {
             out.push(b'[');
             for (i, element) in items.iter().enumerate() {
@@ -173,7 +180,9 @@ fn value(out: &mut Vec<u8>, given: &Value) {
         Value::Map(entries) => {
             out.push(b'{');
             for (i, (key, element)) in entries.iter().enumerate() {
-                out.extend_from_slice(if i > 0 { b", " } else { b"" });
+                if i > 0 {
+                    out.extend_from_slice(b", ");
+                }
                 string(out, key);
                 out.push(b' ');
                 value(out, element);

@@ -120,6 +120,7 @@ pub(crate) fn header(line: &[u8], strings: &mut Strings) -> Parsed<Header> {
     if syntax.upcoming() != Some(b'{') {
         return Err(syntax.error(ReadProblem::NoHeader));
     }
+
     let mut header = Header::default();
     let mut entries = Entries::default();
     let mut version = None;
@@ -130,19 +131,19 @@ pub(crate) fn header(line: &[u8], strings: &mut Strings) -> Parsed<Header> {
         if !entries.push(Arc::clone(&key), value.clone()) {
             return Err(duplicate(at, &key));
         }
-        let told = match &*key {
-            "testimony" => {
-                version = Some((value_at, value));
-                Ok(())
-            }
-            _ => set_header_key(&mut header, key, value),
-        };
-        told.map_err(|problem| LineError {
+
+        if &*key == "testimony" {
+            version = Some((value_at, value));
+            return Ok(());
+        }
+        set_header_key(&mut header, key, value).map_err(|problem| LineError {
             at: value_at,
             problem,
         })
     })?;
     syntax.end()?;
+
+    // Only the version tells a header from any other object.
     match version {
         Some((_, version)) if version.to_u64() == Some(1) => Ok(header),
         Some((at, other)) => Err(LineError {
@@ -254,20 +255,24 @@ impl JsonParts {
             }
             KnownKey::Actual => self.actual = Some(syntax.value()?),
             KnownKey::Error => self.error = Some(syntax.recurring()?),
+
+            // These two words are parsed from their text, without making a value of it.
             KnownKey::Type if syntax.upcoming() == Some(b'"') => {
                 let word = syntax.string("a type")?;
                 self.kind = Kind::from_name(&word);
-                let found = || ReadProblem::WrongType {
-                    key: "type",
-                    expected: KINDS,
-                    found: excerpt(&word),
-                };
-                return Ok(self.kind.map(|_| ()).ok_or_else(found));
+                if self.kind.is_none() {
+                    return Ok(Err(ReadProblem::WrongType {
+                        key: "type",
+                        expected: KINDS,
+                        found: excerpt(&word),
+                    }));
+                }
             }
             KnownKey::F if syntax.upcoming() == Some(b'"') => {
                 self.f = Some(Function::from_name(&syntax.string("a function")?));
                 self.columns.f = column;
             }
+
             _ => {
                 let value = syntax.recurring()?;
                 return Ok(self.plain(field, value, column));

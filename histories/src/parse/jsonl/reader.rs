@@ -17,9 +17,14 @@ pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, Rea
     let header = header(&mut lines, &mut strings)?;
     let mut gather = Gather::new(header, Order::Time, options.sort_by_time);
     gather.reserve(memchr::memchr_iter(b'\n', bytes).count());
-    let mut shift = options
-        .sort_by_time
-        .then(|| shift_to_zero(bytes, &mut strings));
+
+    // Negative times are shifted to zero. In a sorted file, the first event sets the shift.
+    let mut shift = if options.sort_by_time {
+        Some(shift_to_zero(bytes, &mut strings))
+    } else {
+        None
+    };
+
     for (number, line) in lines.by_ref() {
         match line::next_event(line, &mut strings, &mut shift) {
             Ok(EventLine {
@@ -41,6 +46,7 @@ pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, Rea
             Err(error) => return Err(placed(number, error)),
         }
     }
+
     if let Some(line) = lines.unfinished {
         gather.warn(Warning::NoFinalNewline { line });
     }

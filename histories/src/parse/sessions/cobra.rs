@@ -44,6 +44,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<SessionCollector, ReadError> {
     Ok(collector)
 }
 
+/// Reads the log of one session. The id of a write stands for its value.
 fn read_log(
     mut log: Binary<'_>,
     session: u64,
@@ -51,30 +52,31 @@ fn read_log(
 ) -> Result<(), ReadError> {
     let mut is_open = false;
     while let Ok([letter]) = log.take() {
-        let mut number = || log.take().map(i64::from_be_bytes);
         match (letter, into.transactions.last_mut()) {
+            // A transaction starts with S, and commits with C or aborts with A.
             (b'S', _) => {
-                number()?;
+                number(&mut log)?;
                 into.begin(session, None).is_committed = false;
                 is_open = true;
             }
             (b'C' | b'A', Some(open)) if is_open => {
-                number()?;
+                number(&mut log)?;
                 open.is_committed = letter == b'C';
                 is_open = false;
             }
+
             (b'W', Some(open)) if is_open => {
-                let write = number()?;
-                let key = number()?;
-                let _value = number()?;
+                let write = number(&mut log)?;
+                let key = number(&mut log)?;
+                let _value = number(&mut log)?;
                 open.micros
                     .push(Micro::new(Verb::Write, key.into(), write.into()));
             }
             (b'R', Some(open)) if is_open => {
-                let writer = number()?;
-                let write = number()?;
-                let key = number()?;
-                let _value = number()?;
+                let writer = number(&mut log)?;
+                let write = number(&mut log)?;
+                let key = number(&mut log)?;
+                let _value = number(&mut log)?;
                 let is_initial = INITIAL.contains(&writer) || INITIAL.contains(&write);
                 let value = if is_initial {
                     Value::Null
@@ -83,6 +85,7 @@ fn read_log(
                 };
                 open.micros.push(Micro::new(Verb::Read, key.into(), value));
             }
+
             _ => {
                 let expected = "a record S, or within a transaction R, W or C";
                 let found = format!("byte {letter}").into();
@@ -90,9 +93,14 @@ fn read_log(
             }
         }
     }
+
     // The client was killed, perhaps after its commit.
     if is_open && let Some(open) = into.transactions.last_mut() {
         open.is_cut_off = true;
     }
     Ok(())
+}
+
+fn number(log: &mut Binary<'_>) -> Result<i64, ReadError> {
+    log.take().map(i64::from_be_bytes)
 }

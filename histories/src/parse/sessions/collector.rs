@@ -42,39 +42,37 @@ impl SessionCollector {
     /// reads of 0 into null. For a key to which a later committed transaction writes 0, it stays an
     /// ordinary value.
     pub(super) fn starting_at_zero(mut self) -> Self {
-        let writes_zero = |micro: &Micro| micro.verb == Verb::Write && micro.value == Value::Int(0);
-        if self
-            .transactions
-            .first()
-            .is_some_and(|first| first.micros.iter().all(writes_zero))
+        if let Some(first) = self.transactions.first()
+            && first.micros.iter().all(writes_zero)
         {
             self.transactions.remove(0);
         }
-        for aborted in self
-            .transactions
-            .iter_mut()
-            .filter(|transaction| !transaction.is_committed)
-        {
-            aborted.micros.retain(|micro| !writes_zero(micro));
+
+        // Only a committed write makes 0 an ordinary value of its key.
+        for transaction in &mut self.transactions {
+            if !transaction.is_committed {
+                transaction.micros.retain(|micro| !writes_zero(micro));
+            }
         }
-        let zeros = self
+        let written: FxHashSet<Value> = self
             .transactions
             .iter()
             .flat_map(|transaction| &transaction.micros)
-            .filter(|micro| writes_zero(micro));
-        let written: FxHashSet<Value> = zeros.map(|micro| micro.key.clone()).collect();
-        for micro in self
-            .transactions
-            .iter_mut()
-            .flat_map(|transaction| &mut transaction.micros)
-        {
-            if micro.value == Value::Int(0) && !written.contains(&micro.key) {
-                micro.value = Value::Null;
+            .filter(|micro| writes_zero(micro))
+            .map(|micro| micro.key.clone())
+            .collect();
+
+        for transaction in &mut self.transactions {
+            for micro in &mut transaction.micros {
+                if micro.value == Value::Int(0) && !written.contains(&micro.key) {
+                    micro.value = Value::Null;
+                }
             }
         }
         self
     }
 
+    /// Makes a call and a completion of each transaction. Their order is not that of real time.
     pub(super) fn into_recording(self, format: Format) -> Recording {
         let mut recording = Recording {
             order: Order::Lines,
@@ -83,17 +81,21 @@ impl SessionCollector {
         recording.header.model = Some(Model::Txn);
         recording.header.deny_real_time();
         recording.header.set("source", Value::str(format.name()));
+
         // An aborted attempt comes before the retry that writes its values again.
         let (committed, aborted): (Vec<_>, Vec<_>) = self
             .transactions
             .into_iter()
             .partition(|transaction| transaction.is_committed || transaction.is_cut_off);
         for listed in aborted.into_iter().chain(committed) {
-            let end = match (listed.is_cut_off, listed.is_committed) {
-                (true, _) => Kind::Info,
-                (false, true) => Kind::Ok,
-                (false, false) => Kind::Fail,
+            let end = if listed.is_cut_off {
+                Kind::Info
+            } else if listed.is_committed {
+                Kind::Ok
+            } else {
+                Kind::Fail
             };
+
             let call = (Kind::Invoke, Micro::encode_call(&listed.micros));
             for (kind, value) in [call, (end, Micro::encode(&listed.micros))] {
                 recording.events.push(Event {
@@ -110,6 +112,10 @@ impl SessionCollector {
         }
         recording
     }
+}
+
+fn writes_zero(micro: &Micro) -> bool {
+    micro.verb == Verb::Write && micro.value == Value::Int(0)
 }
 
 /// The lines that are neither blank nor comments, trimmed and numbered from 1.

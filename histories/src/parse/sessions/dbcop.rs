@@ -15,14 +15,15 @@ pub(super) fn is_bincode(bytes: &[u8]) -> bool {
 }
 
 pub(super) fn read_bincode(bytes: &[u8]) -> Result<SessionCollector, ReadError> {
-    let number = |file: &mut Binary<'_>| file.take().map(u64::from_le_bytes);
-    let truth = |file: &mut Binary<'_>| file.take().map(|[byte]| byte != 0);
+    // The file begins with five numbers and three texts, none of which is needed.
     let file = &mut Binary { bytes, at: 40 };
     for _name_start_and_end in 0..3 {
         for _ in 0..number(file)? {
             file.take::<1>()?;
         }
     }
+
+    // Sessions hold transactions, and those hold events. Each list begins with its length.
     let mut collector = SessionCollector::default();
     for session in 0..number(file)? {
         for _ in 0..number(file)? {
@@ -33,17 +34,31 @@ pub(super) fn read_bincode(bytes: &[u8]) -> Result<SessionCollector, ReadError> 
                 } else {
                     Verb::Read
                 };
-                let micro = Micro::new(verb, number(file)?.into(), number(file)?.into());
-                listed.micros.extend(truth(file)?.then_some(micro));
+                let key = number(file)?;
+                let value = number(file)?;
+                let has_succeeded = truth(file)?;
+                if has_succeeded {
+                    listed
+                        .micros
+                        .push(Micro::new(verb, key.into(), value.into()));
+                }
             }
             listed.is_committed = truth(file)?;
         }
     }
-    if file.at == bytes.len() {
-        Ok(collector.starting_at_zero())
-    } else {
-        Err(file.error(ReadProblem::Trailing))
+
+    if file.at != bytes.len() {
+        return Err(file.error(ReadProblem::Trailing));
     }
+    Ok(collector.starting_at_zero())
+}
+
+fn number(file: &mut Binary<'_>) -> Result<u64, ReadError> {
+    file.take().map(u64::from_le_bytes)
+}
+
+fn truth(file: &mut Binary<'_>) -> Result<bool, ReadError> {
+    file.take().map(|[byte]| byte != 0)
 }
 
 pub(super) fn is_text(line: &str) -> bool {
@@ -137,33 +152,49 @@ fn read_json(text: &str) -> Result<SessionCollector, ReadError> {
     let mut syntax = JsonSyntax::new(text, &mut strings);
     let whole = syntax
         .value()
-        .and_then(|whole| syntax.end().map(|()| whole));
-    let whole = whole.map_err(|error| ReadError {
-        place: Place::of(text.as_bytes(), error.at),
-        problem: error.problem,
-    })?;
-    let wrong = |what, found: &Value| expected(what, 1, &found.to_string());
-    let items = |list: &Value| match list {
-        Value::List(items) => Ok(items.clone()),
-        other => Err(wrong("a list of sessions, transactions or events", other)),
-    };
+        .and_then(|whole| syntax.end().map(|()| whole))
+        .map_err(|error| ReadError {
+            place: Place::of(text.as_bytes(), error.at),
+            problem: error.problem,
+        })?;
+
+    // The list of sessions stands bare, or under `data`.
+    let sessions = items(field(&whole, "data").unwrap_or(&whole))?;
     let mut collector = SessionCollector::default();
-    for (session, list) in (0..).zip(items(field(&whole, "data").unwrap_or(&whole))?.iter()) {
-        for transaction in items(list)?.iter() {
-            let parts = (
-                field(transaction, "events"),
-                field(transaction, "committed"),
-            );
-            let (Some(events), Some(Value::Bool(is_committed))) = parts else {
-                return Err(wrong("\"events\" and \"committed\"", transaction));
+    for (session, transactions) in (0..).zip(sessions) {
+        for transaction in items(transactions)? {
+            let events = field(transaction, "events");
+            let committed = field(transaction, "committed");
+            let (Some(events), Some(Value::Bool(is_committed))) = (events, committed) else {
+                return Err(wrong_shape("\"events\" and \"committed\"", transaction));
             };
+
             let listed = collector.begin(session, None);
             listed.is_committed = *is_committed;
-            for event in items(events)?.iter() {
-                let wrong = || wrong("a Read or Write with variable and version", event);
-                listed.micros.push(event_of_json(event).ok_or_else(wrong)?);
+            for event in items(events)? {
+                let Some(micro) = event_of_json(event) else {
+                    return Err(wrong_shape(
+                        "a Read or Write with variable and version",
+                        event,
+                    ));
+                };
+                listed.micros.push(micro);
             }
         }
     }
     Ok(collector)
+}
+
+fn items(list: &Value) -> Result<&[Value], ReadError> {
+    match list {
+        Value::List(items) => Ok(items),
+        other => Err(wrong_shape(
+            "a list of sessions, transactions or events",
+            other,
+        )),
+    }
+}
+
+fn wrong_shape(what: &'static str, found: &Value) -> ReadError {
+    expected(what, 1, &found.to_string())
 }
