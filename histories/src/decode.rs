@@ -3,4 +3,5 @@
 pub(crate) mod date;
 pub(crate) mod encoding;
 pub(crate) mod relay;
+pub(crate) mod tokens;
 pub(crate) mod window;

@@ -17,6 +17,7 @@ use testimony_core::place::index32;
 use testimony_core::{Event, Kind, Process, ReadError, Value};
 
 use crate::columns::row::{Batch, BatchEnd, Datum, EventRow, RowProcess};
+use crate::decode::tokens;
 use crate::interpret::{Silent, Unpacker};
 use crate::parse::jsonl::{event, is_blank, is_torn};
 
@@ -227,7 +228,7 @@ impl Scanner {
                 PROCESS
             }
             b"type" => {
-                row.kind = kind(cursor.string()?)?;
+                row.kind = tokens::kind(cursor.string()?)?;
                 TYPE
             }
             b"f" => {
@@ -359,17 +360,9 @@ const EMPTY: EventRow = EventRow {
     actual: Datum::Absent,
 };
 
-fn kind(word: &[u8]) -> Option<Kind> {
-    match word {
-        b"invoke" => Some(Kind::Invoke),
-        b"ok" => Some(Kind::Ok),
-        b"fail" => Some(Kind::Fail),
-        b"info" => Some(Kind::Info),
-        _ => None,
-    }
-}
-
 /// A place in a line. Every method gives up on what is not plain.
+///
+/// [`tokens`] says why each fast path has a cursor of its own.
 struct LineCursor<'a> {
     line: &'a [u8],
     at: usize,

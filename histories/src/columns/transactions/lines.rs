@@ -8,6 +8,7 @@ use testimony_core::json::strings::Strings;
 use testimony_core::pairing::answers::{is_error_text, looks_like_failure};
 use testimony_core::{Event, Function, Kind, Micro, Process, Value, Verb};
 
+use crate::decode::tokens;
 use crate::interpret::Unpacker;
 use crate::parse::{edn, jsonl};
 
@@ -169,6 +170,8 @@ fn is_comment(text: &[u8]) -> bool {
 }
 
 /// The rest of a line.
+///
+/// [`tokens`] says why each fast path has a cursor of its own.
 struct TransactionCursor<'a, const EDN: bool>(&'a [u8]);
 
 impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
@@ -197,7 +200,7 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
             let (bit, is_valid) = match name {
                 b"f" => (F, self.word()? == b"txn"),
                 b"value" => (VALUE, self.micros(into).is_some()),
-                b"type" => (0, kind.replace(self.kind()?).is_none()),
+                b"type" => (0, kind.replace(tokens::kind(self.word()?)?).is_none()),
                 b"process" => (0, process.replace(self.natural()?).is_none()),
                 b"index" => (0, index.replace(self.natural()?).is_none()),
                 b"time" => (0, time.replace(self.natural()?).is_none()),
@@ -224,16 +227,6 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
             index,
             time,
             parts: first..into.parts.len(),
-        })
-    }
-
-    fn kind(&mut self) -> Option<Kind> {
-        Some(match self.word()? {
-            b"invoke" => Kind::Invoke,
-            b"ok" => Kind::Ok,
-            b"fail" => Kind::Fail,
-            b"info" => Kind::Info,
-            _ => return None,
         })
     }
 
@@ -312,14 +305,6 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
         }
     }
 
-    /// Consumes `length` bytes, and returns them if a token ends there.
-    #[inline(always)]
-    fn token(&mut self, length: usize) -> Option<&'a [u8]> {
-        let (token, rest) = self.0.split_at_checked(length)?;
-        self.0 = rest;
-        matches!(rest.first()?, b' ' | b',' | b']' | b'}').then_some(token)
-    }
-
     /// A string of printable ASCII without escapes.
     #[inline(always)]
     fn string(&mut self) -> Option<&'a [u8]> {
@@ -335,11 +320,7 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
     #[inline(always)]
     fn keyword(&mut self) -> Option<&'a [u8]> {
         self.peek()?;
-        let [b':', b'a'..=b'z', rest @ ..] = self.0 else {
-            return None;
-        };
-        let ends = |byte: &u8| !matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
-        self.token(2 + rest.iter().position(ends)?)
+        tokens::keyword(&mut self.0)
     }
 
     #[inline(always)]
@@ -353,17 +334,8 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
 
     #[inline(always)]
     fn natural(&mut self) -> Option<u64> {
-        let first = self.peek()?;
-        let mut number = 0_u64;
-        let mut digits = 0;
-        while let Some(digit @ b'0'..=b'9') = self.0.get(digits) {
-            number = number
-                .wrapping_mul(10)
-                .wrapping_add(u64::from(digit - b'0'));
-            digits += 1;
-        }
-        self.token(digits)?;
-        (digits == 1 || (first != b'0' && (2..20).contains(&digits))).then_some(number)
+        self.peek()?;
+        tokens::natural(&mut self.0)
     }
 
     #[inline(always)]
@@ -378,7 +350,7 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
             }
             b'"' => text(self.string()?)?,
             b':' if EDN => text(self.keyword()?)?,
-            _ => (self.token(null.len())? == null).then_some(Value::Null)?,
+            _ => (tokens::take(&mut self.0, null.len())? == null).then_some(Value::Null)?,
         };
         into.values.push(value);
         Some(())

@@ -5,6 +5,7 @@ use testimony_core::json::strings::Strings;
 use testimony_core::place::index32;
 use testimony_core::{Function, Kind, Process, Value};
 
+use crate::decode::tokens;
 use crate::interpret::packed::Placed;
 
 /// A longer map is no plain event. This also keeps its columns within 32 bits.
@@ -79,6 +80,8 @@ const NODE: u8 = 128;
 
 /// The rest of a text. Methods that return a part of the text are given all of it, which saves
 /// checking their bytes for UTF-8.
+///
+/// [`tokens`] says why each fast path has a cursor of its own.
 struct EdnCursor<'a>(&'a [u8]);
 
 impl<'a> EdnCursor<'a> {
@@ -108,20 +111,13 @@ impl<'a> EdnCursor<'a> {
         self.0.strip_prefix(key).map(|rest| self.0 = rest).is_some()
     }
 
-    /// Skips `length` bytes. Returns `None` unless a token ends there.
-    #[inline(always)]
-    fn pass(&mut self, length: usize) -> Option<()> {
-        self.0 = self.0.get(length..)?;
-        matches!(self.0.first()?, b' ' | b',' | b']' | b'}').then_some(())
-    }
-
     #[inline(always)]
     fn word(&mut self, word: &[u8]) -> Option<()> {
-        if self.0.starts_with(word) {
-            self.pass(word.len())
-        } else {
-            None
+        if !self.0.starts_with(word) {
+            return None;
         }
+        tokens::take(&mut self.0, word.len())?;
+        Some(())
     }
 
     #[inline(always)]
@@ -138,12 +134,7 @@ impl<'a> EdnCursor<'a> {
     #[inline(always)]
     fn keyword(&mut self, text: &'a str) -> Option<&'a str> {
         let start = text.len() - self.0.len();
-        let [b':', b'a'..=b'z', rest @ ..] = self.0 else {
-            return None;
-        };
-        let ends = |next: &u8| !matches!(next, b'a'..=b'z' | b'0'..=b'9' | b'-');
-        let length = 2 + rest.iter().position(ends)?;
-        self.pass(length)?;
+        let length = tokens::keyword(&mut self.0)?.len();
         text.get(start..start + length)
     }
 
@@ -155,20 +146,9 @@ impl<'a> EdnCursor<'a> {
         text.get(text.len() - rest.len()..)?.get(..length)
     }
 
-    /// A number of at most 19 digits, without a leading zero.
     #[inline(always)]
     fn natural(&mut self) -> Option<u64> {
-        let first = *self.0.first()?;
-        let mut number = 0_u64;
-        let mut digits = 0;
-        while let Some(digit @ b'0'..=b'9') = self.0.get(digits) {
-            number = number
-                .wrapping_mul(10)
-                .wrapping_add(u64::from(digit - b'0'));
-            digits += 1;
-        }
-        self.pass(digits)?;
-        (digits == 1 || (first != b'0' && (2..20).contains(&digits))).then_some(number)
+        tokens::natural(&mut self.0)
     }
 
     #[inline(always)]
