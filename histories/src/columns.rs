@@ -301,7 +301,7 @@ struct JsonLines<R> {
 
 impl<R: Read + Send> JsonLines<R> {
     fn start(source: R, options: &CompactOptions) -> Result<Self, CompactError> {
-        let mut blocks = Blocks::of(source, options.block);
+        let mut blocks = Blocks::new(source, options.block);
         let mut line = 0_u32;
         while let Some(mut block) = blocks.next()? {
             let mut at = 0;

@@ -171,7 +171,7 @@ pub(crate) fn parse_file(
     let mut parsed = match read_foreign(format, saved, options, conventions) {
         // The file may be in Windows-1252. If that fails too, the first error counts.
         Err(error) if error.problem == ReadProblem::NotUtf8 => {
-            let decoded = encoding::of_code_page(saved);
+            let decoded = encoding::decode_code_page(saved);
             let Ok(mut parsed) = read_foreign(format, &decoded, options, conventions) else {
                 return Err(error);
             };

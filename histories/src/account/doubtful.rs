@@ -45,7 +45,7 @@ pub(crate) enum Look {
 
 impl Look {
     /// Guesses from its spelling whether a value names a node, as `us-east-1` does, or an object.
-    pub(crate) fn of(value: &Value) -> Self {
+    pub(crate) fn guess(value: &Value) -> Self {
         let Value::Str(text) = value else {
             return Look::Object;
         };

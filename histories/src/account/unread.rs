@@ -277,7 +277,7 @@ impl Profile {
         match doubtful {
             Doubtful::Position if are_numbers && has_key => is_long && self.movement.comes_back(),
             Doubtful::Position => !(are_numbers && self.movement.counts()),
-            Doubtful::Place => match self.seen.iter().map(Look::of).min() {
+            Doubtful::Place => match self.seen.iter().map(Look::guess).min() {
                 _ if self.has_paths_of_one_host() => true,
                 Some(Look::Object) => is_long || !has_key,
                 Some(Look::Either) => is_long,
@@ -475,7 +475,7 @@ fn are_paths_of_one_host<'a>(values: impl Iterator<Item = &'a Value>) -> bool {
 /// or the number of a record. Such a field has to stay unread, so that it can be doubted.
 pub(crate) fn may_hide_key(name: &str, values: &[&Value], has_key: bool) -> bool {
     let different: FxHashSet<&Value> = values.iter().copied().collect();
-    let is_node = |value: &&Value| names_no_object(value) || Look::of(value) == Look::Node;
+    let is_node = |value: &&Value| names_no_object(value) || Look::guess(value) == Look::Node;
     let are_nodes =
         || different.iter().all(is_node) && !are_paths_of_one_host(values.iter().copied());
     // The values of a key vary, and at least one of them repeats.

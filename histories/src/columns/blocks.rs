@@ -15,7 +15,7 @@ pub(crate) struct Blocks<R> {
 
 impl<R: Read> Blocks<R> {
     /// Blocks of about `size` bytes.
-    pub(crate) fn of(source: R, size: usize) -> Self {
+    pub(crate) fn new(source: R, size: usize) -> Self {
         Blocks {
             source,
             size: size.max(1),
@@ -64,7 +64,7 @@ mod tests {
     fn blocks_are_whole_lines() {
         let text = b"a\nbcd\n\nefghijk\nl";
         for size in 1..=text.len() + 1 {
-            let mut blocks = Blocks::of(&text[..], size);
+            let mut blocks = Blocks::new(&text[..], size);
             let mut all = Vec::new();
             while let Some(block) = blocks.next().unwrap() {
                 all.extend_from_slice(&block);

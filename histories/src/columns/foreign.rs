@@ -130,7 +130,7 @@ pub(super) fn pair(
             let suggested = Words::of(&recording.events).suggested_model();
             let (model, model_from) =
                 model_of(&recording, options, suggested).ok_or(CompactError::NoModel)?;
-            return of_recording(*recording, model, model_from).map(Intake::stated);
+            return pair_recording(*recording, model, model_from).map(Intake::stated);
         }
     };
 
@@ -146,7 +146,7 @@ pub(super) fn pair(
 
     let in_columns = takes_transactions && model == Model::Txn && !settled.is_unpacked();
     let scanned = if in_columns {
-        transactions::of_events(&settled, model_from, options.threads)
+        transactions::scan_events(&settled, model_from, options.threads)
     } else {
         None
     };
@@ -157,7 +157,7 @@ pub(super) fn pair(
         None if settled.is_unpacked() || matches!(model, Model::Own | Model::Txn) => {
             settled.unpack_all()?;
             let events = std::mem::take(&mut settled.recording);
-            (None, of_recording(events, model, model_from)?)
+            (None, pair_recording(events, model, model_from)?)
         }
         None => {
             let recording = in_batches(&mut settled, model, model_from, options.threads)?;
@@ -244,7 +244,7 @@ fn recall(events: &Unpacker<'_>, position: usize) -> EventLine {
     found.expect("it was unpacked without an error")
 }
 
-fn of_recording(
+fn pair_recording(
     recording: Recording,
     model: Model,
     model_from: ModelFrom,

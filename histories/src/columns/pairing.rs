@@ -89,7 +89,7 @@ impl ColumnPairing {
     pub(crate) fn new(model: Model, initial: Option<Value>, lines: u32) -> Self {
         ColumnPairing {
             model,
-            rules: ModelRules::of(model),
+            rules: ModelRules::new(model),
             order: Order::Time,
             history: CompactHistory::new(model),
             processes: Processes::of(model),

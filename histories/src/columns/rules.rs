@@ -19,7 +19,7 @@ pub(super) struct ModelRules {
 
 impl ModelRules {
     /// The rules of a model.
-    pub(super) fn of(model: Model) -> Self {
+    pub(super) fn new(model: Model) -> Self {
         let function = |word: Word| model.function(&word.function());
         let call = |word: Word| {
             let f = function(word)?;

@@ -4,4 +4,4 @@ mod lines;
 mod stream;
 
 pub use stream::scan_transactions;
-pub(super) use stream::{of_events, scan};
+pub(super) use stream::{scan, scan_events};

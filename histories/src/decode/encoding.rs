@@ -74,7 +74,7 @@ fn with_newlines(mut text: Vec<u8>) -> Vec<u8> {
 
 /// Bytes that are no UTF-8, as the code page of western Windows. Each byte is a character of its
 /// own, so whatever the code page was, equal texts stay equal and others differ.
-pub(crate) fn of_code_page(bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn decode_code_page(bytes: &[u8]) -> Vec<u8> {
     let (text, _) = WINDOWS_1252.decode_without_bom_handling(bytes);
     text.into_owned().into_bytes()
 }
@@ -158,7 +158,7 @@ mod tests {
         ] {
             assert_eq!(plain(&bytes), text.as_bytes(), "{bytes:?}");
         }
-        assert_eq!(of_code_page(b"\xe9\x80"), "é€".as_bytes());
+        assert_eq!(decode_code_page(b"\xe9\x80"), "é€".as_bytes());
     }
 
     #[test]

@@ -84,8 +84,12 @@ impl Extras {
         // Statistics serve to find out what a field holds, so only an unread field needs them.
         let is_kept = self.key.contains(name) || self.transaction.as_ref() == Some(name);
         let is_unread = !is_ignored && !is_kept;
-        let usage = is_unread
-            .then(|| Usage::new(name, Role::of(name, *name == self.answer(), &ledger.told)));
+        let usage = is_unread.then(|| {
+            Usage::new(
+                name,
+                Role::from_name(name, *name == self.answer(), &ledger.told),
+            )
+        });
         self.has_versions |= usage.as_ref().is_some_and(|usage| usage.is_version);
         self.carries |= usage.as_ref().is_some_and(Usage::is_carried);
 

@@ -223,7 +223,7 @@ impl Rules {
     }
 
     /// Selects the `lines` that complete an operation on a key which nothing has updated yet.
-    pub(super) fn of_unwritten_keys(
+    pub(super) fn find_unwritten_keys(
         &self,
         lines: &[u32],
         packed: &Packed,

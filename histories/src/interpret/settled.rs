@@ -122,7 +122,7 @@ impl Raw<'_> {
         events.rules.carried = self.carried();
         self.infer_functions();
         if is_foreign {
-            self.ledger.account.examples = examples::of(&self.glance, &events);
+            self.ledger.account.examples = examples::describe(&self.glance, &events);
         }
         self.find_idle_entries();
 
@@ -446,7 +446,7 @@ impl Raw<'_> {
             } else {
                 self.outcomes.unclear_errors()
             };
-            let of_unwritten = rules.of_unwritten_keys(&unclear, packed)?;
+            let of_unwritten = rules.find_unwritten_keys(&unclear, packed)?;
             self.outcomes
                 .doubt_absence(&of_unwritten, shapes, &mut self.ledger);
         }
@@ -503,7 +503,7 @@ impl Raw<'_> {
         let mut names: Vec<(&Arc<str>, &u32)> = self.glance.named.iter().collect();
         names.sort_by_key(|(_, first)| **first);
         let names = self.with_further_processes(names.into_iter().map(|(name, _)| name), packed);
-        let (numbers, warning) = ClientNumbers::of(names, packed.processes.iter());
+        let (numbers, warning) = ClientNumbers::assign(names, packed.processes.iter());
         rules.numbers = numbers;
         rules.drops_names = self.conventions.drops_extras;
         self.warnings.extend(warning);

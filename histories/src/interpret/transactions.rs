@@ -122,7 +122,7 @@ fn number_named(recording: &mut Recording, not_clients: &[Arc<str>]) {
         _ => None,
     });
     let processes = recording.events.iter().map(|event| &event.process);
-    let (numbers, warning) = ClientNumbers::of(names.collect(), processes);
+    let (numbers, warning) = ClientNumbers::assign(names.collect(), processes);
     for event in &mut recording.events {
         numbers.apply(event, true);
     }

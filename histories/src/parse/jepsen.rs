@@ -15,7 +15,7 @@ use crate::parse::edn::{self, Form, SyntaxError};
 
 /// Whether a line of a text may be an event of `history.txt`.
 pub(crate) fn is_event(line: &str) -> bool {
-    JepsenLine::of(line, 0).is_some()
+    JepsenLine::split(line, 0).is_some()
 }
 
 /// Whether a text begins as `jepsen.log` does.
@@ -44,7 +44,7 @@ pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> 
             continue;
         }
 
-        match JepsenLine::of(line, 0) {
+        match JepsenLine::split(line, 0) {
             Some(words) => {
                 is_in_error = words.ends_in_free_text();
                 events.take(words, number, has_newline)?;
@@ -77,7 +77,7 @@ pub fn with_polled_messages(history: &str, text: &str) -> Option<String> {
     let events = text
         .lines()
         .filter(|line| line.contains(":poll"))
-        .filter_map(|line| JepsenLine::of(line, 0));
+        .filter_map(|line| JepsenLine::split(line, 0));
     let mut polls = events.filter(|event| event.kind == Kind::Ok && event.f.text == ":poll");
     let mut whole = String::with_capacity(history.len());
     for line in history.split_inclusive('\n') {
@@ -111,7 +111,8 @@ pub(crate) fn read_log(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> {
         has_newline,
     } in lines(text)
     {
-        if let Some(words) = logged(line).and_then(|start| JepsenLine::of(&line[start..], start)) {
+        if let Some(words) = logged(line).and_then(|start| JepsenLine::split(&line[start..], start))
+        {
             events.take(words, number, has_newline)?;
         }
     }
@@ -307,7 +308,7 @@ impl<'a> Token<'a> {
 
 impl<'a> JepsenLine<'a> {
     /// The event in a text that starts at a byte of its line, if it has the look of one.
-    fn of(text: &'a str, at: usize) -> Option<Self> {
+    fn split(text: &'a str, at: usize) -> Option<Self> {
         let (process, rest) = Token { at, text }.split();
         let (kind, rest) = rest.split();
         let kind = kind.text.strip_prefix(':').and_then(Kind::from_name)?;

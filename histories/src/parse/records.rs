@@ -196,7 +196,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
 
         // The values of a foreign file may show other parts than the names of its fields suggest.
         if !self.outcomes.are_ours {
-            let sample = Sample::of(&records);
+            let sample = Sample::new(&records);
             sample.correct(&mut self.layout, are_events);
             self.raw.swaps.are_values = sample.compares_to_values();
             self.reads_into_values = sample.reads_into_values();
@@ -307,7 +307,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 .cells
                 .iter()
                 .filter(|cell| cell.named.is_none())
-                .rfind(|cell| matches!(Moment::of(&cell.value, None), Ok(Some(_))));
+                .rfind(|cell| matches!(Moment::parse(&cell.value, None), Ok(Some(_))));
             self.possible_end =
                 cell.map(|cell| Arc::clone(&self.layout.fields[cell.field as usize].name));
         }

@@ -51,7 +51,7 @@ impl Drains {
         indices: impl Iterator<Item = u64>,
     ) -> Vec<Op> {
         let taken = self.taken(&operations, initial);
-        let places = Places::of(&operations, &self.0, &taken);
+        let places = Places::new(&operations, &self.0, &taken);
         let mut unfolded = Unfolded {
             operations: Vec::with_capacity(operations.len()),
             last: Vec::with_capacity(operations.len()),
@@ -187,7 +187,7 @@ struct Widening {
 }
 
 impl Places {
-    fn of(operations: &[Op], drains: &[u32], taken: &[u32]) -> Self {
+    fn new(operations: &[Op], drains: &[u32], taken: &[u32]) -> Self {
         let mut wider: Vec<Widening> = Vec::new();
         for (&drain, taken) in drains.iter().zip(taken) {
             let drain = &operations[drain as usize];

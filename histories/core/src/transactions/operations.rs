@@ -27,7 +27,7 @@ impl Transactions {
     /// Names the first event that makes no history of transactions.
     pub fn of_recording(recording: &Recording) -> Result<Self, HistoryError> {
         let (history, _) = recording.history(Model::Txn)?;
-        of_history(&history, &recording.header).map_err(|mistake| {
+        decode_history(&history, &recording.header).map_err(|mistake| {
             let event = recording
                 .events
                 .iter()
@@ -60,7 +60,7 @@ impl Transactions {
     /// # Errors
     /// Names the line of the first event that makes no history of transactions.
     pub fn under(header: &Header, history: &RecordedHistory) -> Result<Self, HistoryError> {
-        of_history(history, header).map_err(on_its_line)
+        decode_history(history, header).map_err(on_its_line)
     }
 
     /// Transactions in the order of their calls, in columns. Their values must be canonical.
@@ -120,7 +120,7 @@ fn on_its_line(mistake: Mistake) -> HistoryError {
 }
 
 /// Decodes each operation as a transaction, and puts them all into columns.
-fn of_history(history: &RecordedHistory, header: &Header) -> Result<Transactions, Mistake> {
+fn decode_history(history: &RecordedHistory, header: &Header) -> Result<Transactions, Mistake> {
     let operations = history.operations();
     let is_bank = !operations.is_empty()
         && operations.iter().all(|operation| {
@@ -346,7 +346,7 @@ pub(super) fn in_columns(
         }
     }
 
-    let rows = RowVersions::of(transactions, first_values, defers);
+    let rows = RowVersions::new(transactions, first_values, defers);
     for (number, transaction) in (0..).zip(transactions) {
         add_steps(&mut builder, number, transaction, &rows)?;
     }

@@ -84,7 +84,7 @@ pub(super) fn micros(transactions: &[Transaction]) -> impl Iterator<Item = &Micr
 
 impl<'a> RowVersions<'a> {
     /// Indexes the writes of a history. Without `defers`, left-out rows are deferred if many.
-    pub(super) fn of(
+    pub(super) fn new(
         transactions: &'a [Transaction],
         first_values: &'a FirstValues,
         defers: Option<bool>,

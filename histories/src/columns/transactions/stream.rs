@@ -84,7 +84,7 @@ pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> 
     // The header of JSON lines is not scanned, but it counts as a line.
     pairing.line = u32::from(!is_edn);
 
-    let blocks = Blocks::of(start[events_start..].chain(source), options.block.min(PART));
+    let blocks = Blocks::new(start[events_start..].chain(source), options.block.min(PART));
     relay::run(
         &mut relay::scanners(options.threads, Scanned::default),
         blocks.all(),
@@ -116,7 +116,7 @@ pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> 
 }
 
 /// The transactions of a foreign file whose events are packed; `None` as for [`scan_transactions`].
-pub(crate) fn of_events(
+pub(crate) fn scan_events(
     settled: &Settled,
     model_from: ModelFrom,
     threads: usize,

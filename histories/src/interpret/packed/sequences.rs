@@ -77,7 +77,7 @@ impl Packed {
         let mut clients: Vec<Client> = self.processes.drain(..).map(Client::new).collect();
         self.codes.clear();
         let warning = self.find_pools(&mut clients, &order);
-        let numbers = ProcessNumbers::of(&clients);
+        let numbers = ProcessNumbers::new(&clients);
 
         for &number in &order {
             let slot = &self.slots[number as usize];
@@ -281,7 +281,7 @@ struct ProcessNumbers {
 }
 
 impl ProcessNumbers {
-    fn of(clients: &[Client]) -> Self {
+    fn new(clients: &[Client]) -> Self {
         let numbers = clients.iter().filter_map(|client| match client.name {
             Process::Client(number) if number != NAMELESS => Some(number),
             _ => None,

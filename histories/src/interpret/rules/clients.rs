@@ -21,7 +21,7 @@ pub(crate) struct ClientNumbers(FxHashMap<Arc<str>, u64>);
 impl ClientNumbers {
     /// Numbers these names, which are in the order of their first calls, among all processes. The
     /// warning says which is which.
-    pub(crate) fn of<'a>(
+    pub(crate) fn assign<'a>(
         names: Vec<Arc<str>>,
         processes: impl Iterator<Item = &'a Process>,
     ) -> (Self, Option<Warning>) {

@@ -33,7 +33,7 @@ pub(in crate::interpret) enum Role {
 }
 
 impl Role {
-    pub(in crate::interpret) fn of(name: &str, holds_answers: bool, told: &Reading) -> Self {
+    pub(in crate::interpret) fn from_name(name: &str, holds_answers: bool, told: &Reading) -> Self {
         if holds_answers {
             return Role::Answers;
         }

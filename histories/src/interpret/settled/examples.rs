@@ -15,7 +15,7 @@ use crate::interpret::unpacking::Events;
 const FUNCTIONS_MAX: usize = 12;
 
 /// The first operation of each function that completed, or else its first.
-pub(super) fn of(glance: &Glance, events: &Events) -> Vec<Example> {
+pub(super) fn describe(glance: &Glance, events: &Events) -> Vec<Example> {
     let mut numbers: Vec<u32> = glance
         .functions
         .values()

@@ -70,7 +70,7 @@ pub(super) struct Evidence {
 impl Evidence {
     /// Compares a field's sampled values with the file's writes, to see if it holds expected or
     /// replaced values.
-    pub(super) fn of(
+    pub(super) fn gather(
         samples: &[Sampled],
         usage: &Usage,
         written: &Written,

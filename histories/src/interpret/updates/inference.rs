@@ -246,7 +246,7 @@ impl ClauseInference<'_> {
         };
 
         // A name may mislead: `expected` can hold a version. So the values have to fit too.
-        let evidence = Evidence::of(samples, usage, written, self.updates);
+        let evidence = Evidence::gather(samples, usage, written, self.updates);
         let clause = match role {
             Role::Told(clause) => Some(clause),
             _ if usage.says_if_absent => Some(Clause::IfAbsent),

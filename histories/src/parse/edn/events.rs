@@ -98,7 +98,7 @@ pub(crate) struct Keys {
 
 impl Keys {
     /// The keys under the user's reading. Fails if that names a part which EDN events do not have.
-    pub(crate) fn of(ledger: &Ledger) -> Result<Self, Part> {
+    pub(crate) fn new(ledger: &Ledger) -> Result<Self, Part> {
         let reading = &ledger.told;
         let mut told = Vec::new();
         for entry in reading.entries() {

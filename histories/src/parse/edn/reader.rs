@@ -36,7 +36,7 @@ pub(crate) fn read(
         }
     }
 
-    let keys = Keys::of(&raw.ledger).map_err(|part| {
+    let keys = Keys::new(&raw.ledger).map_err(|part| {
         let why = format!("events of EDN have no field for the part {:?}", part.name());
         ReadError::of_file(ReadProblem::CannotObey(why.into()))
     })?;

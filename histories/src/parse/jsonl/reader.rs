@@ -12,7 +12,7 @@ use crate::reading::options::ReadOptions;
 
 /// Reads a history. O(n) in its length.
 pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, ReadError> {
-    let mut lines = Lines::of(bytes);
+    let mut lines = Lines::new(bytes);
     let mut strings = Strings::default();
     let header = header(&mut lines, &mut strings)?;
     let mut gather = Gather::new(header, Order::Time, options.sort_by_time);
@@ -55,7 +55,7 @@ pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, Rea
 
 /// How far the earliest time of an unsorted file is below zero; 0 if no time is negative.
 fn shift_to_zero(bytes: &[u8], strings: &mut Strings) -> u64 {
-    let signed = Lines::of(bytes)
+    let signed = Lines::new(bytes)
         .skip(1)
         .filter(|(_, text)| text.contains(&b'-'));
     let depths =
@@ -117,7 +117,7 @@ struct Lines<'a> {
 }
 
 impl<'a> Lines<'a> {
-    fn of(bytes: &'a [u8]) -> Self {
+    fn new(bytes: &'a [u8]) -> Self {
         let rest = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
         Lines {
             rest,

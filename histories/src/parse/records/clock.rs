@@ -28,7 +28,7 @@ pub(super) enum Moment {
 impl Moment {
     /// The time that a value says; `Ok(None)` if it says that there is none.
     #[inline(always)]
-    pub(super) fn of(value: &Value, unit: Option<Unit>) -> Result<Option<Self>, ReadProblem> {
+    pub(super) fn parse(value: &Value, unit: Option<Unit>) -> Result<Option<Self>, ReadProblem> {
         Ok(match (value, unit) {
             // Some programs write `i64::MAX` as the end of a call that never returned.
             (Value::Int(i64::MAX), _) => None,
@@ -36,11 +36,11 @@ impl Moment {
                 Some(Moment::Known(i128::from(*number) * unit.nanoseconds()))
             }
             (Value::Int(number), None) => Some(Moment::Counted(Fine::from(*number) * FINE)),
-            _ => return Moment::of_other(value, unit),
+            _ => return Moment::parse_other(value, unit),
         })
     }
 
-    fn of_other(value: &Value, unit: Option<Unit>) -> Result<Option<Self>, ReadProblem> {
+    fn parse_other(value: &Value, unit: Option<Unit>) -> Result<Option<Self>, ReadProblem> {
         let number = match value {
             Value::Null => return Ok(None),
             Value::Number(digits) => billionths(digits),
@@ -443,14 +443,14 @@ mod tests {
             "\"0001-01-01T00:00:00Z\"",
         ] {
             assert_eq!(
-                Moment::of(&Value::parse(text).unwrap(), None),
+                Moment::parse(&Value::parse(text).unwrap(), None),
                 Ok(None),
                 "{text}"
             );
         }
         for text in ["\"01/02/2026\"", "true", "\"soon\""] {
             assert!(
-                Moment::of(&Value::parse(text).unwrap(), None).is_err(),
+                Moment::parse(&Value::parse(text).unwrap(), None).is_err(),
                 "{text}"
             );
         }
@@ -459,7 +459,7 @@ mod tests {
     fn scaled(numbers: &[&str]) -> Result<Vec<u64>, ()> {
         let moments = numbers.iter().map(|number| {
             let number = Value::parse(number).unwrap();
-            Moment::of(&number, None).unwrap().unwrap()
+            Moment::parse(&number, None).unwrap().unwrap()
         });
         let moments: Vec<Moment> = moments.collect();
         let mut clock = Clock::default();

@@ -251,11 +251,11 @@ impl RecordCollector<'_, '_> {
                 // Treat the event's type as its status, which an error field may refine.
                 let mut record = record.clone();
                 record.state(value.clone());
-                let said = self.outcomes.of(&record, f, &self.layout, ledger);
+                let said = self.outcomes.read(&record, f, &self.layout, ledger);
                 (Kind::Info, Some(said))
             }
             EventWord::Return => {
-                let said = self.outcomes.of(record, f, &self.layout, ledger);
+                let said = self.outcomes.read(record, f, &self.layout, ledger);
                 (Kind::Info, Some(said))
             }
         })

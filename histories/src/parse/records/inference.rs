@@ -23,7 +23,7 @@ pub(super) struct Sample<'a> {
 }
 
 impl<'a> Sample<'a> {
-    pub(super) fn of(records: &'a [Record]) -> Self {
+    pub(super) fn new(records: &'a [Record]) -> Self {
         let updates = records.iter().filter(|record| !record.asks());
         let arguments =
             updates.flat_map(|record| [Part::Value, Part::New].map(|part| record.value(part)));

@@ -334,7 +334,7 @@ impl Parser for Fields {
         // Each field has a bit in `seen`, so the fast path knows only the first 64.
         let fields = layout.fields[..layout.fields.len().min(64)].iter();
         self.keys
-            .extend(fields.skip(self.keys.len()).map(QuotedKey::of));
+            .extend(fields.skip(self.keys.len()).map(QuotedKey::new));
 
         let text = text.text();
         let mut at = start;
@@ -378,7 +378,7 @@ struct QuotedKey {
 }
 
 impl QuotedKey {
-    fn of(field: &Field) -> Self {
+    fn new(field: &Field) -> Self {
         let key = format!("\"{}\":", field.name);
         let mut bytes = [0; 32];
         let mut masks = [0; 32];

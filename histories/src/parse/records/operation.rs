@@ -26,7 +26,7 @@ impl RecordCollector<'_, '_> {
         let said = Some(match returned {
             Some(_) => self
                 .outcomes
-                .of(record, &f, &self.layout, &mut self.raw.ledger),
+                .read(record, &f, &self.layout, &mut self.raw.ledger),
             None if self.outcomes.are_ours => (Meaning::Unknown, Why::Stated),
             None => (Meaning::Unknown, Why::NoEnd),
         });
@@ -151,7 +151,7 @@ impl Layout {
             return Ok(None);
         };
         let unit = cell.named.and_then(|named| named.unit).or(self.unit);
-        Moment::of(&cell.value, unit).map_err(|problem| record.error(part, problem))
+        Moment::parse(&cell.value, unit).map_err(|problem| record.error(part, problem))
     }
 
     /// When an event happened.

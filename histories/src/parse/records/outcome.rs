@@ -49,7 +49,7 @@ impl RecordOutcomes {
     }
 
     /// The outcome that a record gives for a call of `f`.
-    pub(super) fn of(
+    pub(super) fn read(
         &mut self,
         record: &Record,
         f: &Function,
@@ -173,7 +173,7 @@ impl RecordOutcomes {
             return match error {
                 // An error field that is present but nil means success, as in Go.
                 Some(_) => Some((Meaning::Completed, Why::Word(Arc::default()))),
-                None => self.of_answer(record, f, ledger),
+                None => self.read_answer(record, f, ledger),
             };
         }
 
@@ -231,7 +231,7 @@ impl RecordOutcomes {
 
     /// The outcome that an answer alone implies: `"result":"timeout"` is no answer, and an update
     /// that was answered has succeeded.
-    fn of_answer(
+    fn read_answer(
         &self,
         record: &Record,
         f: &Function,

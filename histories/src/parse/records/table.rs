@@ -145,7 +145,7 @@ impl Rows<'_> {
         let place = text.place(at);
         record.begin(place);
         let line = place.line as usize - 1;
-        let mut cells = Cells::of(text.text(), self.heading.separator, at, line);
+        let mut cells = Cells::new(text.text(), self.heading.separator, at, line);
 
         let mut count = 0;
         let mut is_blank = true;
@@ -321,7 +321,7 @@ impl Heading {
     fn heads_rows(&self, text: &str) -> bool {
         let is_name = |title: &String| title.starts_with(char::is_alphabetic) && title.len() <= 40;
         let mut cells = 0;
-        let row = Cells::of(text, self.separator, self.end, 1).row(|_| cells += 1);
+        let row = Cells::new(text, self.separator, self.end, 1).row(|_| cells += 1);
         self.titles.len() >= 3
             && self.titles.iter().all(is_name)
             && row.is_ok()
@@ -355,7 +355,7 @@ impl Heading {
     /// Reads a line as the names of columns. The rows begin at `end`.
     fn parse(line: &str, separator: u8, end: usize, layout: &Layout) -> Option<Self> {
         let mut cells = Vec::new();
-        Cells::of(line, separator, 0, 0)
+        Cells::new(line, separator, 0, 0)
             .row(|cell| cells.push(cell))
             .ok()?;
 
@@ -481,7 +481,7 @@ struct Cells<'a> {
 }
 
 impl<'a> Cells<'a> {
-    fn of(text: &'a str, separator: u8, at: usize, line: usize) -> Self {
+    fn new(text: &'a str, separator: u8, at: usize, line: usize) -> Self {
         Cells {
             text,
             separator,

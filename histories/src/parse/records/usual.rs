@@ -216,7 +216,7 @@ impl UsualReader {
             }
 
             (Part::Start | Part::Time | Part::End | Part::Duration, token) => {
-                let moment = Moment::of(&token.owned(), unit.or(layout.unit)).ok()??;
+                let moment = Moment::parse(&token.owned(), unit.or(layout.unit)).ok()??;
                 match part {
                     Part::Duration => self.duration = Some(moment),
                     Part::End => record.times[1] = Some((moment, column)),
