@@ -223,6 +223,7 @@ fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
         Ok(solution) => solution,
         Err(problem) => return undecided(history.operations().len(), Reason::NotCovered(problem)),
     };
+
     let judgement = |verdict| Judgement {
         verdict,
         operations: history.operations().len(),
@@ -241,12 +242,12 @@ fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
             Decision::concluded(judgement(Verdict::Undecided(why)))
         }
         Solved::Illegal(key, furthest) => {
+            // The verdict is a placeholder until the caller asks for the counterexample.
             let verdict = Verdict::Undecided(not_concluded(&key, furthest));
             let budget = budget.clone();
-            let conclude = move |log: Option<&mut ShrinkLog>| {
+            Decision::illegal(judgement(verdict), move |log| {
                 shrink::find(&*judge, history, None, &key, furthest, &budget, log)
-            };
-            Decision::illegal(judgement(verdict), conclude)
+            })
         }
     }
 }

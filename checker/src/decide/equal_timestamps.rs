@@ -73,9 +73,11 @@ pub(super) fn search_by<I: Clone, O: Clone>(
     if !is_linked(ops) {
         return search(ops, limits);
     }
+
     let mut work = Work::default();
     let mut last = None;
     for neighbour in neighbours(ops) {
+        // The tighter partition comes first, and leaves half of the steps to the looser one.
         let steps = if neighbour.is_tighter {
             limits.steps / 2
         } else {
@@ -84,6 +86,7 @@ pub(super) fn search_by<I: Clone, O: Clone>(
         let limits = Limits { steps, ..limits };
         let (found, algorithm) = search(&neighbour.ops, limits)?;
         work += found.work;
+
         let mut found = neighbour.numbered(Found { work, ..found });
         let is_settled = match &found.answer {
             SearchAnswer::Order(order) => neighbour.is_conclusive(ops, Some(order)),
@@ -93,6 +96,8 @@ pub(super) fn search_by<I: Clone, O: Clone>(
         if is_settled {
             return Some((found, algorithm));
         }
+
+        // An answer that holds only for the approximation must not pass as a verdict.
         if !matches!(found.answer, SearchAnswer::GaveUp(_)) {
             found.answer = SearchAnswer::GaveUp(Reason::Steps);
         }

@@ -89,6 +89,7 @@ pub(crate) struct MonotoneObject {
 /// Greedily linearizes an object that only grows, applying updates only when a return forces it.
 /// `None` if it finds no order.
 pub(crate) fn climb(object: &MonotoneObject, timeline: &Timeline) -> Option<Vec<u32>> {
+    // The object only grows, so it leaves each height once, and is never below its start.
     let distinct = object
         .steps
         .windows(2)
@@ -100,6 +101,7 @@ pub(crate) fn climb(object: &MonotoneObject, timeline: &Timeline) -> Option<Vec<
     if !distinct || !reachable {
         return None;
     }
+
     let mut climber = Climber {
         object,
         timeline,
@@ -114,6 +116,7 @@ pub(crate) fn climb(object: &MonotoneObject, timeline: &Timeline) -> Option<Vec<
         waiting: BinaryHeap::new(),
         order: Vec::with_capacity(object.roles.len()),
     };
+
     for &event in &timeline.events {
         match event {
             Event::Call(op) => climber.call(op)?,

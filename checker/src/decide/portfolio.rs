@@ -45,6 +45,9 @@ pub(crate) struct Result {
     pub(crate) algorithm: Algorithm,
 }
 
+/// A search that runs before simplification. It gives `None` if it does not cover the partition.
+type FirstSearch<P> = fn(&P, Limits<'_>) -> Option<Result>;
+
 /// One partition, and what is known of its object.
 pub(crate) struct Portfolio<'a, M: Model> {
     pub(crate) model: &'a M,
@@ -79,11 +82,19 @@ impl<M: Model> Portfolio<'_, M> {
                 algorithm: decided.algorithm,
             };
         }
-        let first = [Self::search_unsimplified, Self::search_by_object];
+
+        // A search of the rows that stalled counts as part of the first round.
         let stall = if round == 0 { self.stall } else { None };
         let mut work = Work::steps(stall.map_or(0, |stall| stall.steps.min(all)));
         let mut stalled_at = stall.map(|stall| self.ops[stall.op as usize].source);
-        for search in &first[usize::from(round > 0 || stalled_at.is_some())..] {
+
+        // The search with lazy writes runs only once: on the rows, or else in the first round.
+        let searches: &[FirstSearch<Self>] = if round == 0 && stall.is_none() {
+            &[Self::search_unsimplified, Self::search_by_object]
+        } else {
+            &[Self::search_by_object]
+        };
+        for search in searches {
             let steps = limits.steps.min(all - work.steps);
             let Some(mut result) = search(self, Limits { steps, ..limits }) else {
                 continue;
@@ -95,6 +106,7 @@ impl<M: Model> Portfolio<'_, M> {
             }
             stalled_at = result.found.furthest.max(stalled_at);
         }
+
         let mut result = self.decide_simplified(round, stalled_at, all - work.steps, limits);
         result.found.work += work;
         self.fall_back_to_plain_search(result, all, limits)
@@ -162,6 +174,7 @@ impl<M: Model> Portfolio<'_, M> {
                 algorithm: Algorithm::WindowedSearch,
             };
         }
+
         let Simplified {
             model,
             ops,
@@ -176,6 +189,7 @@ impl<M: Model> Portfolio<'_, M> {
                 algorithm: Algorithm::WindowedSearch,
             };
         }
+
         let ops = without_unseen_reads(self.model, ops);
         let model = model.as_ref().unwrap_or(self.model);
         let searches = Searches {
@@ -185,6 +199,8 @@ impl<M: Model> Portfolio<'_, M> {
             all,
             limits,
         };
+
+        // The searches number the operations that simplification has left.
         let stalled_at = stalled_at.and_then(|source| {
             let place = ops.iter().position(|op| op.source == source)?;
             Some(narrow(place))
@@ -226,44 +242,38 @@ impl<M: Model> Searches<'_, M> {
     /// the breadth-first search.
     fn run(&self, round: u32, stalled_at: Option<u32>) -> (Found, Algorithm) {
         let mut work = Work::default();
-        let mut refuted = self.refute(stalled_at, FIRST_REFUTATION, &mut work);
-        let mut found = Found::gave_up(stalled_at, Reason::Steps);
-        if refuted.is_none() {
-            found = search(
-                self.model,
-                self.ops,
-                Prunings::ALL,
-                self.remaining_limits(1, work.steps),
-            );
-            work += found.work;
-            if !is_stalled(&found) {
-                return (Found { work, ..found }, Algorithm::WindowedSearch);
-            }
-            refuted = self.refute(found.furthest, REFUTATION, &mut work);
+
+        // A contradiction in a small window is found in few steps, so it is sought first.
+        if let Some(op) = self.refute(stalled_at, FIRST_REFUTATION, &mut work) {
+            let found = Found::gave_up(stalled_at, Reason::Steps);
+            return (refuted_at(op, work, found), Algorithm::WindowedRefutation);
         }
-        let mut by = Algorithm::WindowedRefutation;
-        if refuted.is_none() {
-            refuted = self.outnumber(found.furthest, &mut work);
-            by = Algorithm::ThriftySearch;
+
+        let limits = self.remaining_limits(1, work.steps);
+        let found = search(self.model, self.ops, Prunings::ALL, limits);
+        work += found.work;
+        if !is_stalled(&found) {
+            return (Found { work, ..found }, Algorithm::WindowedSearch);
         }
-        if refuted.is_some() {
-            found.answer = SearchAnswer::NoOrder;
-            found.furthest = refuted;
-            return (Found { work, ..found }, by);
+
+        // The search may have stalled because no order gets past its furthest operation.
+        if let Some(op) = self.refute(found.furthest, REFUTATION, &mut work) {
+            return (refuted_at(op, work, found), Algorithm::WindowedRefutation);
         }
+        if let Some(op) = self.outnumber(found.furthest, &mut work) {
+            return (refuted_at(op, work, found), Algorithm::ThriftySearch);
+        }
+
+        // The search in breadth keeps little, so it runs before its round if memory ran out.
         let out_of_memory = found.answer == SearchAnswer::GaveUp(Reason::Bytes);
         if !out_of_memory && (round < BREADTH || work.steps >= self.all) {
             return (Found { work, ..found }, Algorithm::WindowedSearch);
         }
-        let wide = search_breadth(
-            self.model,
-            self.ops,
-            Prunings::ALL,
-            self.remaining_limits(1, work.steps),
-        );
+        let limits = self.remaining_limits(1, work.steps);
+        let wide = search_breadth(self.model, self.ops, Prunings::ALL, limits);
         work += wide.work;
-        let wide = wide.after(&found);
-        (Found { work, ..wide }, Algorithm::BreadthFirstSearch)
+        let both = wide.after(&found);
+        (Found { work, ..both }, Algorithm::BreadthFirstSearch)
     }
 
     /// Tries to prove that a window of operations ending at `stalled_at` has no linearization, with
@@ -302,6 +312,14 @@ impl<M: Model> Searches<'_, M> {
             ..self.limits
         }
     }
+}
+
+/// Turns the result of a stalled search into the verdict that no order gets past `op`.
+fn refuted_at(op: u32, work: Work, mut stalled: Found) -> Found {
+    stalled.answer = SearchAnswer::NoOrder;
+    stalled.furthest = Some(op);
+    stalled.work = work;
+    stalled
 }
 
 /// Whether the search gave up because it ran out of steps or memory.

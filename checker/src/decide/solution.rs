@@ -43,21 +43,25 @@ pub(crate) fn solve<M: Model>(
         budget,
     }
     .run();
+
     let key = |part: usize| partitions[part].key.clone();
     let decision = match outcome.finding {
         RoundFinding::Orders(orders) => {
-            let named = orders.into_iter().enumerate();
-            Solved::Orders(named.map(|(part, order)| (key(part), order)).collect())
+            let by_key = orders
+                .into_iter()
+                .enumerate()
+                .map(|(part, order)| (key(part), order))
+                .collect();
+            Solved::Orders(by_key)
         }
         RoundFinding::Illegal(part, furthest) => Solved::Illegal(key(part), furthest),
         RoundFinding::Undecided(why) => Solved::Undecided(why),
     };
-    let work = outcome.work;
-    let algorithms = outcome.algorithms;
+
     Solution {
         decision,
-        work,
-        algorithms,
+        work: outcome.work,
+        algorithms: outcome.algorithms,
         partitions: partitions.len(),
     }
 }
@@ -93,12 +97,15 @@ pub(crate) fn judge_again<M: Model>(
     let [Partition { ops, .. }] = partitions else {
         return None;
     };
-    if by == ConfirmedBy::Search {
-        let found = equal_timestamps::search_plainly(hints, model, ops, limits);
-        if let Some(found) = found.filter(|found| found.is_decided()) {
-            return Some(found);
-        }
+
+    // The object's own plain search comes before the general one.
+    if by == ConfirmedBy::Search
+        && let Some(found) = equal_timestamps::search_plainly(hints, model, ops, limits)
+        && found.is_decided()
+    {
+        return Some(found);
     }
+
     let abstracted = hints.abstracted(model, ops);
     let model = abstracted.as_ref().unwrap_or(model);
     Some(match by {

@@ -112,13 +112,17 @@ fn check_from(
     };
     let mut witness = Witness::default();
     let mut undecided: Option<Exhausted> = None;
+
     for (key, part) in by_key(model, history) {
         let (judgement, beginning) = from_any(model, &part, budget, admits);
-        all.beginnings
-            .extend(beginning.map(|value| (key.clone(), value)));
+        if let Some(value) = beginning {
+            all.beginnings.push((key.clone(), value));
+        }
+
         match add(&mut all.judgement, judgement) {
             Verdict::Linearizable(of_key) => witness.partitions.extend(of_key.partitions),
             Verdict::Undecided(why) => {
+                // The first undecided key gives the reason, and the others are only counted.
                 let partitions = undecided.as_ref().map_or(0, |first| first.partitions) + 1;
                 let first = undecided.get_or_insert(Exhausted { key, ..why });
                 first.partitions = partitions;
@@ -129,6 +133,7 @@ fn check_from(
             }
         }
     }
+
     all.judgement.verdict = match undecided {
         Some(why) => Verdict::Undecided(why),
         None => Verdict::Linearizable(witness),
@@ -184,6 +189,8 @@ fn from_any(
     if !plain.is_illegal() {
         return (plain.conclude(), None);
     }
+
+    // The default value does not explain the key, so list the other values to try.
     let mut guesses = Guesses::of(part, for_object!(model, B => B::first_values));
     let mut starts = Starts::default();
     if let Some(admits) = admits {
@@ -197,6 +204,8 @@ fn from_any(
             .likely
             .retain(|value| !guesses.values.contains(value));
     }
+
+    // One value that explains the key is enough. A value that is undecided might be one.
     let mut undecided = None;
     for value in guesses.values.iter().chain(&starts.likely) {
         let decision = decide_recorded(model, Some(value), part, budget);
@@ -212,8 +221,14 @@ fn from_any(
     if let Some(decision) = undecided {
         return (decision.conclude(), None);
     }
-    let fails = |value: &Value| decide_recorded(model, Some(value), part, budget).is_illegal();
-    if !starts.are_all || !starts.unlikely.iter().all(fails) {
+
+    // The key is illegal only if every possible value is known to fail, the unlikely ones too.
+    let all_fail = starts.are_all
+        && starts
+            .unlikely
+            .iter()
+            .all(|value| decide_recorded(model, Some(value), part, budget).is_illegal());
+    if !all_fail {
         let mut judgement = plain.conclude();
         judgement.verdict = Verdict::Undecided(Exhausted::because(Reason::Reading(
             "an initial value may explain the history: give it with `--initial JSON` \
@@ -222,6 +237,7 @@ fn from_any(
         )));
         return (judgement, None);
     }
+
     illegal_from_any(model, part, plain.conclude(), &guesses, budget)
 }
 

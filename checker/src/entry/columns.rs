@@ -109,8 +109,9 @@ impl<'a> ColumnCheck<'a> {
         let mut judgement = self.judgement(&excused);
         let mut illegal = Vec::new();
         let mut stalls = vec![None; excused.len()];
-        let searched = for_object!(self.history.model(), B => self.search::<B>(&excused));
-        for searched in searched.unwrap_or_default() {
+
+        let results = for_object!(self.history.model(), B => self.search::<B>(&excused));
+        for searched in results.unwrap_or_default() {
             let key = searched.key as usize;
             let work = searched.found.work;
             let algorithm = searched.algorithm;
@@ -121,6 +122,7 @@ impl<'a> ColumnCheck<'a> {
                     return self.gave_up(&excused, reason);
                 }
                 SearchAnswer::GaveUp(_) => {
+                    // The key stays open, and the later searches learn where this one stalled.
                     stalls[key] = searched.found.furthest.map(|op| Stall {
                         op,
                         steps: work.steps,
@@ -128,6 +130,7 @@ impl<'a> ColumnCheck<'a> {
                     continue;
                 }
             }
+
             excused[key] = false;
             judgement.steps += work.steps;
             judgement.stored += work.stored;
@@ -135,6 +138,8 @@ impl<'a> ColumnCheck<'a> {
                 judgement.algorithms.insert(place, algorithm);
             }
         }
+
+        // Of several illegal keys, the one that was refuted in the fewest steps is reported.
         let Some(first) = illegal
             .into_iter()
             .min_by_key(|searched| (searched.found.work.steps, searched.key))
@@ -245,6 +250,7 @@ impl<'a> ColumnCheck<'a> {
         if !excused.is_empty() && !excused.contains(&true) {
             return Decision::linearizable(judgement, move || self.witness(&order, &[]));
         }
+
         let rest = Rest::of(self.history, &self.keys, excused, stalls);
         let solution = match rest.solve(self.initial.as_ref(), &self.budget) {
             Ok(solution) => solution,
@@ -253,11 +259,13 @@ impl<'a> ColumnCheck<'a> {
                 return Decision::concluded(judgement);
             }
         };
+
         judgement.steps += solution.work.steps;
         judgement.stored += solution.work.stored;
         judgement.algorithms.extend(solution.algorithms);
         judgement.algorithms.order_by_key(|&algorithm| algorithm);
         judgement.algorithms.dedup();
+
         match solution.decision {
             Solved::Orders(slow) => {
                 Decision::linearizable(judgement, move || self.witness(&order, &slow))

@@ -11,40 +11,43 @@ use crate::spec::values::items;
 
 /// Whether the key of these operations may well have started as `value`. O(n) for each element.
 pub(super) fn is_plausible(value: &Value, operations: &[Recorded]) -> bool {
-    let writes_value = |op: &Recorded| {
-        let is_update = matches!(op.input.f, Function::Write | Function::Append)
-            || op.input.f == Function::Cas && op.outcome == Outcome::Unknown
-            || answer(op).is_some_and(|told| told.swapped == Some(true));
-        let written = op
-            .input
-            .value
-            .as_ref()
-            .and_then(|argument| match op.input.f {
-                Function::Cas => items(argument).last(),
-                _ => Some(argument),
-            });
-        is_update && written == Some(value)
+    // A value that shows only after its first write began is likely to come from that write.
+    if let Some(write) = operations.iter().find(|op| writes(op, value))
+        && !is_shown_before(value, write, operations)
+    {
+        return false;
+    }
+
+    // The same goes for an element whose insertion failed. The guesses of a collection already
+    // leave out what was added or may have been.
+    for op in operations {
+        let inserts = matches!(
+            op.input.f,
+            Function::Add | Function::Append | Function::Enqueue
+        );
+        if inserts
+            && op.outcome == Outcome::Failed
+            && let Some(element) = &op.input.value
+            && items(value).contains(element)
+            && !is_shown_before(element, op, operations)
+        {
+            return false;
+        }
+    }
+
+    !is_below_a_growing_counter(value, operations)
+}
+
+/// Whether `op` is a write or an append of `value`, or a swap to it that may have succeeded.
+fn writes(op: &Recorded, value: &Value) -> bool {
+    let is_update = matches!(op.input.f, Function::Write | Function::Append)
+        || op.input.f == Function::Cas && op.outcome == Outcome::Unknown
+        || answer(op).is_some_and(|told| told.swapped == Some(true));
+    let written = match &op.input.value {
+        Some(pair) if op.input.f == Function::Cas => items(pair).last(),
+        argument => argument.as_ref(),
     };
-    // The guesses of a collection already leave out what was added or may have been.
-    let mut failed = operations.iter().filter(|op| {
-        op.outcome == Outcome::Failed
-            && matches!(
-                op.input.f,
-                Function::Add | Function::Append | Function::Enqueue
-            )
-    });
-    let is_element = |op: &Recorded| {
-        let element = op
-            .input
-            .value
-            .as_ref()
-            .filter(|element| items(value).contains(element));
-        element.is_some_and(|element| !is_shown_before(element, op, operations))
-    };
-    let begun = operations.iter().find(|op| writes_value(op));
-    begun.is_none_or(|op| is_shown_before(value, op, operations))
-        && !failed.any(is_element)
-        && !is_below_a_growing_counter(value, operations)
+    is_update && written == Some(value)
 }
 
 /// Whether an answer showed `value` before `call`. If no answer shows it at all, whether any answer

@@ -93,7 +93,11 @@ impl<'a> Rest<'a> {
 
     /// The operations by key, smallest key first, as judges take them.
     fn parts<B: Object>(&self) -> Result<Vec<Part<B>>, String> {
-        self.malformed().map_or(Ok(()), Err)?;
+        if let Some(problem) = self.malformed() {
+            return Err(problem);
+        }
+
+        // Only the chosen keys get a part, so `part_of` maps a key's number to its part.
         let mut parts: Vec<Part<B>> = Vec::new();
         let mut part_of = vec![0; self.keys.len() as usize];
         for key in (0..self.keys.len()).filter(|&key| self.chosen[key as usize]) {
@@ -104,6 +108,7 @@ impl<'a> Rest<'a> {
                 ops: Vec::with_capacity(self.keys.operations(key)),
             });
         }
+
         for (source, &number) in (0..).zip(&self.numbers) {
             let row = &self.history.rows()[number as usize];
             let (input, seen) = decode_row::<B>(self.history, number as usize)?;
@@ -117,8 +122,11 @@ impl<'a> Rest<'a> {
                 after: None,
             });
         }
+
         if !self.history.links().is_empty() {
-            parts.iter_mut().for_each(|part| self.link(&mut part.ops));
+            for part in &mut parts {
+                self.link(&mut part.ops);
+            }
         }
         Ok(parts)
     }

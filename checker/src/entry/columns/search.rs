@@ -33,36 +33,34 @@ pub(super) fn search(
     if !chosen.contains(&true) || too_many(history.len()).is_some() {
         return Vec::new();
     }
+
     let parts = by_key(history, keys, chosen);
     let bytes = budget.bytes / parallel::memory_shares(parts.len());
-    let found = parallel::map(threads, &parts, |numbers| {
+    let results = parallel::map(threads, &parts, |numbers| {
         let numbers = numbers.as_ref()?;
         if budget.stopped() {
             return None;
         }
-        let steps = first_steps(numbers.len()).min(budget.steps);
-        search_key(
-            object,
-            KeyRows { history, numbers },
-            Limits {
-                steps,
-                bytes,
-                budget,
-            },
-        )
+        let limits = Limits {
+            steps: first_steps(numbers.len()).min(budget.steps),
+            bytes,
+            budget,
+        };
+        search_key(object, KeyRows { history, numbers }, limits)
     });
-    let searched = (0..).zip(parts).zip(found);
-    searched
-        .filter_map(|((key, numbers), found)| {
-            let (found, algorithm) = found?;
-            Some(Searched {
+
+    let mut searched = Vec::new();
+    for ((key, numbers), result) in (0..).zip(parts).zip(results) {
+        if let (Some(numbers), Some((found, algorithm))) = (numbers, result) {
+            searched.push(Searched {
                 key,
                 found,
                 algorithm,
-                numbers: numbers?,
-            })
-        })
-        .collect()
+                numbers,
+            });
+        }
+    }
+    searched
 }
 
 fn search_key(

@@ -66,21 +66,25 @@ pub(super) fn late_starts(
     let Some((cuts, until)) = sweep.run() else {
         return Vec::new();
     };
-    let vagueness = |cut: &&Cut| ((cut.always ^ cut.sometimes).count_ones(), cut.states.len());
-    // The latest cut would leave the wrong answer alone, without what led to it.
-    let distances = std::iter::successors(Some(2), |distance| Some(distance * 2));
-    let clearest = distances.map_while(|distance| {
-        cuts.iter()
-            .rev()
-            .skip(distance)
-            .take(distance)
-            .min_by_key(vagueness)
-    });
-    let is_read = |op: &Recorded| states.model.reads(&op.input.f);
-    let endings = clearest.filter_map(|cut| cut.since(states, operations));
+
+    // Go back in ranges that double, and take from each the cut that leaves the least open. The
+    // latest cut would leave the wrong answer alone, without what led to it.
+    let mut endings = Vec::new();
+    let mut distance = 2;
+    while let Some(cut) = cuts
+        .iter()
+        .rev()
+        .skip(distance)
+        .take(distance)
+        .min_by_key(|cut| ((cut.always ^ cut.sometimes).count_ones(), cut.states.len()))
+    {
+        if let Some((index, rest)) = cut.since(states, operations) {
+            let ending = prefix(&rest, until, |op| states.model.reads(&op.input.f));
+            endings.push((index, ending));
+        }
+        distance *= 2;
+    }
     endings
-        .map(|(index, rest)| (index, prefix(&rest, until, is_read)))
-        .collect()
 }
 
 impl Sweep<'_> {
@@ -123,20 +127,21 @@ impl Sweep<'_> {
     /// Advances all configurations past the return of `returning`, by applying open operations in
     /// every order until it has taken effect. `None` if a limit is exceeded.
     fn pass(&mut self, returning: usize) -> Option<()> {
-        while self
-            .operations
-            .get(self.called)
-            .is_some_and(|op| op.called <= self.end(returning))
+        // Open the operations that were called by now. A read without an answer shows nothing.
+        while let Some(op) = self.operations.get(self.called)
+            && op.called <= self.end(returning)
         {
             if !self.is_read(self.called) || self.end(self.called) != NEVER {
                 self.open.push(self.called);
             }
             self.called += 1;
         }
+
         // Each open operation needs a bit of a `u128`.
         if self.open.len() > 128 {
             return None;
         }
+
         let slot = self.open.iter().position(|&op| op == returning)?;
         let waits: Vec<u128> = self.open.iter().map(|&op| self.alike_before(op)).collect();
         let mut left = std::mem::take(&mut self.configurations);
@@ -146,6 +151,8 @@ impl Sweep<'_> {
             {
                 return None;
             }
+
+            // A read changes nothing, so it takes effect as soon as the state allows it.
             for read in 0..self.open.len() {
                 if done >> read & 1 == 0
                     && self.is_read(self.open[read])
@@ -157,6 +164,7 @@ impl Sweep<'_> {
             if !seen.insert((state, done)) {
                 continue;
             }
+
             if done >> slot & 1 == 1 {
                 // Remove the returning operation's bit, and shift the higher bits down.
                 let below = (1 << slot) - 1;
@@ -164,17 +172,18 @@ impl Sweep<'_> {
                     .push((state, done & below | done >> 1 & !below));
                 continue;
             }
+
+            // The returning operation has yet to happen, so try each update that may come next.
             for (update, waits) in waits.iter().enumerate() {
                 if done >> update & 1 == 0 && waits & !done == 0 && !self.is_read(self.open[update])
                 {
-                    left.extend(
-                        self.step(state, update)
-                            .into_iter()
-                            .map(|next| (next, done | 1 << update)),
-                    );
+                    for next in self.step(state, update) {
+                        left.push((next, done | 1 << update));
+                    }
                 }
             }
         }
+
         self.open.remove(slot);
         Some(())
     }
@@ -208,6 +217,8 @@ impl Cut {
         states: &OwnStates<'_>,
         operations: &[Recorded],
     ) -> Option<(u64, Vec<Recorded>)> {
+        // An open operation is dropped if it has happened in all configurations. If it has in only
+        // some, its outcome becomes unknown.
         let mut operations = operations.to_vec();
         let mut keep: Vec<bool> = (0..operations.len()).map(|op| op >= self.called).collect();
         for (slot, &op) in self.open.iter().enumerate() {
@@ -216,11 +227,14 @@ impl Cut {
                 open(&mut operations[op]);
             }
         }
+
         // The sweep may have let equal operations change places against their links.
-        let is_late = |&before: &u32| before as usize >= self.called;
-        operations
-            .iter_mut()
-            .for_each(|op| op.after = op.after.filter(is_late));
+        for op in &mut operations {
+            op.after = op.after.filter(|&before| before as usize >= self.called);
+        }
+
+        // The states are set by the last operation to return before the first completed one that is
+        // kept.
         let first = (0..keep.len()).find(|&op| keep[op] && operations[op].returned.is_some())?;
         let earlier = (0..first).filter(|&op| {
             operations[op]

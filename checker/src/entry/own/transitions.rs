@@ -145,6 +145,7 @@ impl Table {
         if self.failure.is_some() {
             return Known::default();
         }
+
         let question = (
             state,
             call.f.clone(),
@@ -153,6 +154,7 @@ impl Table {
         if let Some(known) = self.known.get(&question) {
             return Arc::clone(known);
         }
+
         let (_, _, argument) = &question;
         let told = match self
             .program
@@ -161,6 +163,8 @@ impl Table {
             Ok(told) => told,
             Err(why) => return self.fail(state, call, &format!("has no answer: {why}")),
         };
+
+        // An empty list of transitions takes an entry of the table too.
         self.bytes += told
             .iter()
             .map(|(answer, _)| ENTRY_BYTES + owned_bytes(answer))
