@@ -199,11 +199,13 @@ impl<'a, 'm> Search<'a, 'm> {
         if self.advance() {
             return self.found_order();
         }
+
         self.push(None);
         while !self.frames.is_empty() {
             if let Some(reason) = self.exhausted() {
                 return self.found(SearchAnswer::GaveUp(reason));
             }
+
             let Some(op) = self.next_candidate() else {
                 self.record_dead_end();
                 continue;
@@ -212,10 +214,12 @@ impl<'a, 'm> Search<'a, 'm> {
             if !self.apply(op) {
                 continue;
             }
+
             let happened = self.trail.len();
             if self.advance() {
                 return self.found_order();
             }
+
             if self.is_dead() || self.is_hopeless() {
                 self.restore();
             } else {
@@ -225,6 +229,8 @@ impl<'a, 'm> Search<'a, 'm> {
                 self.push((self.prunings.affected && unfollowed).then_some(state));
             }
         }
+
+        // A listing that was stopped may have missed candidates, so the failure proves nothing.
         if self.lister.stopped {
             return self.found(SearchAnswer::GaveUp(Reason::Stopped));
         }
@@ -274,6 +280,7 @@ impl<'a, 'm> Search<'a, 'm> {
     /// The next operation to try from the top frame: the one that returns next, then all others.
     fn next_candidate(&mut self) -> Option<u32> {
         let frame = self.frames.last_mut()?;
+
         if frame.stage == FrameProgress::Nothing {
             frame.stage = FrameProgress::Returning;
             let op = self.here.returning();
@@ -285,17 +292,19 @@ impl<'a, 'm> Search<'a, 'm> {
                 return Some(op);
             }
         }
+
+        // The others are listed only once the returning operation has failed.
         if frame.stage == FrameProgress::Returning {
             frame.stage = FrameProgress::Others;
-            let Search {
-                lister,
-                here,
-                automaton,
-                candidates,
-                ..
-            } = self;
-            lister.list(here, automaton, frame.before, candidates);
+            self.lister.list(
+                &self.here,
+                self.automaton,
+                frame.before,
+                &mut self.candidates,
+            );
         }
+
+        // All frames share one stack of candidates, and this frame owns only its top.
         if self.candidates.len() > frame.candidates {
             self.candidates.pop()
         } else {

@@ -62,7 +62,11 @@ impl<'m> Problem<'m> {
             states: Interner::new(),
             owned: 0,
         };
+
+        // The initial state is interned first, so that it gets the number 0.
         typed.state(model.init());
+
+        // Operations with equal input and answer share a label, and so its properties.
         let mut properties = Vec::new();
         let mut labelled = Vec::with_capacity(ops.len());
         for op in ops {
@@ -86,6 +90,7 @@ impl<'m> Problem<'m> {
                 after: op.after,
             });
         }
+
         Problem {
             starts: starts.into_iter().map(|state| typed.state(state)).collect(),
             ops: labelled,

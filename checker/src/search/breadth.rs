@@ -107,6 +107,7 @@ impl<'a, 'm> Breadth<'a, 'm> {
             };
             self.work.push(head, &self.here.done, &self.here.used);
         }
+
         while !self.here.at_end() {
             if let Some(reason) = self.expand_position() {
                 return self.found(SearchAnswer::GaveUp(reason));
@@ -114,6 +115,8 @@ impl<'a, 'm> Breadth<'a, 'm> {
             if self.next.heads.is_empty() {
                 return self.found(SearchAnswer::NoOrder);
             }
+
+            // Only the configurations that got past this return are kept.
             self.here.pass();
             std::mem::swap(&mut self.work, &mut self.next);
             self.seen.clear();
@@ -123,11 +126,13 @@ impl<'a, 'm> Breadth<'a, 'm> {
                     .collect(heads.map(|head| &mut head.trail).collect());
             }
         }
-        let order = self.work.heads.first();
-        let order = order.map_or(SearchAnswer::NoOrder, |head| {
-            SearchAnswer::Order(self.trails.trail(head.trail))
-        });
-        self.found(order)
+
+        // Any configuration that got past the last return gives an order.
+        let answer = match self.work.heads.first() {
+            Some(head) => SearchAnswer::Order(self.trails.trail(head.trail)),
+            None => SearchAnswer::NoOrder,
+        };
+        self.found(answer)
     }
 
     /// Expands every configuration at the present position. Returns a reason if it gives up.

@@ -55,10 +55,12 @@ impl<'w> Lister<'w> {
         before: Option<StateId>,
         candidates: &mut Vec<u32>,
     ) {
+        // The entries before `start` belong to earlier listings, and stay as they are.
         let start = candidates.len();
         self.stamp += 1;
         self.list_required(here, automaton, candidates);
         self.list_optional(here, automaton, candidates);
+
         if let Some(before) = before {
             let mut kept = start;
             for at in start..candidates.len() {
@@ -70,6 +72,8 @@ impl<'w> Lister<'w> {
             }
             candidates.truncate(kept);
         }
+
+        // The search tries candidates from the end, so the most promising ones go there.
         let returning = here.label(here.returning());
         self.enabling.clear();
         self.rest.clear();

@@ -133,6 +133,7 @@ fn with_patience<R: Rules>(
         has_windows: true,
     };
     let end = search.decide(patience, smallest);
+
     Some(Found {
         work: Work {
             steps: search.steps + search.walker.alone,
@@ -190,12 +191,13 @@ impl<R: Rules> LazySearch<'_, R> {
         let mut stalled_at = 0;
         loop {
             let end = self.run(self.walker.returns(), |search| {
-                search.steps_at_progress
-                    + if search.furthest == stalled_at {
-                        patience
-                    } else {
-                        first
-                    }
+                // The longer patience holds only at the return where the search last stalled.
+                let allowed = if search.furthest == stalled_at {
+                    patience
+                } else {
+                    first
+                };
+                search.steps_at_progress + allowed
             });
             if end != End::Stalled {
                 return end;
@@ -204,6 +206,9 @@ impl<R: Rules> LazySearch<'_, R> {
                 patience = first;
                 stalled_at = self.furthest;
             }
+
+            // After a long stall, other algorithms are more promising. A search that has come far
+            // may stall longer.
             let may_refute = self.has_windows && self.walker.here.unknown <= MANY_UNKNOWN;
             let enough = if may_refute {
                 MOST_STALLED_STEPS
@@ -213,6 +218,8 @@ impl<R: Rules> LazySearch<'_, R> {
             if patience > enough.max(u64::from(self.furthest) / RETURNS_PER_STALLED_STEP) {
                 return end;
             }
+
+            // A stall may mean that no order gets past this return, which a window can prove.
             patience *= GROWTH;
             if may_refute && self.refute(smallest, self.steps + 2 * patience) {
                 return End::Dead;
@@ -228,17 +235,20 @@ impl<R: Rules> LazySearch<'_, R> {
                 self.furthest = self.walker.here.position;
                 self.steps_at_progress = self.steps;
             }
+
             if self.steps > until(self) {
                 return End::Stalled;
             }
-            if let Some(reason) =
-                self.limits
-                    .exhausted(self.steps + self.walker.alone, self.steps + 1, || {
-                        self.bytes()
-                    })
+            let spent = self.steps + self.walker.alone;
+            if let Some(reason) = self
+                .limits
+                .exhausted(spent, self.steps + 1, || self.bytes())
             {
                 return End::Exhausted(reason);
             }
+
+            // The operation in `slot` returns and has not happened. Guess a move, and keep a frame
+            // only if there may be another.
             self.steps += 1;
             if !self.dead.contains(&self.walker.here) {
                 let guess = self.walker.guess(slot);
@@ -256,6 +266,8 @@ impl<R: Rules> LazySearch<'_, R> {
                     continue;
                 }
             }
+
+            // The configuration is dead, or it has no guess and its new frame must list its moves.
             if !self.backtrack() {
                 return End::Dead;
             }
@@ -295,6 +307,8 @@ impl<R: Rules> LazySearch<'_, R> {
         let here = self.walker.here;
         let open = self.walker.open;
         let trail = std::mem::take(&mut self.walker.trail);
+
+        // A window starts at a frame. If it has an order, try one that is at least twice as long.
         let mut size = smallest;
         let mut end = End::Reached;
         for frame in frames.iter().rev() {
@@ -303,6 +317,8 @@ impl<R: Rules> LazySearch<'_, R> {
             {
                 continue;
             }
+
+            // Within a window, an unknown operation may happen again after each return.
             self.walker.counted = 0;
             end = self.search_window(&frame.here, until);
             self.walker.counted = u64::MAX;
@@ -311,6 +327,7 @@ impl<R: Rules> LazySearch<'_, R> {
             }
             size = (self.furthest - frame.here.position).saturating_mul(2);
         }
+
         self.frames = frames;
         self.moves = moves;
         self.walker.here = here;
@@ -322,15 +339,21 @@ impl<R: Rules> LazySearch<'_, R> {
     /// Searches from `start` to the furthest return, with every subset of the open updates done and
     /// from every possible state. It is dead only if all of these are.
     fn search_window(&mut self, start: &Here, until: u64) -> End {
-        let next_subset = |&subset: &u64| Some(subset.checked_sub(1)? & start.updates);
-        for updates in std::iter::successors(Some(start.updates), next_subset) {
+        // Counting down under a mask yields every subset of the mask's bits.
+        let subsets = std::iter::successors(Some(start.updates), |subset| {
+            Some(subset.checked_sub(1)? & start.updates)
+        });
+        for updates in subsets {
             self.walker.go_back(start);
             let opening = self.walker.opening(updates, self.furthest);
             let Some(states) = self.walker.rules.starts(&opening) else {
                 self.has_windows = false;
                 return End::Stalled;
             };
+
             for state in states {
+                // Start from the configuration that allows the most: pure operations are done,
+                // writes may be hidden, and no unknown operation is used.
                 self.walker.go_back(&Here {
                     state,
                     done: start.pure | updates,
@@ -343,6 +366,7 @@ impl<R: Rules> LazySearch<'_, R> {
                 self.frames.clear();
                 self.moves.clear();
                 self.walker.trail.truncate(0);
+
                 let end = self.run(self.furthest + 1, |_| until);
                 if end != End::Dead {
                     return end;

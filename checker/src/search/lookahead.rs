@@ -26,10 +26,11 @@ pub(super) struct Lookahead {
 impl Lookahead {
     /// Builds the lookahead. It is empty if the pruning is off or nothing grows the object. O(n).
     pub(super) fn new(window: &Window, automaton: &Automaton<'_>, prunings: Prunings) -> Self {
-        let any = window.label.iter().any(|&label| automaton.grows(label));
-        if !(prunings.lookahead && any) {
+        let any_grows = window.label.iter().any(|&label| automaton.grows(label));
+        if !(prunings.lookahead && any_grows) {
             return Lookahead { next: Vec::new() };
         }
+
         // For each operation, count the earlier updates that may do more than extend the state,
         // such as overwrites.
         let mut others = Vec::with_capacity(window.len() + 1);
@@ -40,25 +41,36 @@ impl Lookahead {
             count += u32::from(!grows && !window.pure[op]);
         }
         others.push(count);
+
+        // From each operation on, find the first pure and the first other required operation whose
+        // answer can rule out a state.
         let mut following = vec![[NONE; 2]; window.len() + 1];
         for op in (0..window.len()).rev() {
             following[op] = following[op + 1];
             if window.rank[op] != NONE && automaton.tells(window.label[op]) {
-                following[op][usize::from(!window.pure[op])] = narrow(op);
+                let [pure, other] = &mut following[op];
+                if window.pure[op] {
+                    *pure = narrow(op);
+                } else {
+                    *other = narrow(op);
+                }
             }
         }
-        let foreseen = |op: u32, arrived: u32| {
-            if op == NONE {
-                return NONE;
+
+        // Such an answer counts at a position only if nothing but growth is called from there to
+        // its return.
+        let mut next = Vec::with_capacity(window.arrived.len());
+        for &arrived in &window.arrived {
+            let mut foreseen = following[arrived as usize];
+            for op in foreseen.iter_mut().filter(|op| **op != NONE) {
+                let called_by_then = window.arrived[window.rank[*op as usize] as usize];
+                if others[called_by_then as usize] != others[arrived as usize] {
+                    *op = NONE;
+                }
             }
-            let called_by_then = window.arrived[window.rank[op as usize] as usize] as usize;
-            let only_growth = others[called_by_then] == others[arrived as usize];
-            if only_growth { op } else { NONE }
-        };
-        let next = |&arrived: &u32| following[arrived as usize].map(|op| foreseen(op, arrived));
-        Lookahead {
-            next: window.arrived.iter().map(next).collect(),
+            next.push(foreseen);
         }
+        Lookahead { next }
     }
 
     /// The rank of a return that the configuration can never get past, because its state cannot

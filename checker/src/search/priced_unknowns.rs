@@ -45,31 +45,40 @@ fn raise_prices(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>) ->
     let Some(window) = Window::new(&problem.ops, &automaton, Alike::All) else {
         return Found::impossible();
     };
+
     let mut prices = Prices::equal(&window);
     let mut found = Found::gave_up(None, Reason::Steps);
     if window.slots > MOST_OPEN {
         return found;
     }
+
+    // Find the cheapest path past all returns, and raise the prices of what it overused, until no
+    // path is affordable or new prices no longer help.
     loop {
         let steps = limits.steps.saturating_sub(found.work.steps);
         let limits = Limits { steps, ..limits };
         let walk = Walk::new(&window, &mut automaton, &prices, prunings, limits);
         let (end, work) = walk.run(&problem.starts);
         found.work += work;
+
         match end {
-            WalkEnd::GaveUp(reason) => found.answer = SearchAnswer::GaveUp(reason),
+            WalkEnd::GaveUp(reason) => {
+                found.answer = SearchAnswer::GaveUp(reason);
+                break;
+            }
             WalkEnd::TooExpensive(returning) => {
                 found.furthest = Some(returning);
                 found.answer = unless_model_is_faulty(&automaton, SearchAnswer::NoOrder);
+                break;
             }
             WalkEnd::Paid(uses) => {
-                if prices.adapt(uses) {
-                    continue;
+                if !prices.adapt(uses) {
+                    break;
                 }
             }
         }
-        break;
     }
+
     found.states = automaton.states();
     found
 }

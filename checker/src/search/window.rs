@@ -74,6 +74,7 @@ impl Window {
         {
             return None;
         }
+
         let label: Vec<Label> = ops.iter().map(|op| op.input).collect();
         let returns = in_order_of_return(ops);
         let linked = linked(ops);
@@ -96,6 +97,8 @@ impl Window {
             label,
             returns,
         };
+
+        // Required operations are tracked by slot, and optional ones by class.
         window.assign_slots();
         window.assign_classes(alike);
         Some(window)

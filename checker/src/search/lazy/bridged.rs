@@ -56,14 +56,19 @@ pub(crate) fn search_bridged(
         return None;
     }
     let walker = Walker::of_completed(object, rows)?;
+
+    // The attempts can only find orders, so a plain stale read is refuted first.
     if let Some(stale) = overwritten::first_stale(&walker) {
         return Some(Found {
             furthest: Some(stale),
             ..Found::impossible()
         });
     }
+
+    // The first attempt uses unknown updates freely, and each retry waits longer before it does.
     let mut found = attempt(walker, 0, limits);
     let mut patience = FIRST_PATIENCE;
+
     // Cap the retries by the history's length: one attempt searches a short history exhaustively,
     // so a longer wait before using unknown updates cannot help.
     let most = limits.steps.min((rows.len() as u64).saturating_pow(2)) / STALLS_PER_ATTEMPT;
@@ -102,6 +107,7 @@ fn attempt(walker: Walker<'_, Arithmetic>, patience: u64, limits: Limits<'_>) ->
         looks: 0,
     };
     let end = search.run(limits);
+
     Found {
         work: Work {
             steps: search.steps(),
@@ -314,6 +320,8 @@ impl BridgedSearch<'_> {
             bridges: Vec::new(),
             looks: 0,
         };
+
+        // If the returning operation was open at the last write, it may go just before that write.
         let may_bridge = |slot| self.thrift.may_bridge(self.walker.op(slot));
         if has(here.past & !here.writes, returning) && may_bridge(returning) {
             finder.add(Goal {
@@ -322,6 +330,8 @@ impl BridgedSearch<'_> {
                 called: self.called_at_write,
             });
         }
+
+        // A chain may also happen now, for an open operation that is not legal yet.
         for slot in slots_of((here.pure | here.updates) & !here.done) {
             let is_obstacle = self.is_obstacle[self.walker.op(slot) as usize];
             let is_due = slot == returning || is_obstacle || has(here.updates, slot);
@@ -335,6 +345,7 @@ impl BridgedSearch<'_> {
         }
         self.looks += finder.looks;
         others.bridges = finder.bridges;
+
         // Prefer chains that help the returning operation, then those that use no unknown write,
         // then short ones. A write is legal in every state, so it is worth saving for later.
         others.bridges.sort_by_key(|bridge| {

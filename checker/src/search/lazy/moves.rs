@@ -117,8 +117,11 @@ impl<R: Rules> Walker<'_, R> {
         if self.here.needs_update {
             return None;
         }
+
+        // A returning write is always legal. Any other operation needs an update or a write first.
         let updates = self.here.updates & !self.here.done & !(1 << returning);
         let guess = if is_write {
+            // A write whose value seems unneeded goes before the last write, which keeps the state.
             if has(self.here.past, returning) && !self.is_wanted(returning) {
                 Move::Hidden(returning)
             } else {
@@ -138,10 +141,15 @@ impl<R: Rules> Walker<'_, R> {
                 })
                 .map(Move::Now);
         };
+
         // A compare-and-set had better happen before its value is overwritten.
-        let first = slots_of(updates)
-            .find(|&update| matches!(guess, Move::Now(_)) && self.step(state, update).is_some());
-        Some(first.map_or(guess, Move::Now))
+        if let Move::Now(_) = guess
+            && let Some(update) =
+                slots_of(updates).find(|&update| self.step(state, update).is_some())
+        {
+            return Some(Move::Now(update));
+        }
+        Some(guess)
     }
 
     /// The write that returns first among those that make an operation legal.
@@ -191,6 +199,9 @@ impl<R: Rules> Walker<'_, R> {
         let here = self.here;
         let is_write = has(here.writes, returning);
         let may_hide = has(here.past, returning) && !here.needs_update;
+
+        // The candidates are the writes and updates that have not happened, by their returns. Those
+        // of unknown outcome have the slots from `SLOTS` on.
         let mut slots = [0; 2 * SLOTS as usize];
         let mut count = 0;
         let unknown = slots_of(self.here.spare()).map(|number| SLOTS + number);
@@ -200,12 +211,13 @@ impl<R: Rules> Walker<'_, R> {
         }
         let slots = &mut slots[..count];
         slots.sort_unstable_by_key(|&slot| (self.at(slot).returned, self.op(slot)));
-        let is_past = |slot: u8| {
-            slot.checked_sub(SLOTS)
-                .map_or_else(|| has(here.past, slot), |number| number < here.unknown_past)
+        let is_past = |slot: u8| match slot.checked_sub(SLOTS) {
+            Some(number) => number < here.unknown_past,
+            None => has(here.past, slot),
         };
-        let start = moves.len();
+
         // Moves that get past the return go on top, unless they spend an unknown operation.
+        let start = moves.len();
         let mut top = start;
         let mut offer = |next: Move, is_promising: bool| {
             if Some(next) != tried {
@@ -213,11 +225,15 @@ impl<R: Rules> Walker<'_, R> {
                 top += usize::from(!is_promising);
             }
         };
+
         for (at, &slot) in slots.iter().enumerate() {
             let label = self.at(slot).label;
             let Some(next) = self.step(here.state, slot) else {
                 continue;
             };
+
+            // A write is useful if it gets past the return or allows an update. An unknown update
+            // is useful only if it changes the state.
             let helps = slot == returning || !is_write && self.step(next, returning).is_some();
             let overwrites = self.rules.overwrites(&label);
             let is_promising = helps && slot < SLOTS;
@@ -226,6 +242,7 @@ impl<R: Rules> Walker<'_, R> {
             } else {
                 slot < SLOTS || next != here.state
             };
+
             // Of the operations with one label, only the one that returns first is offered.
             let alike = || {
                 slots[..at]

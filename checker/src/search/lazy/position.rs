@@ -88,11 +88,13 @@ impl<'a, R: Rules> Walker<'a, R> {
             if row.returned != NEVER {
                 returns.insert(op, row.called, row.returned)?;
             } else if has_unknown && !rules.is_pure(&row.label) {
+                // An unknown update never returns, so it keeps one of the upper slots for good.
                 *open.get_mut(usize::from(SLOTS) + unknown)? = op;
                 unknown_updates |= u64::from(!rules.overwrites(&row.label)) << unknown;
                 unknown += 1;
             }
         }
+
         Some(Walker {
             here: Here {
                 state: rules.initial(),
@@ -169,22 +171,27 @@ impl<'a, R: Rules> Walker<'a, R> {
         let mut state = self.here.state;
         let mut op = first;
         let mut updates = 0;
+
+        // Each row is paired with the next, whose call shows whether the two overlap.
         for pair in self.rows[first as usize..]
             .windows(2)
             .take((end - self.here.position) as usize)
         {
-            let (is_legal, next) = self.rules.step(state, &pair[0].label);
-            let is_pure = self.rules.is_pure(&pair[0].label);
+            let row = &pair[0];
+            let overlaps_next = pair[1].called <= row.returned;
+            let (is_legal, next) = self.rules.step(state, &row.label);
+            let is_pure = self.rules.is_pure(&row.label);
             // An unknown operation might have to come before an update.
-            let has_choice =
-                self.here.unknown > 0 && is_pure == self.rules.overwrites(&pair[0].label);
-            if !is_legal || has_choice || pair[1].called <= pair[0].returned {
+            let has_choice = self.here.unknown > 0 && is_pure == self.rules.overwrites(&row.label);
+            if !is_legal || has_choice || overlaps_next {
                 break;
             }
+
             updates += u64::from(!is_pure);
             state = next;
             op += 1;
         }
+
         // These writes need no flag in the trail: no later operation overlaps them, so none can be
         // linearized before them.
         self.trail.extend(first..op);
@@ -197,24 +204,24 @@ impl<'a, R: Rules> Walker<'a, R> {
 
     /// Opens the next operation in a free slot. A pure operation that is legal happens at once.
     #[inline(always)]
-    fn call(
-        &mut self,
-        Row {
-            returned, label, ..
-        }: &Row<R::Label>,
-    ) {
+    fn call(&mut self, row: &Row<R::Label>) {
+        let label = &row.label;
         let here = &mut self.here;
         let is_pure = self.rules.is_pure(label);
         let op = here.called;
         here.called += 1;
-        if *returned == NEVER {
+
+        // An unknown update got its slot at the start, if any, and is only counted here.
+        if row.returned == NEVER {
             here.unknown += u8::from(self.has_unknown && !is_pure);
             return;
         }
+
         let slot = lowest(!here.open());
         let is_write = self.rules.overwrites(label);
         self.slots[op as usize] = slot;
         self.open[usize::from(slot)] = op;
+
         // A cheap step is computed for every operation, to save an unpredictable branch.
         let happens = if R::IS_CHEAP || is_pure {
             let (is_legal, _) = self.rules.step(here.state, label);
@@ -222,6 +229,7 @@ impl<'a, R: Rules> Walker<'a, R> {
         } else {
             false
         };
+
         here.pure |= u64::from(is_pure) << slot;
         here.writes |= u64::from(is_write) << slot;
         here.updates |= u64::from(!is_pure & !is_write) << slot;

@@ -75,9 +75,15 @@ impl<'w> Prices<'w> {
     /// Returns whether another walk is worthwhile. It is not if nothing was overused, since the
     /// path is then affordable at any prices, or if too many changes brought no progress.
     pub(super) fn adapt(&mut self, mut uses: Vec<i64>) -> bool {
-        let cost = |(price, &uses): (&i64, &i64)| i128::from(price * uses);
-        let paid: i128 = self.by_operation.iter().zip(&uses).map(cost).sum();
-        // Find the highest ratio of uses to calls, over all prefixes of all classes.
+        let paid: i128 = self
+            .by_operation
+            .iter()
+            .zip(&uses)
+            .map(|(price, count)| i128::from(price * count))
+            .sum();
+
+        // Find the highest ratio of uses to calls, over all prefixes of all classes. From here on,
+        // `uses` has the sums of those prefixes.
         let mut scarcest_uses = 1;
         let mut scarcest_calls = 1;
         for class in self.classes {
@@ -95,6 +101,8 @@ impl<'w> Prices<'w> {
             return false;
         }
         self.record_progress(paid);
+
+        // Each weight grows by its own ratio relative to the highest, and so at most doubles.
         let slowness = STEPS * (1 + self.futile_changes / PATIENCE);
         for class in self.classes {
             for (&op, called) in class.ops.iter().zip(1..) {
@@ -104,6 +112,7 @@ impl<'w> Prices<'w> {
             }
         }
         self.sum_up();
+
         self.futile_changes < MOST_FUTILE_CHANGES
     }
 

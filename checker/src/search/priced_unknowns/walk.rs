@@ -272,6 +272,8 @@ impl<'a, 'm> Walk<'a, 'm> {
     fn reach(&mut self, place: WalkPlace, way: Way) {
         let WalkPlace { state, mut done } = place;
         self.steps += 1;
+
+        // A pure operation changes no state, so nothing is lost by applying it at once.
         for at in 0..self.open.len() {
             let open = self.open[at];
             if open.is_eager
@@ -281,6 +283,9 @@ impl<'a, 'm> Walk<'a, 'm> {
                 done |= open.bit;
             }
         }
+
+        // Once the returning operation has happened, the configuration belongs to the next
+        // position, where that operation's slot is free.
         let returning = 1 << self.window.slot[self.window.returns[self.position] as usize];
         let has_returned = done & returning != 0;
         let place = WalkPlace {
@@ -292,6 +297,7 @@ impl<'a, 'm> Walk<'a, 'm> {
         } else {
             &mut self.here
         };
+
         let best = known.entry(place).or_insert(Way {
             cost: i64::MAX,
             uses: NONE,

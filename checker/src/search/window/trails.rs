@@ -46,6 +46,7 @@ impl Trails {
 
     /// Drops the links that lead to none of these ends.
     pub(crate) fn collect(&mut self, ends: Vec<&mut u32>) {
+        // Mark the links behind each end. For now, any place but `NONE` is the mark.
         let mut place = vec![NONE; self.links.len()];
         for &&mut end in &ends {
             let mut at = end;
@@ -54,6 +55,8 @@ impl Trails {
                 at = self.links[at as usize].before;
             }
         }
+
+        // Move the marked links to the front, and note their new places.
         let mut kept = 0;
         for at in 0..self.links.len() {
             if place[at] != NONE {
@@ -70,10 +73,12 @@ impl Trails {
             }
         }
         self.links.truncate(kept);
-        self.room = kept * 2;
         for end in ends.into_iter().filter(|end| **end != NONE) {
             *end = place[*end as usize];
         }
+
+        // Waiting until the links have doubled keeps the cost for each link constant.
+        self.room = kept * 2;
     }
 
     /// Bytes, counting what growing and dropping would add.

@@ -102,6 +102,8 @@ impl BridgeFinder<'_> {
     fn reach_value(&mut self, mut value: u64, goal: Goal) {
         let wanted = value;
         let mut reached = FxHashSet::default();
+
+        // `hops` is also the queue of the search. `next` is the hop that starts at `value`.
         let mut hops: Vec<Hop> = Vec::new();
         let mut next: Option<usize> = None;
         loop {
@@ -113,6 +115,8 @@ impl BridgeFinder<'_> {
                 }
                 reached.insert(from);
                 hops.push(Hop { class, next });
+
+                // If a chain can start here, its hops lead forwards to the wanted value.
                 if let Some(mut bridge) = self.beginning(from, goal) {
                     let way = std::iter::successors(hops.last(), |hop| Some(&hops[hop.next?]));
                     bridge.classes.extend(way.map(|hop| hop.class));
@@ -120,14 +124,18 @@ impl BridgeFinder<'_> {
                 }
                 has_write |= from.is_none();
             }
+            if has_write {
+                return;
+            }
+
             let place = next.map_or(0, |place| place + 1);
-            match hops
+            let Some(from) = hops
                 .get(place)
                 .and_then(|hop| self.spares.classes[hop.class].from)
-            {
-                Some(from) if !has_write => value = from,
-                _ => return,
-            }
+            else {
+                return;
+            };
+            value = from;
             next = Some(place);
         }
     }

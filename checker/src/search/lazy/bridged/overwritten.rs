@@ -17,14 +17,18 @@ use crate::search::lazy::position::Walker;
 /// call. O(n).
 pub(super) fn first_stale(walker: &Walker<'_, Arithmetic>) -> Option<u32> {
     let rows = walker.rows;
+    // For each value, the latest return among its writers that have been called.
     let mut last_returns: FxHashMap<u64, Position> = FxHashMap::default();
     // Of the updates and of the reads that have returned, those called last prove the most.
     let mut overwritten_at: Option<Position> = None;
     let mut last_read: Option<&Row<Formula>> = None;
     let mut overwritten_by_call = Vec::with_capacity(rows.len());
+
     for position in 0..walker.returns() {
         let op = walker.returning_at(position)?;
         let returning = &rows[op as usize];
+
+        // At each call, note the time before which all writes of its value were overwritten.
         while let Some(row) = rows.get(overwritten_by_call.len())
             && row.called <= returning.returned
         {
@@ -35,11 +39,14 @@ pub(super) fn first_stale(walker: &Walker<'_, Arithmetic>) -> Option<u32> {
                 *last = row.returned.max(*last);
             }
         }
+
+        // The operation is stale if every writer of its value had returned before that time.
         if let Some(value) = returning.label.needed()
             && last_returns.get(&value).copied() < overwritten_by_call[op as usize]
         {
             return Some(op);
         }
+
         if returning.label.written().is_some() {
             overwritten_at = overwritten_at.max(Some(returning.called));
         } else if returning.label.needed().is_some()
