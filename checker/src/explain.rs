@@ -77,31 +77,28 @@ pub(crate) fn by_orders<B: Decode>(
     in_words: fn(&B::State) -> String,
 ) -> Explanation {
     let ops = decode_key::<B>(history.operations());
-    let apply = |state: &B::State, op: usize| {
-        let op = ops.get(op)?;
-        object.step(state, &op.input, op.seen.as_ref())
-    };
-    let but = if words.elides() {
+    let caveat = if words.elides() {
         ", apart from elements that play no part"
     } else {
         ""
     };
     let mut explanation = frontier::explain(
         object.init(),
-        apply,
+        |state, op| {
+            let op = ops.get(op)?;
+            object.step(state, &op.input, op.seen.as_ref())
+        },
         history.operations(),
         &|op| words.sentence(op),
         &|op| words.step(op),
         in_words,
-        &|states| format!("the {} is {states}{but}", words.object()),
+        &|states| format!("the {} is {states}{caveat}", words.object()),
     );
+
     // The order above may skip an operation that had returned, and would look wrong without this.
-    let is_weakened = |op| {
-        let recorded = words.recorded(op);
-        let relaxed = words.relaxed(op);
-        recorded.returned.is_some() && relaxed.returned.is_none()
-    };
-    if (0..ops.len()).any(is_weakened) {
+    let is_weakened = (0..ops.len())
+        .any(|op| words.recorded(op).returned.is_some() && words.relaxed(op).returned.is_none());
+    if is_weakened {
         explanation.sentences.insert(0, OPENED.to_owned());
     }
     explanation

@@ -51,16 +51,20 @@ where
         Some(recorded) => by_clients(recorded.operations().to_vec(), &recorded),
         None => of_key.clone(),
     });
+
     let mut shrinker = Shrinker::new(judge, budget, of_key, until);
     shrinker.log = log.as_deref().cloned().unwrap_or_default();
     let mut shrunk = shrinker.shrink();
     if rests_on_erased_answers(judge, &shrunk, &original, budget) {
+        // The operations as recorded might show no contradiction, so shrink again, and let no
+        // element change its offset.
         let log = shrinker.log;
         shrinker = Shrinker::new(judge, budget, original.operations().to_vec(), until);
         shrinker.log = log;
         shrinker.keeps_offsets = true;
         shrunk = shrinker.shrink();
     }
+
     let Shrunk {
         operations,
         mut notes,
@@ -72,11 +76,15 @@ where
             log.kept = kept::kept(judge, &operations, &original, anchor, budget);
         }
     }
+
+    // Judge the result again by simpler means, to catch a defect of the first algorithm.
     let operations = History::from_operations(ranked(operations));
     let confirmed_by = match confirm::confirm(judge, &operations, budget) {
         Ok(confirmed_by) => confirmed_by,
         Err(problem) => return Verdict::Undecided(evidence_failed(key, problem)),
     };
+
+    // The shrinker also made notes on operations that it dropped later.
     let shown: FxHashSet<u64> = operations
         .operations()
         .iter()
@@ -85,6 +93,7 @@ where
     notes.retain(|note| shown.contains(&note.operation));
     notes.order_by_key(|note| (note.operation, note.text.clone()));
     notes.dedup();
+
     let explained = explain(judge, &operations, &original, anchor);
     if let Some(log) = log {
         log.has_preface = explained.has_preface;

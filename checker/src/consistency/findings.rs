@@ -118,24 +118,26 @@ impl<'a> Findings<'a> {
         if counted != Counted::Versions {
             self.delta.at_least(0, false);
         }
-        let operations = self.history.operations();
+
         let mut reads = self.stale;
         reads.order_by_key(|read| {
             let worst_first = std::cmp::Reverse((read.lag, read.versions));
             (worst_first, read.operation)
         });
-        let worst = self
-            .worst
-            .into_iter()
-            .flat_map(|stale| [stale.by, stale.read]);
-        let by_its_client = |op: u32| {
-            let mut operation = operations[op as usize].clone();
-            operation.process = self.history.client(operation.process);
-            operation
-        };
+
+        // The worst stale answer is shown after the operation that made it stale.
+        let mut worst = Vec::new();
+        if let Some(stale) = self.worst {
+            for op in [stale.by, stale.read] {
+                let mut operation = self.history.operations()[op as usize].clone();
+                operation.process = self.history.client(operation.process);
+                worst.push(operation);
+            }
+        }
+
         let staleness = Staleness {
             histogram: histogram(&reads),
-            worst: worst.map(by_its_client).collect(),
+            worst,
             reads,
         };
         Examination {

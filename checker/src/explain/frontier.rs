@@ -1,6 +1,7 @@
 //! The explanation that always works: how far an order can get, and why nothing can follow.
 
 use std::cell::RefCell;
+use std::cmp::Reverse;
 use std::collections::HashSet;
 use std::hash::Hash;
 
@@ -71,13 +72,16 @@ fn by_numbers<I, O>(
     let mut tried = HashSet::new();
     let most = (MOST_WORK / operations.len().pow(3).max(1)).clamp(10, MOST_TRIED);
     let best = longest(model, operations, &mut tried, most);
-    let everything = tried.len() < most;
+    let tried_all = tried.len() < most;
+
+    // Time allows these operations to follow the longest order, but the model does not.
     let stuck: Vec<usize> = (0..operations.len())
         .filter(|&op| is_completed(&operations[op]) && may_follow(operations, &best.order, op))
         .collect();
+
     let total = operations.iter().filter(|op| is_completed(op)).count();
     let headline = match stuck[..] {
-        [op] if everything && let Some(states) = states_refusing(model, operations, &tried, op) => {
+        [op] if tried_all && let Some(states) = states_refusing(model, operations, &tried, op) => {
             format!(
                 "{}, but in every order of the operations shown, by then {}",
                 sentence(op),
@@ -94,13 +98,14 @@ fn by_numbers<I, O>(
         _ => format!(
             "no order explains these operations: of the {total} that must have happened {} fit{}",
             best.completed,
-            if everything {
+            if tried_all {
                 " at most"
             } else {
                 ", and no order that was tried has more"
             },
         ),
     };
+
     let mut sentences = vec![describe_order(&best.order, step, &state(&[best.state]))];
     for &op in stuck.iter().take(TOLD_MOST) {
         let clause = sentence(op);
@@ -110,11 +115,12 @@ fn by_numbers<I, O>(
         let others = stuck.len() - TOLD_MOST;
         sentences.push(format!("Nor can any of {others} others."));
     }
-    sentences.push(if everything {
+    sentences.push(if tried_all {
         ALL_STUCK.to_owned()
     } else {
         TRIED_STUCK.to_owned()
     });
+
     let marked = stuck.iter().map(|&op| operations[op].call.index).collect();
     Explanation {
         headline,
@@ -190,23 +196,28 @@ fn longest<I, O>(
         state: 0,
     };
     let mut best = start.clone();
+
     let mut open = vec![start];
     while let Some(attempt) = open.pop() {
+        // Orders of the same operations that reach the same state have the same continuations.
         let mut set = attempt.order.clone();
         set.sort_unstable();
         if tried.len() >= most || !tried.insert((set, attempt.state)) {
             continue;
         }
-        let rank =
-            |attempt: &PartialOrdering| (attempt.completed, usize::MAX - attempt.order.len());
+
+        let rank = |attempt: &PartialOrdering| (attempt.completed, Reverse(attempt.order.len()));
         if rank(&attempt) > rank(&best) {
             best = attempt.clone();
         }
-        for op in (0..operations.len())
-            .rev()
-            .filter(|&op| may_follow(operations, &attempt.order, op))
-        {
-            open.extend(followed_by(model, operations, &attempt, op));
+
+        // The stack reverses this order, so the earliest operation is tried first.
+        for op in (0..operations.len()).rev() {
+            if may_follow(operations, &attempt.order, op)
+                && let Some(longer) = followed_by(model, operations, &attempt, op)
+            {
+                open.push(longer);
+            }
         }
     }
     best

@@ -44,21 +44,31 @@ impl<'a> Words<'a> {
         history: &'a RecordedHistory,
         original: &'a RecordedHistory,
     ) -> Self {
-        let spoken_of = history.operations().iter().map(|op| op.call.index);
-        let spoken_of: FxHashSet<u64> = spoken_of.collect();
-        let recorded = original.operations().iter();
-        let recorded = recorded.filter(|op| spoken_of.contains(&op.call.index));
-        let recorded: FxHashMap<u64, &Operation<Call, Answer>> =
-            recorded.map(|op| (op.call.index, op)).collect();
-        let recorded =
-            |op: &'a Operation<Call, Answer>| recorded.get(&op.call.index).copied().unwrap_or(op);
-        let operations: Vec<_> = history.operations().iter().map(recorded).collect();
+        // The index of its call identifies an operation in both histories.
+        let shown: FxHashSet<u64> = history
+            .operations()
+            .iter()
+            .map(|op| op.call.index)
+            .collect();
+        let recorded: FxHashMap<u64, &Recorded> = original
+            .operations()
+            .iter()
+            .filter(|op| shown.contains(&op.call.index))
+            .map(|op| (op.call.index, op))
+            .collect();
+        let operations: Vec<_> = history
+            .operations()
+            .iter()
+            .map(|op| recorded.get(&op.call.index).copied().unwrap_or(op))
+            .collect();
+
         let decimals = decimals(&operations);
         let naming = Naming::of(
             operations
                 .iter()
                 .flat_map(|op| op.end.into_iter().chain([op.call])),
         );
+
         Words {
             wording,
             operations,
@@ -257,9 +267,9 @@ impl<'a> Words<'a> {
     /// An operation as a noun: "p3's write of x=1".
     pub(crate) fn doing(&self, op: usize) -> String {
         let call = &self.operations[op].input;
-        let nothing = Value::Null;
-        let argument = call.value.as_ref().unwrap_or(&nothing);
+        let argument = call.value.as_ref().unwrap_or(&Value::Null);
         let object = self.it(op);
+
         let noun = match (&call.f, &self.operations[op].outcome) {
             (
                 Function::Read,
@@ -347,8 +357,7 @@ impl<'a> Words<'a> {
             outcome,
             ..
         } = self.operations[op];
-        let nothing = Value::Null;
-        let argument = call.value.as_ref().unwrap_or(&nothing);
+        let argument = call.value.as_ref().unwrap_or(&Value::Null);
         let shown = short(argument);
         let answer = match outcome {
             Outcome::Completed(answer) => Some(answer),
@@ -356,6 +365,7 @@ impl<'a> Words<'a> {
         };
         let told = answer.and_then(|answer| answer.result.as_ref());
         let object = self.it(op);
+
         match &call.f {
             Function::Read => self.read(op, answer),
             Function::Write => format!("wrote {}", self.value(op, argument)),

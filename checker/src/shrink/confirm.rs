@@ -44,6 +44,8 @@ pub(super) fn confirm<I, O>(
             None => {}
         }
     }
+
+    // List the searches to try, each with its steps. The one with all prunings comes last.
     let count = history.operations().len() as u64;
     let steps = (CONFIRM_STEPS * CONFIRM_FEW / count).max(CONFIRM_LEAST);
     let mut searches = Vec::new();
@@ -58,6 +60,7 @@ pub(super) fn confirm<I, O>(
         }
     }
     searches.push((ConfirmedBy::PrunedSearch, steps * PRUNED_FACTOR));
+
     for (by, steps) in searches {
         let limits = Limits {
             steps: steps.min(budget.steps),
@@ -75,6 +78,8 @@ pub(super) fn confirm<I, O>(
             SearchAnswer::Order(_) => return Err("a plain search explains it".to_owned()),
         }
     }
+
+    // No other method finished, so the verdict rests on the algorithm that found it.
     Ok(ConfirmedBy::Finder)
 }
 

@@ -26,32 +26,38 @@ pub(super) fn kept<I: Clone, O: Clone>(
         threads: 1,
         ..budget.clone()
     };
-    let is_illegal = |operations| match judge
-        .solve(&History::from_operations(operations), &budget)
-        .ok()?
-        .decision
-    {
-        Solved::Illegal(..) => Some(true),
-        Solved::Orders(_) => Some(false),
-        Solved::Undecided(_) => None,
-    };
-    let reason = |operation: &Operation<I, O>| {
-        if Some(operation.call.index) == anchor {
-            return "it stands for everything before it";
+
+    let mut kept = Vec::new();
+    for operation in shrunk.iter().take(MOST) {
+        let sentence = judge.sentence(operation, original);
+        let reason = if Some(operation.call.index) == anchor {
+            "it stands for everything before it"
+        } else {
+            reason_to_keep(judge, shrunk, operation, &budget)
+        };
+        kept.push(Kept {
+            operation: operation.call.index,
+            sentence,
+            reason,
+        });
+    }
+    kept
+}
+
+/// Why `operation` stays, according to a check of the counterexample without it.
+fn reason_to_keep<I: Clone, O: Clone>(
+    judge: &dyn Judge<I, O>,
+    shrunk: &[Operation<I, O>],
+    operation: &Operation<I, O>,
+    budget: &Budget,
+) -> &'static str {
+    let rest = History::from_operations(filter(shrunk, |other| other.call != operation.call));
+    match judge.solve(&rest, budget).map(|solution| solution.decision) {
+        Ok(Solved::Orders(_)) => "without it the rest is linearizable",
+        Ok(Solved::Undecided(_)) | Err(_) => "without it the rest is too hard to check",
+        Ok(Solved::Illegal(..)) if judge.is_pure(operation) => {
+            "it could be removed, but no shrinking pass tried that"
         }
-        match is_illegal(filter(shrunk, |other| other.call != operation.call)) {
-            Some(false) => "without it the rest is linearizable",
-            None => "without it the rest is too hard to check",
-            Some(true) if judge.is_pure(operation) => {
-                "it could be removed, but no shrinking pass tried that"
-            }
-            Some(true) => "it may change the state, so the rest alone would prove nothing",
-        }
-    };
-    let kept = |operation: &Operation<I, O>| Kept {
-        operation: operation.call.index,
-        sentence: judge.sentence(operation, original),
-        reason: reason(operation),
-    };
-    shrunk.iter().take(MOST).map(kept).collect()
+        Ok(Solved::Illegal(..)) => "it may change the state, so the rest alone would prove nothing",
+    }
 }

@@ -132,12 +132,14 @@ impl fmt::Display for ShrinkLog {
                 row.does
             )?;
         }
+
         writeln!(
             f,
             "\nwhy each operation stays (the rest counts as weakened for the proof)"
         )?;
-        self.kept
-            .iter()
-            .try_for_each(|kept| writeln!(f, "  {}: {}", kept.sentence, kept.reason))
+        for kept in &self.kept {
+            writeln!(f, "  {}: {}", kept.sentence, kept.reason)?;
+        }
+        Ok(())
     }
 }

@@ -143,8 +143,10 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         current: Vec<Operation<I, O>>,
         until: Option<Position>,
     ) -> Self {
+        // A long history gets as many steps as narrowing it may take.
         let total_limit =
             TOTAL_STEPS.max(current.len() as u64 * STEPS_PER_OPERATION * LOCALIZE_PASSES);
+
         Shrinker {
             judge,
             reductions: judge.reductions(),
@@ -170,6 +172,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
     /// Returns the remaining operations and the notes on their relaxations.
     pub(super) fn shrink(&mut self) -> Shrunk<I, O> {
+        // The object may have a hint at the contradiction, which the first attempt follows.
         let lead = self.reductions.lead(&self.current);
         if let Some(Lead::Only(places)) = &lead {
             let keep: Vec<bool> = (0..self.current.len())
@@ -177,14 +180,18 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
                 .collect();
             self.accept(select(&self.current, &keep));
         }
+
         let is_short = self.current.len() <= RETRIED;
         let (whole, with_lead, small_enough) = match self.narrow_between_answers(lead.as_ref()) {
             Some(whole) => (whole, self.shrink_nearby(), FEW),
             None if is_short && matches!(lead, Some(Lead::Elements(_))) => {
                 // Skip the second attempt if the result is already minimal: two operations, or one
                 // if the object can be cut to a range of offsets or turns.
-                let small_enough =
-                    1 + usize::from(self.reductions.places(&self.current).is_empty());
+                let small_enough = if self.reductions.places(&self.current).is_empty() {
+                    2
+                } else {
+                    1
+                };
                 (self.current.clone(), self.shrink_all(lead), small_enough)
             }
             None => return self.shrink_all(lead),
@@ -192,6 +199,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         if with_lead.operations.len() <= small_enough {
             return with_lead;
         }
+
         // Shrink again without the object's hint: a history may have several contradictions, and
         // the hint need not name the smallest.
         self.follows_leads = false;
@@ -218,6 +226,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
     /// Runs the fine-grained passes, on a history that is short or could not be narrowed further.
     fn shrink_nearby(&mut self) -> Shrunk<I, O> {
+        // The limits grow with the cost of one check of all that is left.
         let Some(first) = self.measure_check() else {
             return self.shrunk();
         };
@@ -228,6 +237,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             1
         };
         self.phase_limit = PHASE_STEPS.max(first.saturating_mul(PHASE_FACTOR * folding));
+
+        // The passes that drop many operations at once come before those that relax single ones.
         if self.follows_leads {
             self.new_phase().take_suspects();
         }
@@ -237,6 +248,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         self.new_phase().excerpt();
         self.new_phase().cut();
         self.new_phase().start_late();
+
         let start = self.shrunk();
         if self.current.len() > MOST_RELAXED {
             self.log.row(Pass::RELAX).out_of_budget = true;
@@ -244,6 +256,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
         self.new_phase().relax();
         let from_start = self.shrunk();
+
         // A counterexample from the initial state is easier to follow than one from an anchor,
         // unless it is long or concerns one element. For one element, two answers suffice whatever
         // its earlier state.
@@ -256,12 +269,17 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         {
             return from_start;
         }
+
+        // Relax again from an anchor, and keep the shorter result.
         self.go_back_to(start);
         if self.new_phase().anchor() {
             self.relax();
         }
-        let anchored = self.current.len() < from_start.operations.len();
-        if anchored { self.shrunk() } else { from_start }
+        if self.current.len() < from_start.operations.len() {
+            self.shrunk()
+        } else {
+            from_start
+        }
     }
 
     fn go_back_to(&mut self, earlier: Shrunk<I, O>) {
@@ -361,10 +379,12 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         if self.is_out_of_budget() {
             return false;
         }
-        let left = match self.check_limit {
-            // A judgement that is indispensable runs without a limit.
-            u64::MAX => u64::MAX,
-            _ => self.searched_most - self.searched,
+
+        // A judgement that is indispensable runs without a limit.
+        let left = if self.check_limit == u64::MAX {
+            u64::MAX
+        } else {
+            self.searched_most - self.searched
         };
         let steps = self.check_limit.min(left).min(self.budget.steps);
         let budget = Budget {
@@ -375,10 +395,13 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let Ok(solution) = self.judge.solve(history, &budget) else {
             return false;
         };
+
+        // A check costs time for each operation, even if its search takes no step.
         let steps = solution.work.steps + history.operations().len() as u64 * STEPS_PER_OPERATION;
         self.spent += steps;
         self.spent_in_all += steps;
         self.searched += solution.work.steps;
+
         let row = self.log.row(self.pass);
         row.tried += 1;
         row.steps += steps;
@@ -410,15 +433,19 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let mut ends: Vec<Position> = self.current.iter().filter_map(|op| op.returned).collect();
         ends.sort_unstable();
         ends.dedup();
+
+        // Both bounds count the ends in a prefix. The step doubles until a prefix is legal.
         let mut legal = 0;
         let mut illegal = ends.len();
         let mut step = 1;
         while legal + 1 < illegal && !self.is_out_of_budget() {
-            let middle = match legal {
-                0 => illegal.saturating_sub(step).max(1),
-                _ => legal.midpoint(illegal),
+            let middle = if legal == 0 {
+                illegal.saturating_sub(step).max(1)
+            } else {
+                legal.midpoint(illegal)
             };
             step *= 2;
+
             let prefix = History::from_operations(self.prefix(ends[middle - 1]));
             if self.is_illegal(&prefix) {
                 illegal = middle;
@@ -426,11 +453,12 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
                 legal = middle;
             }
         }
-        let Some(end) = illegal.checked_sub(1).map(|last| ends[last]) else {
+        if illegal == 0 {
             return;
-        };
+        }
+
         // This also drops operations that were called after the last return and never returned.
-        let prefix = self.prefix(end);
+        let prefix = self.prefix(ends[illegal - 1]);
         if prefix.len() < self.current.len() || illegal < ends.len() {
             self.accept(prefix);
         }
@@ -487,31 +515,39 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let overlaps = |op: &Operation<I, O>| {
             op.returned.is_some() && Some(op.called) <= *returned && op.call != *call
         };
-        let keep: Vec<bool> = self
-            .current
-            .iter()
-            .enumerate()
-            .map(|(other, op)| match anchor {
-                Anchor::Start if other == place => false,
-                _ if other == place => true,
-                _ if op.returned.is_some_and(|end| end < *called) => false,
-                _ => !(overlaps(op) && self.judge.is_pure(op)),
-            })
-            .collect();
+
+        let mut keep = Vec::with_capacity(self.current.len());
+        for (other, op) in self.current.iter().enumerate() {
+            let is_dropped = if other == place {
+                // No operation is needed to set the initial state.
+                matches!(anchor, Anchor::Start)
+            } else {
+                op.returned.is_some_and(|end| end < *called)
+                    || (overlaps(op) && self.judge.is_pure(op))
+            };
+            keep.push(!is_dropped);
+        }
         let mut anchored = select(&self.current, &keep);
+
+        // The anchor becomes a write of its state. An update that overlaps it stays completed only
+        // if it can happen in any state, and so before that write.
         for operation in &mut anchored {
-            match anchor {
-                Anchor::State(weaker) if operation.call == *call => {
-                    operation.input = weaker.input.clone();
-                    operation.outcome = weaker.outcome.clone();
-                }
-                _ if !overlaps(operation) => {}
-                Anchor::State(_) if let Some(outcome) = self.reductions.anywhere(operation) => {
+            if let Anchor::State(weaker) = anchor
+                && operation.call == *call
+            {
+                operation.input = weaker.input.clone();
+                operation.outcome = weaker.outcome.clone();
+            } else if overlaps(operation) {
+                if let Anchor::State(_) = anchor
+                    && let Some(outcome) = self.reductions.anywhere(operation)
+                {
                     operation.outcome = outcome;
+                } else {
+                    open(operation);
                 }
-                _ => open(operation),
             }
         }
+
         self.without_unnoticed(&anchored)
     }
 
@@ -555,7 +591,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let count = self.current.len();
         let mut relaxed = self.current.clone();
         let mut keep = vec![true; count];
-        let mut any = false;
+        let mut has_changed = false;
         let mut notes = Vec::new();
         for place in group {
             let is_open = relaxed[place].returned.is_none();
@@ -563,6 +599,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             if is_open || is_kept || self.is_anchor(place) || self.continues_a_drain(place) {
                 continue;
             }
+
             // `select` passes the `after` link of a dropped operation on to its successor.
             if self.judge.is_pure(&relaxed[place]) {
                 keep[place] = false;
@@ -577,23 +614,28 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             } else {
                 continue;
             }
-            any = true;
+            has_changed = true;
         }
-        if !any {
+        if !has_changed {
             return false;
         }
+
+        // Each unknown outcome multiplies the orders that the confirmation has to try, so a step
+        // that removes nothing may leave only a few.
         let (relaxed, joined) = self.simplified(&select(&relaxed, &keep));
-        let is_open = |op: &&Operation<I, O>| op.outcome == Outcome::Unknown;
-        let opens = forget == Forget::Outcome && relaxed.len() == count;
-        if opens && relaxed.iter().filter(is_open).count() > MOST_OPENED {
+        if forget == Forget::Outcome && relaxed.len() == count {
+            let unknown = relaxed.iter().filter(|op| op.outcome == Outcome::Unknown);
+            if unknown.count() > MOST_OPENED {
+                return false;
+            }
+        }
+
+        if !self.accept(relaxed) {
             return false;
         }
-        notes.extend(joined);
-        let accepted = self.accept(relaxed);
-        if accepted {
-            self.notes.extend(notes);
-        }
-        accepted && self.current.len() < count
+        self.notes.extend(notes);
+        self.notes.extend(joined);
+        self.current.len() < count
     }
 
     /// Removes the precondition of each unknown operation, if that lets other operations be

@@ -105,24 +105,31 @@ impl<'a> Arrivals<'a> {
             by: self.key.entries[entry as usize].effect_by,
             elements,
         };
+
+        // An answer that lists all elements is stale since the first arrival that it omits.
         if let Some(all) = &shown.all {
-            let surely = self.entries.partition_point(|&(moment, _)| moment < asked);
+            let present = self.entries.partition_point(|&(moment, _)| moment < asked);
             let known = all.iter().filter(|&&entry| effect(entry) < asked).count();
             for &entry in all {
                 self.met[entry as usize] = number;
             }
-            let mut there = self.entries[..surely].iter();
-            let &(_, first) = there.find(|(_, entry)| self.met[*entry as usize] != number)?;
-            return Some(lack(first, (surely - known) as u64));
+            let &(_, first) = self.entries[..present]
+                .iter()
+                .find(|(_, entry)| self.met[*entry as usize] != number)?;
+            return Some(lack(first, (present - known) as u64));
         }
+
+        // An answer that denies one element is stale if that element had arrived.
         if let Some((entry, false)) = shown.one {
             return (effect(entry) < asked).then(|| lack(entry, 1));
         }
+
+        // Otherwise the answer only bounds a log's length, and lacks the arrivals beyond that.
         let initial = self.key.log?;
-        let surely = self.elements.partition_point(|&(moment, _)| moment < asked);
-        let elements = (initial + surely as u64).checked_sub(shown.most)?;
+        let present = self.elements.partition_point(|&(moment, _)| moment < asked);
+        let elements = (initial + present as u64).checked_sub(shown.most)?;
         let first = usize::try_from(shown.most.checked_sub(initial)?).ok()?;
-        let &(since, by) = self.elements[..surely].get(first)?;
+        let &(since, by) = self.elements[..present].get(first)?;
         Some(Lack {
             since,
             by,

@@ -23,6 +23,8 @@ pub(super) fn decimals(operations: &[&Operation<Call, Answer>]) -> Option<usize>
         }
     }
     events.sort_unstable();
+
+    // In the order of the history, no call may have an earlier time than a return before it.
     let mut last_return = 0;
     let mut times = Vec::new();
     for (_, is_return, time) in events {
@@ -34,14 +36,15 @@ pub(super) fn decimals(operations: &[&Operation<Call, Answer>]) -> Option<usize>
         times.push(time);
     }
     times.sort_unstable();
-    let distinct = |decimals: u32| {
+
+    for decimals in [3, 6, 9] {
         let unit = 10_u64.pow(9 - decimals);
-        times
+        let keeps_apart = times
             .windows(2)
-            .all(|pair| pair[0] == pair[1] || pair[0] / unit < pair[1] / unit)
-    };
-    [3, 6, 9]
-        .into_iter()
-        .find(|&decimals| distinct(decimals))
-        .map(|decimals| decimals as usize)
+            .all(|pair| pair[0] == pair[1] || pair[0] / unit < pair[1] / unit);
+        if keeps_apart {
+            return Some(decimals as usize);
+        }
+    }
+    None
 }
