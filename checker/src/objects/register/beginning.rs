@@ -30,34 +30,43 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
 /// reveals or overwrites the value bounds the search: only operations called by then can have seen
 /// the initial value. Their adds and appends are undone in every combination.
 fn from_found(operations: &[&Recorded], found: fn(&Recorded) -> Option<Value>) -> Guesses {
-    let reveals_or_overwrites = |op: &Recorded| value_found(op).is_some() || changes_cell(op);
     let end = operations
         .iter()
-        .find(|op| answer(op).is_some() && reveals_or_overwrites(op));
-    let end = end.and_then(|op| op.returned).unwrap_or(Position::MAX);
+        .find(|op| answer(op).is_some() && (value_found(op).is_some() || changes_cell(op)))
+        .and_then(|op| op.returned)
+        .unwrap_or(Position::MAX);
     let early = || operations.iter().filter(|op| op.called <= end);
-    let appended = sorted_once(early().filter_map(|op| appended(op)));
     let observed: Vec<Value> = early().filter_map(|op| found(op)).collect();
+
+    // An observed number may include any subset of the adds.
     let added = sums(early().filter_map(|op| added(op)));
-    let numbers: Vec<Value> = observed
-        .iter()
-        .filter_map(|value| match value {
-            Value::Int(number) => Some(number),
-            _ => None,
-        })
-        .flat_map(|number| added.iter().map(|sum| number.saturating_sub(*sum)))
-        .map(Value::Int)
-        .collect();
-    let placeholders = (added.len() > 1).then_some(Value::Int(SOME_NUMBER));
-    let placeholders = [Value::str(SOMETHING)].into_iter().chain(placeholders);
-    let texts = before_appends(observed, &appended).into_iter();
-    let empty = |op: &&&Recorded| {
+    let mut numbers = Vec::new();
+    for value in &observed {
+        if let Value::Int(number) = value {
+            for sum in &added {
+                numbers.push(Value::Int(number.saturating_sub(*sum)));
+            }
+        }
+    }
+
+    // An observed text may end with any of the appends.
+    let appended = sorted_once(early().filter_map(|op| appended(op)));
+    let mut values = before_appends(observed, &appended);
+    values.extend(numbers);
+
+    // Placeholders stand for an initial value that no answer reveals.
+    values.push(Value::str(SOMETHING));
+    if added.len() > 1 {
+        values.push(Value::Int(SOME_NUMBER));
+    }
+
+    let was_empty = early().any(|op| {
         let seen = answer(op).and_then(|answer| answer.value.as_ref());
         op.input.f == Function::Read && seen == Some(&Value::Null)
-    };
+    });
     Guesses {
-        was_empty: early().any(|op| empty(&op)),
-        ..Guesses::all(texts.chain(numbers).chain(placeholders))
+        was_empty,
+        ..Guesses::all(values)
     }
 }
 

@@ -23,12 +23,16 @@ pub(crate) fn zones(
     threads: usize,
 ) -> Zones {
     let mut zones = Zones::new(keys.len(), history.values().len(), history.len());
+
+    // Zones know only positions, so a key with links is left to the other algorithms.
     for &(later, _) in history.links() {
         let row = &history.rows()[later as usize];
         if row.fate != Fate::Failed {
             zones.excuse(keys.number(row.key));
         }
     }
+
+    // Each thread adds a stretch of the rows, and returns those that must be added sequentially.
     let feeder = ZoneFeeder {
         history,
         keys,
@@ -36,10 +40,10 @@ pub(crate) fn zones(
     };
     let stretches = zones.stretches(&cuts(history, threads));
     let left = parallel::side_by_side(stretches, |stretch| feeder.feed_stretch(stretch));
-    // Stop early if the only register turns out not to be covered.
-    let over = |zones: &Zones| keys.len() == 1 && zones.is_excused(0);
+
     for number in left.into_iter().flatten() {
-        if over(&zones) {
+        // Stop early if the only register turns out not to be covered.
+        if keys.len() == 1 && zones.is_excused(0) {
             break;
         }
         feeder.feed_row(number, &mut zones);

@@ -74,6 +74,8 @@ impl Hints<Cell> for CellHints {
         let Some(rewritten) = without_sums(model.initial(), ops) else {
             return Simplified::to(ops.to_vec());
         };
+
+        // Each simplification makes room for the others, so repeat them until none drops more.
         let mut ops = rewritten.into_owned();
         for _ in 0..ROUNDS {
             let before = ops.len();
@@ -83,6 +85,7 @@ impl Hints<Cell> for CellHints {
                 Err(Unwritten { reader }) => Some(reader),
             };
             ops = without_unnoticed(model.initial(), ops);
+
             if impossible.is_some() {
                 return Simplified {
                     impossible,
@@ -93,6 +96,8 @@ impl Hints<Cell> for CellHints {
                 break;
             }
         }
+
+        // Values that no remaining operation tells apart share one representative.
         let abstraction = abstraction(&ops);
         for op in &mut ops {
             abstract_operation(op, &abstraction);
@@ -164,25 +169,28 @@ fn abstraction(ops: &[CellOp]) -> RegisterAbstraction {
         }
     }
     texts.sort();
+
     let something = (i64::MIN..)
         .map(Value::Int)
-        .find(|value| !mentioned.contains(value));
-    let something = something.expect("a partition mentions fewer values than there are numbers");
-    let mut abstraction = RegisterAbstraction {
+        .find(|value| !mentioned.contains(value))
+        .expect("a partition mentions fewer values than there are numbers");
+
+    // A text that begins with an unused letter cannot grow into a mentioned one.
+    let some_text = if texts_matter {
+        let unused = ('\u{e000}'..=char::MAX)
+            .find(|&letter| !texts.iter().any(|text| text.contains(letter)))
+            .expect("few letters are used");
+        Value::str(&unused.to_string())
+    } else {
+        something.clone()
+    };
+
+    RegisterAbstraction {
         mentioned,
         texts,
-        some_text: something.clone(),
+        some_text,
         something,
-    };
-    if texts_matter {
-        let mut fresh = '\u{e000}'..=char::MAX;
-        let used = |letter: &char| abstraction.texts.iter().any(|text| text.contains(*letter));
-        let fresh = fresh
-            .find(|letter| !used(letter))
-            .expect("few letters are used");
-        abstraction.some_text = Value::str(&fresh.to_string());
     }
-    abstraction
 }
 
 /// Replaces the value that an operation writes by its representative, so that equivalent operations

@@ -53,26 +53,34 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     if operations.iter().any(|op| op.input.f == Function::Append) {
         return growth::explain(operations, words);
     }
+
     let restored = with_sums(operations, words)?;
     let operations = &*restored;
+
     // If the counterexample shows the operation that replaces its dropped prefix (the anchor), that
     // operation's value serves as the initial one.
     let is_replaced = words.anchor().is_some_and(|anchor| words.shows(anchor));
-    let groups = match groups((!is_replaced).then_some(initial), operations) {
+    let start = if is_replaced { None } else { Some(initial) };
+    let groups = match groups(start, operations) {
         Ok(groups) => groups,
         Err(reader) => return never_written(reader, initial, operations, words),
     };
-    groups
-        .iter()
-        .find_map(|group| {
-            seen_too_early(group, operations, words)
-                .or_else(|| swapped_twice(group, operations, words))
-        })
-        .or_else(|| {
-            shortest_cycle(&groups, operations)
-                .map(|cycle| explain_cycle(&cycle, &groups, operations, words))
-        })
-        .or_else(|| recurrence::explain(initial, operations, words))
+
+    // Try the contradictions within one value first, and then those between several.
+    for group in &groups {
+        if let Some(explanation) = seen_too_early(group, operations, words) {
+            return Some(explanation);
+        }
+        if let Some(explanation) = swapped_twice(group, operations, words) {
+            return Some(explanation);
+        }
+    }
+    if let Some(cycle) = shortest_cycle(&groups, operations) {
+        return Some(explain_cycle(&cycle, &groups, operations, words));
+    }
+
+    // Values that were made several times have no group.
+    recurrence::explain(initial, operations, words)
 }
 
 /// The operations with the recorded sums of their adds restored, which shrinking may have dropped.
@@ -109,13 +117,17 @@ fn groups(
     initial: Option<&Value>,
     operations: &[Operation<Call, Answer>],
 ) -> Result<Vec<Group>, usize> {
-    let start = initial.map(|initial| (initial.clone(), vec![None]));
-    let mut makers: FxHashMap<Value, Vec<Option<usize>>> = start.into_iter().collect();
+    // The initial value counts as made once, by no operation.
+    let mut makers: FxHashMap<Value, Vec<Option<usize>>> = FxHashMap::default();
+    if let Some(initial) = initial {
+        makers.insert(initial.clone(), vec![None]);
+    }
     for (number, operation) in operations.iter().enumerate() {
         if let Some(value) = made(operation) {
             makers.entry(value).or_default().push(Some(number));
         }
     }
+
     let mut readers: FxHashMap<Value, Vec<usize>> = FxHashMap::default();
     for (number, operation) in operations.iter().enumerate() {
         if let Some(value) = seen(operation) {
@@ -125,16 +137,20 @@ fn groups(
             readers.entry(value).or_default().push(number);
         }
     }
-    let once = makers.into_iter().filter(|(_, makers)| makers.len() == 1);
-    let group = |(value, makers): (Value, Vec<Option<usize>>)| {
-        let readers = readers.remove(&value).unwrap_or_default();
-        Group {
-            value,
-            maker: makers[0],
-            readers,
+
+    let mut groups = Vec::new();
+    for (value, makers) in makers {
+        if let [maker] = makers[..] {
+            let readers = readers.remove(&value).unwrap_or_default();
+            groups.push(Group {
+                value,
+                maker,
+                readers,
+            });
         }
-    };
-    let mut groups: Vec<Group> = once.map(group).collect();
+    }
+
+    // The explanation must not depend on the order of a hash map.
     groups.order_by_key(|group| group.value.clone());
     Ok(groups)
 }
@@ -213,6 +229,8 @@ fn seen_too_early(
         .readers
         .iter()
         .find(|&&reader| precedes(operations, reader, maker))?;
+
+    // Real time puts the reader first, but the value puts its only writer first.
     Some(Explanation {
         headline: format!(
             "{} (returned at {}) before {} began at {}; no other operation wrote that value",
@@ -240,15 +258,16 @@ fn swapped_twice(
     operations: &[Operation<Call, Answer>],
     words: &Words<'_>,
 ) -> Option<Explanation> {
-    let replaces = |&&op: &&usize| {
+    // A swap of the value for itself leaves it there for the next one.
+    let mut winners = group.readers.iter().filter(|&&op| {
         let call = &operations[op].input;
         let answer = answer(&operations[op]);
         let swapped = answer.is_some_and(|answer| answer.swapped == Some(true));
         swapped && pair(call).is_some_and(|(old, new)| old != new)
-    };
-    let mut winners = group.readers.iter().filter(replaces);
+    });
     let &first = winners.next()?;
     let &second = winners.next()?;
+
     let value = short(&group.value);
     Some(Explanation {
         headline: format!(
@@ -372,33 +391,31 @@ fn steps(graph: &DiGraph<(), Precedence>, from: NodeIndex, to: NodeIndex) -> Vec
     let mut steps = Vec::new();
     let mut at = from;
     let mut next = to;
-    loop {
-        let Some(edge) = graph.find_edge(at, next) else {
-            return steps;
-        };
+    while let Some(edge) = graph.find_edge(at, next) {
         steps.push(CycleStep {
             from: at.index(),
             to: next.index(),
             why: graph[edge],
         });
         if next == from {
-            return steps;
+            break;
         }
-        let distance = |node: NodeIndex| {
-            dijkstra(graph, node, Some(from), |_| 1_u32)
-                .get(&from)
-                .copied()
-        };
+
+        // Go on to the neighbour with the shortest way back to the start.
         let nearest = graph
             .neighbors(next)
-            .filter_map(|node| Some((distance(node)?, node)))
+            .filter_map(|node| {
+                let distances = dijkstra(graph, node, Some(from), |_| 1_u32);
+                Some((*distances.get(&from)?, node))
+            })
             .min();
         let Some((_, onward)) = nearest else {
-            return steps;
+            break;
         };
         at = next;
         next = onward;
     }
+    steps
 }
 
 #[cfg(test)]

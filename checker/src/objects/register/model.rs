@@ -176,6 +176,7 @@ impl Model for Cell {
     fn step(&self, state: &Value, input: &CellInput, seen: Option<&CellOutput>) -> Option<Value> {
         use CellInput as In;
         use CellOutput as Out;
+
         let same = |legal: bool| legal.then(|| state.clone());
         let present = *state != Value::Null;
         match (input, seen) {
@@ -184,6 +185,7 @@ impl Model for Cell {
             }
             (In::Read, Some(Out::Value(value))) => same(state == value),
             (In::Contains, Some(Out::Was(was))) => same(present == *was),
+
             (In::Write(value), None | Some(Out::Done)) => Some(self.abstract_value(value.clone())),
             (In::Cas(old, new), None) if state == old => Some(self.abstract_value(new.clone())),
             (In::Cas(..), None) => Some(state.clone()),
@@ -194,8 +196,11 @@ impl Model for Cell {
             (In::Cas(old, _), Some(Out::NotSwapped(Some(actual)))) => {
                 same(state == actual && state != old)
             }
+
             (In::Remove, None | Some(Out::Done)) => Some(Value::Null),
             (In::Remove, Some(Out::Was(was))) => (present == *was).then_some(Value::Null),
+
+            // Without an answer, an append or an add that does not fit the value changes nothing.
             (In::Append(text), None) => Some(
                 appended(state, text)
                     .map_or_else(|| state.clone(), |value| self.abstract_value(value)),
@@ -210,10 +215,11 @@ impl Model for Cell {
             (In::Add(more), Some(Out::Done)) => {
                 added(state, *more).map(|value| self.abstract_value(value))
             }
-            (In::Add(more), Some(Out::Value(sum))) => {
-                let sum = added(state, *more).filter(|found| found == sum);
-                sum.map(|value| self.abstract_value(value))
-            }
+            (In::Add(more), Some(Out::Value(sum))) => added(state, *more)
+                .filter(|found| found == sum)
+                .map(|value| self.abstract_value(value)),
+
+            // The answer does not fit the kind of call.
             (In::Read, Some(Out::Done | Out::Swapped | Out::NotSwapped(_) | Out::Was(_)))
             | (
                 In::Write(_) | In::Append(_),

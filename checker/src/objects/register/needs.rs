@@ -71,6 +71,7 @@ impl Values {
     /// The condition that the updates that are visible must meet for an answer to be right, usually
     /// which writes may have been the last. `None` if the answer reveals nothing.
     fn need(&self, exchange: CellExchange) -> Option<Need> {
+        // An answer says that the register held some value, or that it did not.
         let (value, is_equal) = match exchange {
             (In::Append(_) | In::Add(_), Some(_)) if self.is_mixed => {
                 return Some(Need::Replay);
@@ -83,20 +84,31 @@ impl Values {
             (_, Some(Out::Was(present))) => (Value::Null, !present),
             _ => return None,
         };
-        let writers = self.writers.get(&value).map_or(&[][..], Vec::as_slice);
+        if self.is_mixed {
+            return Some(Need::Replay);
+        }
+
+        // With appends, a text may be the work of several updates.
         let has_appends = self.speller.borrow().has_appends();
-        let bases = match (&value, is_equal, has_appends) {
-            _ if self.is_mixed => return Some(Need::Replay),
-            (Value::Str(_), false, true) => return Some(Need::Replay),
-            (Value::Str(whole), true, true) if !whole.is_empty() => {
+        if has_appends && let Value::Str(whole) = &value {
+            if !is_equal {
+                return Some(Need::Replay);
+            }
+            if !whole.is_empty() {
                 return Some(self.spelling(whole));
             }
-            (_, true, _) => writers.to_vec(),
-            (_, false, _) => {
-                let all = self.updates.iter().copied();
-                all.filter(|op| writers.binary_search(op).is_err())
-                    .collect()
-            }
+        }
+
+        // Otherwise the last visible update decides the value alone.
+        let writers = self.writers.get(&value).map_or(&[][..], Vec::as_slice);
+        let bases = if is_equal {
+            writers.to_vec()
+        } else {
+            self.updates
+                .iter()
+                .copied()
+                .filter(|op| writers.binary_search(op).is_err())
+                .collect()
         };
         let among = self.updates.clone();
         let from_start = (self.initial == value) == is_equal;

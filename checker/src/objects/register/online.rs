@@ -64,7 +64,7 @@ use crate::online::StreamSize;
 use crate::online::follow::{Earlier, FastPath, Fate, Handover, Judged};
 use crate::sorting::Sorting;
 use crate::spec::verdict::Reason;
-use line::{Line, RegisterMoment, WrittenZone};
+use line::{Line, RegisterMoment};
 
 /// A register whose values are told apart by when they were written.
 pub(crate) struct ZonedRegister {
@@ -244,33 +244,26 @@ impl ZonedRegister {
     /// Also returns the open writes that it treats as completed because their values were read.
     fn past(&self) -> (Vec<Past>, Vec<u64>) {
         let mut past = Vec::new();
-        for WrittenZone {
-            first_return,
-            last_call,
-            value,
-        } in self.line.iter()
-        {
+
+        // A write and a read are made up for each value, so that they span the value's zone.
+        for zone in self.line.iter() {
             // The zone of the initial value needs no write.
-            if *first_return > 0 {
-                past.push(Past::done(
-                    PastAccess::Write(value.clone()),
-                    *first_return.min(last_call),
-                    *first_return,
-                ));
+            if zone.first_return > 0 {
+                let write = PastAccess::Write(zone.value.clone());
+                let called = zone.first_return.min(zone.last_call);
+                past.push(Past::done(write, called, zone.first_return));
             }
-            if first_return < last_call {
-                past.push(Past::done(
-                    PastAccess::Read(Some(value.clone())),
-                    *last_call,
-                    *last_call,
-                ));
+            if zone.first_return < zone.last_call {
+                let read = PastAccess::Read(Some(zone.value.clone()));
+                past.push(Past::done(read, zone.last_call, zone.last_call));
             }
         }
-        for (value, written) in self
-            .values
-            .iter()
-            .filter(|(_, written)| written.began.is_none())
-        {
+
+        // A value without a zone has a write that is open or unknown, and may still take effect.
+        for (value, written) in &self.values {
+            if written.began.is_some() {
+                continue;
+            }
             past.push(Past {
                 access: PastAccess::Write(value.clone()),
                 op: written.writer,
@@ -278,6 +271,7 @@ impl ZonedRegister {
                 returned: None,
             });
         }
+
         let mut done = Vec::new();
         for (&op, access) in &self.open {
             match access {
@@ -287,9 +281,11 @@ impl ZonedRegister {
                     called: *called,
                     returned: None,
                 }),
-                OpenAccess::Write { seen, .. } => done.extend(seen.then_some(op)),
+                OpenAccess::Write { seen: true, .. } => done.push(op),
+                OpenAccess::Write { seen: false, .. } => {}
             }
         }
+
         // All calls have distinct moments, so the hash maps' order does not affect the result.
         past.order_by(|past| past.called);
         done.sort_unstable();
@@ -310,9 +306,11 @@ impl Past {
 
 impl FastPath<Cell> for ZonedRegister {
     fn call(&mut self, input: &CellInput, after: Option<u64>) -> Option<u64> {
+        // Zones know only times, so they do not cover a link to an operation that is still open.
         if after.is_some_and(|after| self.open.contains_key(&after)) {
             return None;
         }
+
         let called = self.now + 1;
         let access = match input {
             CellInput::Read => {
@@ -320,6 +318,7 @@ impl FastPath<Cell> for ZonedRegister {
                 OpenAccess::Read { called }
             }
             CellInput::Write(value) => {
+                // A read could not tell two writes of one value apart.
                 if self.values.contains_key(value) {
                     return None;
                 }
@@ -337,6 +336,7 @@ impl FastPath<Cell> for ZonedRegister {
             }
             _ => return None,
         };
+
         self.now = called;
         self.open.insert(self.next, access);
         self.next += 1;
@@ -345,9 +345,11 @@ impl FastPath<Cell> for ZonedRegister {
 
     fn end(&mut self, op: u64, outcome: &Outcome<CellOutput>) -> Judged {
         let Some(access) = self.open.remove(&op) else {
+            // The read was open for so long that its outcome has been taken as unknown.
             self.late |= !matches!(outcome, Outcome::Unknown);
             return Judged::Legal;
         };
+
         let judged = match (&access, outcome) {
             (OpenAccess::Read { .. }, Outcome::Failed | Outcome::Unknown) => Judged::Legal,
             (OpenAccess::Read { called }, Outcome::Completed(CellOutput::Value(value))) => {
@@ -356,6 +358,7 @@ impl FastPath<Cell> for ZonedRegister {
             (OpenAccess::Write { value, called, .. }, Outcome::Completed(CellOutput::Done)) => {
                 self.write_returned(op, value, *called)
             }
+            // A write whose value was read cannot have failed.
             (OpenAccess::Write { seen: true, .. }, Outcome::Failed) => Judged::Illegal,
             (OpenAccess::Write { value, .. }, Outcome::Failed) => {
                 self.values.remove(value);
@@ -367,6 +370,8 @@ impl FastPath<Cell> for ZonedRegister {
             }
             (_, Outcome::Completed(_)) => Judged::NotCovered,
         };
+
+        // An end that is not accepted leaves the operation open.
         if judged == Judged::Legal {
             self.now += 1;
             self.move_horizon();

@@ -100,6 +100,7 @@ impl Speller {
 
     /// Counts the splits of those prefixes that the last text did not have.
     fn count_splits(&mut self, whole: &[u8]) {
+        // The counts stay valid for the prefixes that this text shares with the last one.
         let mut shared = whole.len().min(self.whole.len());
         if whole[..shared] != self.whole[..shared] {
             let pairs = whole.iter().zip(&self.whole);
@@ -110,14 +111,21 @@ impl Speller {
         self.prefixes.truncate(shared + 1);
         let new = self.prefixes.len()..whole.len() + 1;
         self.prefixes.resize(new.end, TextPrefix::default());
+
+        // A prefix that was written as a whole has one split, without any append.
         let [beginnings, pieces] = &self.lengths;
         for &end in beginnings.iter().filter(|end| new.contains(end)) {
             self.prefixes[end].splits = self.beginnings.contains(&whole[..end]).into();
         }
-        for start in new.start.saturating_sub(*pieces.last().unwrap_or(&0))..whole.len() {
-            let splits @ 1.. = self.prefixes[start].splits else {
+
+        // An append carries the splits of one prefix over to a longer one. It may start in the
+        // shared part.
+        let longest_piece = pieces.last().copied().unwrap_or(0);
+        for start in new.start.saturating_sub(longest_piece)..whole.len() {
+            let splits = self.prefixes[start].splits;
+            if splits == 0 {
                 continue;
-            };
+            }
             let ends = pieces.iter().map(|length| start + length);
             for end in ends.filter(|end| new.contains(end)) {
                 if let Some(&TextAppenders { first, count }) =

@@ -345,20 +345,25 @@ impl Zones {
         if register == NONE || self.is_excused(register) {
             return Ok(None);
         }
+
+        // A value was seen if it was read, or replaced by a compare-and-set.
         let link = self.link(first);
         let seen = reader != NONE || link.successor != NONE;
         if writer == NONE && seen {
             return Err(Clash::Unwritten(first));
         }
+
         // Only a forward zone can have ended before its writer was called.
         if first_return < last_call && writer != START && first_return < times.called(writer) {
             return Err(Clash::Unwritten(first));
         }
+
         // A swap's target starts no block. An unknown write or an initial value does only if it was
         // seen.
         if link.is_target || ((first_return == NONE || writer == START) && !seen) {
             return Ok(None);
         }
+
         let block = ClusterChain {
             first_return,
             last_call,

@@ -106,13 +106,12 @@ struct LastCall {
 /// `delta` earlier.
 fn conflicting(zones: &[VersionZone], delta: Moment) -> Vec<VersionZone> {
     // For each prefix, keep the two latest calls, since a zone is not compared with itself.
+    let no_call = LastCall {
+        moment: Moment::MIN,
+        zone: usize::MAX,
+    };
     let mut latest = Vec::with_capacity(zones.len() + 1);
-    latest.push(
-        [LastCall {
-            moment: Moment::MIN,
-            zone: usize::MAX,
-        }; 2],
-    );
+    latest.push([no_call; 2]);
     for (at, zone) in zones.iter().enumerate() {
         let [first, second] = latest[at];
         let call = LastCall {
@@ -127,14 +126,17 @@ fn conflicting(zones: &[VersionZone], delta: Moment) -> Vec<VersionZone> {
             [first, second]
         });
     }
-    let conflicts = |at: usize| {
-        let zone = &zones[at];
+
+    // Two zones conflict if each has a call after the other's first end.
+    let mut conflicting = Vec::new();
+    for (at, zone) in zones.iter().enumerate() {
         let call = zone.last_call(delta);
         let before = zones.partition_point(|other| other.first_end < call);
         let [first, second] = latest[before];
         let other = if first.zone == at { second } else { first };
-        other.moment > zone.first_end
-    };
-    let numbers = (0..zones.len()).filter(|&at| conflicts(at));
-    numbers.map(|at| zones[at]).collect()
+        if other.moment > zone.first_end {
+            conflicting.push(*zone);
+        }
+    }
+    conflicting
 }

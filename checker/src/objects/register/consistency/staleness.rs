@@ -36,12 +36,15 @@ pub(super) fn stale_reads(key: &KeyVersions, found: &Findings<'_>) -> Vec<Stale>
     };
     updates.sort_unstable_by_key(|update| (update.start, update.end, update.version));
     let earliest = earliest_from(&updates);
+
     let mut stale = Vec::new();
     let mut queries = Vec::new();
     for access in &key.accesses {
         let Some(version) = key.seen(access) else {
             continue;
         };
+
+        // Of the updates that surely came after the version, find the one that ended first.
         let present_at = key.versions[version as usize].effect;
         // This excludes the version's own update, which was called before the version was present.
         let after = updates.partition_point(|update| update.start <= present_at);
@@ -49,22 +52,25 @@ pub(super) fn stale_reads(key: &KeyVersions, found: &Findings<'_>) -> Vec<Stale>
             .get(after)
             .into_iter()
             .chain(successors.get(&version));
-        let Some(other) = replacers.min_by_key(|update| update.end) else {
+        let Some(replacer) = replacers.min_by_key(|update| update.end) else {
             continue;
         };
-        if other.end < access.start {
+
+        if replacer.end < access.start {
             queries.push(ReadWindow {
                 present_at,
                 called: access.start,
             });
             stale.push(Stale {
                 read: access.source,
-                by: key.accesses[other.by as usize].source,
-                lag: access.start.abs_diff(other.end),
+                by: key.accesses[replacer.by as usize].source,
+                lag: access.start.abs_diff(replacer.end),
                 versions: 0,
             });
         }
     }
+
+    // One sweep counts the missed versions of all reads. Each missed at least its replacer.
     for (stale, newer) in stale.iter_mut().zip(newer_versions(key, &queries)) {
         stale.versions = newer.max(1);
     }
@@ -139,8 +145,12 @@ fn newer_versions(key: &KeyVersions, queries: &[ReadWindow]) -> Vec<u64> {
     if queries.is_empty() {
         return Vec::new();
     }
-    let changes = key.versions.iter().skip(1);
-    let mut made: Vec<(Moment, Moment)> = changes
+
+    // The first version is the initial value, which no update made.
+    let mut made: Vec<(Moment, Moment)> = key
+        .versions
+        .iter()
+        .skip(1)
         .filter(|version| version.effect < NEVER && version.changes)
         .map(|version| (version.effect, version.start))
         .collect();
@@ -149,6 +159,7 @@ fn newer_versions(key: &KeyVersions, queries: &[ReadWindow]) -> Vec<u64> {
     starts.sort_unstable();
     let mut order: Vec<usize> = (0..queries.len()).collect();
     order.sort_unstable_by_key(|&query| queries[query].called);
+
     let mut counts = vec![0; queries.len()];
     let mut tree = Fenwick::new(starts.len());
     let mut added = 0;
@@ -160,6 +171,9 @@ fn newer_versions(key: &KeyVersions, queries: &[ReadWindow]) -> Vec<u64> {
             tree.add(starts.partition_point(|&start| start < update_start));
             added += 1;
         }
+
+        // The tree holds the updates that took effect by the window's end. Those that were called
+        // before its start do not count.
         let before = tree.sum(starts.partition_point(|&start| start <= present_at));
         counts[query] = added as u64 - before;
     }

@@ -84,6 +84,7 @@ impl KeyVersions {
         numbers: &[u32],
         spans: &[Span],
     ) -> Self {
+        // Index all updates first, since an answer can show one that was called after it.
         let mut makers = Makers::new(initial);
         let mut accesses = Vec::with_capacity(numbers.len());
         for &source in numbers {
@@ -98,6 +99,7 @@ impl KeyVersions {
                 made: makers.add(operation, access, start, end),
             });
         }
+
         // Resolve completed operations first. An unknown one observed nothing, so it can only refer
         // to texts that they have shown.
         for known in [true, false] {
@@ -114,6 +116,7 @@ impl KeyVersions {
                 }
             }
         }
+
         let mut versions = KeyVersions {
             accesses,
             versions: makers.versions,
@@ -291,23 +294,28 @@ impl Makers {
     ) -> Option<u32> {
         let made = made(op)?;
         let version = narrow(self.versions.len());
-        let several = |maker: &mut Maker| *maker = Maker::Several;
-        let only = Maker::One(version);
-        let mut changes = true;
-        match made {
+
+        // A value or suffix that is written a second time no longer identifies its update.
+        let changes = match made {
             Made::Value(value) => {
-                let entry = self.direct.entry(value.clone());
-                entry.and_modify(several).or_insert(only);
+                self.direct
+                    .entry(value.clone())
+                    .and_modify(|maker| *maker = Maker::Several)
+                    .or_insert(Maker::One(version));
+                true
             }
             Made::Longer(text) => {
-                let entry = self.appended.entry(text.clone());
-                entry.and_modify(several).or_insert(only);
+                self.appended
+                    .entry(text.clone())
+                    .and_modify(|maker| *maker = Maker::Several)
+                    .or_insert(Maker::One(version));
                 if let Err(at) = self.lengths.binary_search(&text.len()) {
                     self.lengths.insert(at, text.len());
                 }
-                changes = !text.is_empty();
+                !text.is_empty()
             }
-        }
+        };
+
         self.versions.push(Version {
             start,
             effect: end.unwrap_or(NEVER),
@@ -378,14 +386,16 @@ impl Makers {
         let Value::Str(text) = value else {
             return VersionObservation::Several;
         };
-        let mut text = text.clone();
-        let mut rest = rest;
-        let mut version = version;
         let observation = match self.grown.get(&version) {
-            Some(known) if *known != text => return VersionObservation::Several,
+            Some(known) if known != text => return VersionObservation::Several,
             Some(_) => return VersionObservation::Version(version),
             None => VersionObservation::Version(version),
         };
+
+        // Strip one append after the other from the end of the text.
+        let mut text = text.clone();
+        let mut rest = rest;
+        let mut version = version;
         loop {
             let before = text.get(..rest).unwrap_or_default().to_owned();
             self.grown.insert(version, text);
@@ -397,14 +407,22 @@ impl Makers {
                 let source = found.unwrap_or(ValueSource::AMBIGUOUS);
                 (source.maker, source.prefix, earlier)
             };
-            let known = |maker| self.grown.get(&maker).is_none_or(|grown| *grown == earlier);
+
+            // The predecessor must be a single update, and not be known to have made another text.
             let Maker::One(maker) = maker else {
                 return observation;
             };
-            if shorter.is_some() && !known(maker) {
+            if shorter.is_some()
+                && self
+                    .grown
+                    .get(&maker)
+                    .is_some_and(|grown| *grown != earlier)
+            {
                 return observation;
             }
             self.versions[version as usize].before = Some(maker);
+
+            // The chain ends at a write, or at an append that was resolved before.
             match shorter {
                 Some(shorter) if !self.grown.contains_key(&maker) => {
                     text = earlier;

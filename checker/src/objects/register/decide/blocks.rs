@@ -174,6 +174,8 @@ impl<'a> Builder<'a> {
             (CellInput::Contains | CellInput::Remove, Some(CellOutput::Was(false))) => {
                 BlockRole::SawNothing
             }
+
+            // An absent value is null, so a write of null is a removal.
             (CellInput::Remove, Some(CellOutput::Was(true))) => BlockRole::Removes { found: true },
             (CellInput::Remove, Some(CellOutput::Done) | None)
             | (CellInput::Write(Value::Null), Some(CellOutput::Done) | None) => {
@@ -183,6 +185,8 @@ impl<'a> Builder<'a> {
                 self.makes[number] = self.number(value);
                 BlockRole::OfBlock
             }
+
+            // A compare-and-set that did not match is a read of the value that it reports.
             (CellInput::Cas(old, _), Some(CellOutput::NotSwapped(Some(actual)))) => {
                 if actual == old {
                     return Err(NoBlocks::Contradiction);
@@ -192,6 +196,7 @@ impl<'a> Builder<'a> {
             (CellInput::Cas(old, new), Some(CellOutput::Swapped) | None) => {
                 self.swaps(number, old, new)?
             }
+
             (CellInput::Contains, Some(CellOutput::Done)) => BlockRole::Blind,
             (CellInput::Read | CellInput::Contains, None) => BlockRole::Dropped,
             _ => return Err(NoBlocks::NotCovered),
@@ -240,16 +245,15 @@ impl<'a> Builder<'a> {
 
     /// Finds out which operation made what was seen, and which value follows which.
     fn link(&mut self) -> Result<(), NoBlocks> {
-        for (number, &value) in self
-            .makes
-            .iter()
-            .enumerate()
-            .filter(|(_, value)| **value != NONE)
-        {
+        for (number, &value) in self.makes.iter().enumerate() {
+            if value == NONE {
+                continue;
+            }
             let made = &mut self.made[value as usize];
             made.has_several_writers |= made.by != NONE || value == INITIAL;
             made.by = narrow(number);
         }
+
         // An observed value proves its write. If that is a swap, its old value was present too.
         let mut open: Vec<u32> = (0..narrow(self.made.len()))
             .filter(|&value| self.made[value as usize].seen)
@@ -261,10 +265,12 @@ impl<'a> Builder<'a> {
                 return Err(NoBlocks::NotCovered);
             }
             if made.by == NONE {
+                // Only the initial value needs no writer.
                 contradiction |= value != INITIAL;
                 continue;
             }
             if made.from != NONE {
+                // A value is there only once, so only one swap can replace it.
                 let before = &mut self.made[made.from as usize];
                 contradiction |= before.to != NONE;
                 before.to = value;
@@ -274,11 +280,12 @@ impl<'a> Builder<'a> {
                 }
             }
         }
+
+        // A contradiction counts only now that no observed value has several writers.
         if contradiction {
-            Err(NoBlocks::Contradiction)
-        } else {
-            Ok(())
+            return Err(NoBlocks::Contradiction);
         }
+        Ok(())
     }
 
     /// Builds a block for each chain of observed values that compare-and-sets link, and for each
@@ -374,10 +381,12 @@ impl<'a> Builder<'a> {
         let mut value = narrow(from);
         let mut values = 0;
         while value != NONE {
+            // The readers of a value end where those of the next number start.
             let made = self.made[value as usize];
             let next = self.made.get(value as usize + 1);
             let end = next.map_or(readers.len(), |next| next.start as usize);
-            let before = self.blocks.last().map_or(0, |block| block.last_call);
+
+            let earlier_call = self.blocks.last().map_or(0, |block| block.last_call);
             let mut call = 0;
             let mut first_return = NEVER;
             if made.by != NONE {
@@ -387,8 +396,9 @@ impl<'a> Builder<'a> {
             for &reader in &readers[made.start as usize..end] {
                 first_return = first_return.min(self.join(reader, timeline));
             }
+
             // No operation on this value may return before the value can have been written.
-            if first_return < before.max(call) {
+            if first_return < earlier_call.max(call) {
                 return Err(NoBlocks::Contradiction);
             }
             value = made.to;

@@ -41,9 +41,10 @@ impl Times for Operations<'_> {
 fn zones(initial: &Value, ops: &[CellOp]) -> Option<Zones> {
     let times = Operations(ops);
     let mut values: FxHashMap<&Value, u32> = FxHashMap::default();
+    values.insert(initial, INITIAL);
+
     // Each operation names at most two values.
     let mut zones = Zones::new(1, 2 * ops.len(), ops.len());
-    values.insert(initial, INITIAL);
     for (number, op) in (0..).zip(ops) {
         let (saw, made) = match role(op) {
             ClusterRole::Other => return None,
@@ -52,6 +53,8 @@ fn zones(initial: &Value, ops: &[CellOp]) -> Option<Zones> {
             ClusterRole::Writer(value) => (None, Some(value)),
             ClusterRole::Both(old, new) => (Some(old), Some(new)),
         };
+
+        // The initial value has an id of its own, and the others count from 0.
         let mut id = |value: Option<_>| {
             let next = narrow(values.len() - 1);
             value.map_or(NONE, |value| *values.entry(value).or_insert(next))
@@ -64,6 +67,8 @@ fn zones(initial: &Value, ops: &[CellOp]) -> Option<Zones> {
             made: id(made),
         };
         zones.add_row(number, row);
+
+        // A second write of a value marks the register as not covered.
         if zones.is_excused(0) {
             return None;
         }

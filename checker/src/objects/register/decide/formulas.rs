@@ -13,12 +13,14 @@ use crate::search::lazy::arithmetic::{Arithmetic, Formula, States};
 /// Translates the operations into formulas. `None` if values are appended or added to, or an answer
 /// does not fit its call.
 pub(super) fn of(initial: &Value, ops: &[CellOp]) -> Option<(Arithmetic, Vec<Row<Formula>>)> {
+    // Each distinct value is named by a number.
     let mut names = FxHashMap::default();
     let mut name = |value| {
         let next = names.len() as u64;
         *names.entry(value).or_insert(next)
     };
     let nothing = name(&Value::Null);
+
     let mut rows = Vec::with_capacity(ops.len());
     for op in ops {
         let label = match (&op.input, &op.seen) {
@@ -28,6 +30,8 @@ pub(super) fn of(initial: &Value, ops: &[CellOp]) -> Option<(Arithmetic, Vec<Row
             (In::Cas(old, new), None) if op.returned.is_none() => {
                 Formula::at(name(old)).setting(name(new))
             }
+
+            // The remaining cases rely on the answer, which only a returned operation has.
             _ if op.returned.is_none() => return None,
             (In::Read, Some(Out::Value(value))) => Formula::at(name(value)),
             (In::Cas(old, new), Some(Out::Swapped)) => Formula::at(name(old)).setting(name(new)),
@@ -46,6 +50,7 @@ pub(super) fn of(initial: &Value, ops: &[CellOp]) -> Option<(Arithmetic, Vec<Row
             label,
         });
     }
+
     let object = Arithmetic {
         initial: name(initial),
         states: States::Names,

@@ -18,35 +18,37 @@ pub(super) fn without_sums<'a>(initial: &Value, ops: &'a [CellOp]) -> Option<Cow
     if !adds(ops) {
         return Some(Cow::Borrowed(ops));
     }
+
+    // An add whose sum equals its amount found zero or nothing. The history tells which only if
+    // one of the two never occurs.
     let can_be = |value: &Value| initial == value || ops.iter().any(|op| may_make(op, value));
-    let nothing = Value::Null;
-    let zero = Value::Int(0);
-    // The previous value of an add whose sum equals its amount: zero or nothing.
-    let from = match (can_be(&nothing), can_be(&zero)) {
+    let zero_or_nothing = match (can_be(&Value::Null), can_be(&Value::Int(0))) {
         (true, true) => None,
-        (false, _) => Some(zero),
-        (true, false) => Some(nothing),
+        (false, _) => Some(Value::Int(0)),
+        (true, false) => Some(Value::Null),
     };
-    let rewritten = |op: &CellOp| {
-        let (CellInput::Add(more), Some(CellOutput::Value(Value::Int(sum)))) =
-            (&op.input, &op.seen)
-        else {
-            return (!matches!(op.input, CellInput::Add(_))).then(|| op.clone());
+
+    let mut rewritten = Vec::new();
+    for op in ops {
+        let CellInput::Add(amount) = op.input else {
+            rewritten.push(op.clone());
+            continue;
         };
-        let old = match sum.checked_sub(*more)? {
-            0 => from.clone()?,
+        let Some(CellOutput::Value(Value::Int(sum))) = op.seen else {
+            return None;
+        };
+
+        let old = match sum.checked_sub(amount)? {
+            0 => zero_or_nothing.clone()?,
             old => Value::Int(old),
         };
-        Some(CellOp {
-            input: CellInput::Cas(old, Value::Int(*sum)),
+        rewritten.push(CellOp {
+            input: CellInput::Cas(old, Value::Int(sum)),
             seen: Some(CellOutput::Swapped),
             ..op.clone()
-        })
-    };
-    ops.iter()
-        .map(rewritten)
-        .collect::<Option<_>>()
-        .map(Cow::Owned)
+        });
+    }
+    Some(Cow::Owned(rewritten))
 }
 
 /// Whether an operation may leave a value.

@@ -26,6 +26,7 @@ const UNREACHED: i64 = -2;
 /// identifies its updates.
 pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<CellOp>> {
     let mut speller = Speller::default();
+
     // For each written text, the state id and the value of its writer; `None` if it has several.
     let mut writers = FxHashMap::default();
     writers.insert(text(initial)?, Some((FIRST, initial)));
@@ -33,9 +34,10 @@ pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<Cel
         match (&op.input, &op.seen) {
             (CellInput::Read, None | Some(CellOutput::Value(_))) => {}
             (CellInput::Write(value), None | Some(CellOutput::Done)) => {
-                let known = writers.entry(text(value)?);
-                let only = Some((number.into(), value));
-                known.and_modify(|writer| *writer = None).or_insert(only);
+                writers
+                    .entry(text(value)?)
+                    .and_modify(|writer| *writer = None)
+                    .or_insert(Some((number.into(), value)));
             }
             (CellInput::Append(more), None | Some(CellOutput::Done)) if !more.is_empty() => {
                 speller.may_append(more.as_bytes(), number);
@@ -43,9 +45,10 @@ pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<Cel
             _ => return None,
         }
     }
-    writers
-        .keys()
-        .for_each(|written| speller.may_begin(written));
+    for written in writers.keys() {
+        speller.may_begin(written);
+    }
+
     // By operation: the state that it found, if a read tells.
     let mut found = vec![None; ops.len()];
     for (number, op) in ops.iter().enumerate() {
@@ -58,27 +61,35 @@ pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<Cel
             Spelling::Several => return None,
             Spelling::Only(length, appends) => {
                 let (state, written) = writers[&whole[..length]]?;
-                let follow = |state: i64, &append: &u32| {
-                    (*found[append as usize].get_or_insert(state) == state).then_some(append.into())
-                };
-                let last = appends.iter().try_fold(state, follow);
                 // An append treats an absent value as the empty text, but a read tells the two
                 // apart.
                 if appends.is_empty() && written != value {
                     UNREACHED
                 } else {
-                    last.unwrap_or(UNREACHED)
+                    follow_appends(state, &appends, &mut found)
                 }
             }
         });
     }
-    Some(
-        (0..)
-            .zip(ops)
-            .zip(found)
-            .map(|((number, op), found)| renamed(number, op, found))
-            .collect(),
-    )
+
+    let mut rewritten = Vec::with_capacity(ops.len());
+    for ((number, op), found) in (0..).zip(ops).zip(found) {
+        rewritten.push(renamed(number, op, found));
+    }
+    Some(rewritten)
+}
+
+/// Notes in `found` that `appends` followed `state` one after the other, and returns the last
+/// state. An append happens once, so that is [`UNREACHED`] if one is known to have found another
+/// state.
+fn follow_appends(mut state: i64, appends: &[u32], found: &mut [Option<i64>]) -> i64 {
+    for &append in appends {
+        if *found[append as usize].get_or_insert(state) != state {
+            return UNREACHED;
+        }
+        state = append.into();
+    }
+    state
 }
 
 /// Rewrites operation `number` in terms of named states. An append becomes a compare-and-set if a

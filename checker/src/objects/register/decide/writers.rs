@@ -74,6 +74,8 @@ pub(super) fn close_writers(
     if writers.of_initial() == Writer::Missing {
         observations.initial = Some(initial.clone());
     }
+
+    // The values that were seen wait in a heap, with the earliest deadline on top.
     let mut open: BinaryHeap<Reverse<Seen>> = BinaryHeap::new();
     for (number, op) in ops.iter().enumerate() {
         if let (Some(by), Some(value)) = (op.returned, needs(op)) {
@@ -84,6 +86,7 @@ pub(super) fn close_writers(
             }));
         }
     }
+
     let mut made: Vec<Option<Value>> = vec![None; ops.len()];
     while let Some(Reverse(seen)) = open.pop() {
         if observations.initial.as_ref() == Some(&seen.value) {
@@ -93,45 +96,45 @@ pub(super) fn close_writers(
             });
             continue;
         }
-        match writers.of_value(&seen.value) {
-            Writer::Missing => {
-                return Err(Unwritten {
-                    reader: ops[seen.reader as usize].source,
-                });
-            }
-            Writer::Several => {}
-            Writer::One(writer) => {
-                let op = &mut ops[writer as usize];
-                took_effect(op);
-                let sooner = close(op, seen.by);
-                let first = made[writer as usize].is_none();
-                let other = made[writer as usize].get_or_insert_with(|| seen.value.clone());
-                if *other != seen.value {
-                    // An append happens once, so it cannot have produced two different texts.
-                    return Err(Unwritten {
-                        reader: ops[seen.reader as usize].source,
-                    });
-                }
-                if (sooner || first)
-                    && let Some(value) = before(op, &seen.value)
-                    && let Some(by) = op.returned
-                {
-                    open.push(Reverse(Seen {
-                        by,
-                        value,
-                        reader: writer,
-                    }));
-                }
-                observations.all.push(UniqueObservation {
-                    op: seen.reader,
-                    value: seen.value.clone(),
-                });
-                observations.all.push(UniqueObservation {
-                    op: writer,
-                    value: seen.value,
-                });
-            }
+
+        let reader = ops[seen.reader as usize].source;
+        let writer = match writers.of_value(&seen.value) {
+            Writer::Missing => return Err(Unwritten { reader }),
+            Writer::Several => continue,
+            Writer::One(writer) => writer,
+        };
+
+        // The only writer of the value took effect, and did so before the value was seen.
+        let op = &mut ops[writer as usize];
+        took_effect(op);
+        let sooner = close(op, seen.by);
+        let first = made[writer as usize].is_none();
+        let other = made[writer as usize].get_or_insert_with(|| seen.value.clone());
+        if *other != seen.value {
+            // An append happens once, so it cannot have produced two different texts.
+            return Err(Unwritten { reader });
         }
+
+        // The value that the writer replaced was there by the writer's deadline too.
+        if (sooner || first)
+            && let Some(value) = before(op, &seen.value)
+            && let Some(by) = op.returned
+        {
+            open.push(Reverse(Seen {
+                by,
+                value,
+                reader: writer,
+            }));
+        }
+
+        observations.all.push(UniqueObservation {
+            op: seen.reader,
+            value: seen.value.clone(),
+        });
+        observations.all.push(UniqueObservation {
+            op: writer,
+            value: seen.value,
+        });
     }
     Ok(observations)
 }

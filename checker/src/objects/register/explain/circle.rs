@@ -15,34 +15,42 @@ pub(super) fn explain_cycle(
     words: &Words<'_>,
 ) -> Explanation {
     let accusing = accusation(cycle, operations);
+
     let mut sentences: Vec<String> = Vec::new();
-    let mut marked = Vec::new();
     for (place, step) in cycle.iter().enumerate() {
         // In a cycle of two steps, do not repeat the one that the headline states.
         if cycle.len() > 2 || place != accusing || step.why.before().is_none() {
             sentences.push(step_sentence(step, groups, words));
         }
-        let makers = [groups[step.from].maker, groups[step.to].maker];
-        let pair = step
-            .why
-            .before()
-            .into_iter()
-            .flat_map(|pair| [pair.ended, pair.began]);
-        marked.extend(
-            pair.chain(makers.into_iter().flatten())
-                .map(|op| operations[op].call.index),
-        );
     }
+
     // The step from the initial value says already that this value did not come back.
-    let is_initial = |step: &CycleStep| matches!(step.why, Precedence::Initial);
-    if !cycle.iter().any(is_initial) {
+    let has_initial = cycle
+        .iter()
+        .any(|step| matches!(step.why, Precedence::Initial));
+    if !has_initial {
         sentences.extend(
             written_once_sentence(cycle, groups, words)
                 .or_else(|| writes_over_sentence(cycle, groups, words)),
         );
     }
+
+    // Mark the operations that order the values, and those that wrote them.
+    let mut marked = Vec::new();
+    for step in cycle {
+        if let Some(Before { ended, began }) = step.why.before() {
+            marked.push(operations[ended].call.index);
+            marked.push(operations[began].call.index);
+        }
+        for group in [step.from, step.to] {
+            if let Some(maker) = groups[group].maker {
+                marked.push(operations[maker].call.index);
+            }
+        }
+    }
     marked.sort_unstable();
     marked.dedup();
+
     Explanation {
         headline: headline(&cycle[accusing], groups, words),
         sentences,

@@ -81,35 +81,33 @@ fn shrunk(
     reads: &[(usize, String)],
     words: &Words<'_>,
 ) -> Option<Explanation> {
-    let pairs = reads
-        .iter()
-        .flat_map(|early| reads.iter().map(move |late| (early, late)));
-    let contradicts = |((early, saw), (late, sees)): &(&(usize, String), &(usize, String))| {
-        precedes(operations, *early, *late) && !sees.starts_with(saw.as_str())
-    };
-    let ((early, saw), (late, sees)) = pairs.into_iter().find(contradicts)?;
-    let what = if saw.starts_with(sees.as_str()) {
-        "more"
-    } else {
-        "another beginning"
-    };
-    Some(Explanation {
-        headline: format!(
-            "{} at {}, but {} (returned at {}) had already seen {what}{}",
-            words.deed(*late),
-            words.began(*late),
-            words.doing(*early),
-            words.ended(*early),
-            where_they_differ(sees, saw)
-        ),
-        ..explain_pair(
-            operations,
-            *early,
-            *late,
-            words,
-            "A text that is only appended to keeps its beginning.",
-        )
-    })
+    for (early, early_text) in reads {
+        for (late, late_text) in reads {
+            if !precedes(operations, *early, *late) || late_text.starts_with(early_text.as_str()) {
+                continue;
+            }
+
+            let what = if early_text.starts_with(late_text.as_str()) {
+                "more"
+            } else {
+                "another beginning"
+            };
+            let headline = format!(
+                "{} at {}, but {} (returned at {}) had already seen {what}{}",
+                words.deed(*late),
+                words.began(*late),
+                words.doing(*early),
+                words.ended(*early),
+                where_they_differ(late_text, early_text)
+            );
+            let law = "A text that is only appended to keeps its beginning.";
+            return Some(Explanation {
+                headline,
+                ..explain_pair(operations, *early, *late, words, law)
+            });
+        }
+    }
+    None
 }
 
 /// A read lacks a text whose append had ended.
@@ -192,6 +190,7 @@ fn was_written(first: usize, then: usize, words: &Words<'_>) -> bool {
     })
 }
 
+/// Explains two operations that break `law`. The caller supplies the headline.
 fn explain_pair(
     operations: &[Operation<Call, Answer>],
     first: usize,
@@ -199,12 +198,14 @@ fn explain_pair(
     words: &Words<'_>,
     law: &str,
 ) -> Explanation {
-    let index = |op: usize| operations[op].call.index;
+    // The law speaks of a text that is only appended to, which may not hold of the whole recording.
     let law = if was_written(first, then, words) {
         "No other write can have led to the text that was read."
     } else {
         law
     };
+
+    let index = |op: usize| operations[op].call.index;
     Explanation {
         headline: String::new(),
         sentences: vec![

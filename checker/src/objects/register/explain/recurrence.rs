@@ -92,15 +92,21 @@ impl<'a> Alternation<'a> {
 
     /// The contradiction, if fewer operations can have made the value.
     fn explanation(&self, words: &Words<'_>) -> Option<Explanation> {
+        // Count the writers in the whole recording, since the counterexample may omit some.
         let last = words.recorded(*self.all.last()?);
-        let makes = |op: &&Operation<Call, Answer>| {
-            let is_in_time = Some(op.called) <= last.returned;
-            is_in_time && op.input.key == last.input.key && made(op).as_ref() == Some(self.value)
-        };
-        let makers: Vec<_> = words.since_anchor().filter(makes).collect();
+        let makers: Vec<_> = words
+            .since_anchor()
+            .filter(|op| {
+                let is_in_time = Some(op.called) <= last.returned;
+                is_in_time
+                    && op.input.key == last.input.key
+                    && made(op).as_ref() == Some(self.value)
+            })
+            .collect();
         if self.made <= makers.len() {
             return None;
         }
+
         let object = words.object();
         let value = short(self.value);
         let by_whom = match makers.len() {
@@ -108,23 +114,30 @@ impl<'a> Alternation<'a> {
             1 => "only one operation can have written that by then".to_owned(),
             more => format!("only {more} operations can have written that by then"),
         };
-        let turns = self
+        let headline = format!(
+            "the {object} became {value} at least {}, but {by_whom}",
+            times(self.made)
+        );
+
+        let mut sentences: Vec<String> = self
             .all
             .iter()
-            .map(|&op| format!("{}.", words.sentence(op)));
-        let makers = makers.iter().map(|op| words.of_one(op).sentence(0));
-        let makers: Vec<String> = makers.collect();
-        let only = format!(
-            "By then only this can have written {value}: {}.",
-            makers.join("; ")
-        );
-        let only = (!makers.is_empty()).then_some(only);
+            .map(|&op| format!("{}.", words.sentence(op)))
+            .collect();
+        if !makers.is_empty() {
+            let writes: Vec<String> = makers
+                .iter()
+                .map(|op| words.of_one(op).sentence(0))
+                .collect();
+            sentences.push(format!(
+                "By then only this can have written {value}: {}.",
+                writes.join("; ")
+            ));
+        }
+
         Some(Explanation {
-            headline: format!(
-                "the {object} became {value} at least {}, but {by_whom}",
-                times(self.made)
-            ),
-            sentences: turns.chain(only).collect(),
+            headline,
+            sentences,
             marked: self.indices(),
             ..Explanation::default()
         })

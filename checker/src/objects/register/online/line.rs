@@ -112,6 +112,7 @@ impl Line {
         horizon: RegisterMoment,
         mut forget: impl FnMut(WrittenZone),
     ) {
+        // The zones that the horizon passes now count for the two latest calls.
         for at in self.began_before(self.horizon)..self.began_before(horizon) {
             let WrittenZone {
                 first_return,
@@ -121,17 +122,22 @@ impl Line {
             self.record_call(first_return, last_call);
         }
         self.horizon = horizon;
+
+        // A value is gone for good once another zone that began before the horizon has a call
+        // after the value's first return.
         let mut at = 0;
         while let Some(zone) = self.zones.get(at)
             && zone.first_return < self.latest_call
         {
-            let another = if zone.first_return == self.latest_zone {
+            let other_call = if zone.first_return == self.latest_zone {
                 self.second_latest_call
             } else {
                 self.latest_call
             };
-            if zone.first_return < another {
-                self.zones.remove(at).into_iter().for_each(&mut forget);
+            if zone.first_return < other_call
+                && let Some(closed) = self.zones.remove(at)
+            {
+                forget(closed);
             } else {
                 at += 1;
             }
