@@ -10,13 +10,14 @@ use crate::spec::operations::{Recorded, answer, result, returned_value};
 /// Guesses the initial value from the first value that was observed. That is the initial value,
 /// plus the adds that had returned, plus a subset of the concurrent ones.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
-    let has_value = |op: &&&Recorded| value_found(op).is_some();
-    let Some(first) = operations.iter().find(has_value) else {
+    let Some(first) = operations.iter().find(|op| value_found(op).is_some()) else {
         return Guesses::all([]);
     };
     let (Some(number), Some(end)) = (value_found(first), first.returned) else {
         return Guesses::all([]);
     };
+
+    // Collect every total that may have been added before that observation.
     let mut sums = vec![0_i64];
     for op in operations {
         if op.called > end || op.call == first.call {
@@ -25,9 +26,9 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
         let Some(added) = added(op) else {
             continue;
         };
+
         let is_certain = op.returned.is_some_and(|returned| returned < first.called);
-        let with_add = sums.iter().map(|sum| sum.saturating_add(added));
-        let with_add: Vec<i64> = with_add.collect();
+        let with_add: Vec<i64> = sums.iter().map(|sum| sum.saturating_add(added)).collect();
         if is_certain {
             sums = with_add;
         } else {
@@ -37,6 +38,7 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
             break;
         }
     }
+
     Guesses::all(
         sums.iter()
             .map(|sum| Value::Int(number.saturating_sub(*sum))),

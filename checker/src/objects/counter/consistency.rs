@@ -59,25 +59,29 @@ impl CounterKey {
         let amounts = || numbers.iter().map(|&source| amount(operation(source)));
         let grows = amounts().any(|amount| amount > 0);
         let shrinks = amounts().any(|amount| amount < 0);
+
+        // A counter that shrinks is treated as a growing one, with every sign changed.
         let sign = if shrinks { -1 } else { 1 };
-        let act = |&source: &u32| {
+        let mut acts = Vec::with_capacity(numbers.len());
+        for &source in numbers {
             let (start, end) = spans[source as usize];
-            let operation = operation(source);
-            CounterAct {
+            let op = operation(source);
+            acts.push(CounterAct {
                 source,
                 start,
                 end,
-                amount: sign * amount(operation),
-                found: found(operation).map(|value| sign * (value - counter.initial())),
+                amount: sign * amount(op),
+                found: found(op).map(|value| sign * (value - counter.initial())),
                 wrong: false,
-            }
-        };
-        let mut sum = CounterKey {
-            acts: numbers.iter().map(act).collect(),
+            });
+        }
+
+        let mut key = CounterKey {
+            acts,
             goes_both_ways: grows && shrinks,
         };
-        sum.find_wrong();
-        sum
+        key.find_wrong();
+        key
     }
 
     /// Marks the answers below the initial value, or above the sum of all adds called by then.
@@ -126,37 +130,42 @@ impl CounterKey {
     /// The answers that are below the sum of the adds that returned before their call, in the order
     /// of their calls. Other reads are no evidence, since they may be too high. O(n log n).
     pub(super) fn stale(&self) -> Vec<Stale> {
-        let adds = self.acts.iter().filter(|act| act.amount > 0);
-        let mut ends: Vec<CompletedAdd> = adds
-            .filter_map(|act| {
-                Some(CompletedAdd {
-                    end: act.end?,
+        let mut adds = Vec::new();
+        for act in &self.acts {
+            if act.amount > 0
+                && let Some(end) = act.end
+            {
+                adds.push(CompletedAdd {
+                    end,
                     source: act.source,
                     amount: act.amount,
-                })
-            })
-            .collect();
-        ends.sort_unstable();
-        let most = ends.iter().map(|add| add.amount).max().unwrap_or(1);
-        let sums: Vec<i128> = ends
-            .iter()
-            .scan(0, |sum, add| {
-                *sum += add.amount;
-                Some(*sum)
-            })
-            .collect();
+                });
+            }
+        }
+        adds.sort_unstable();
+        let largest = adds.iter().map(|add| add.amount).max().unwrap_or(1);
+
+        // `sums[i]` is what had surely been added when `adds[i]` returned.
+        let mut sums = Vec::with_capacity(adds.len());
+        let mut sum = 0;
+        for add in &adds {
+            sum += add.amount;
+            sums.push(sum);
+        }
+
         let mut stale = Vec::new();
         for act in &self.acts {
             let Some(found) = self.examined_value(act) else {
                 continue;
             };
-            let before = ends.partition_point(|add| add.end < act.start);
+            let before = adds.partition_point(|add| add.end < act.start);
             let enough = sums[..before].partition_point(|&sum| sum <= found);
-            let Some(first_missed) = ends[..before].get(enough) else {
+            let Some(first_missed) = adds[..before].get(enough) else {
                 continue;
             };
+
             // At least this many adds are missing, even if each had the largest amount.
-            let missing = (sums[before - 1] - found + most - 1) / most;
+            let missing = (sums[before - 1] - found + largest - 1) / largest;
             stale.push(Stale {
                 read: act.source,
                 by: first_missed.source,

@@ -157,9 +157,12 @@ fn as_monotone(initial: i128, ops: &[CounterOp]) -> Option<(MonotoneObject, bool
         spare: Vec::new(),
         saves: false,
     };
+
     let mut certain = true;
     for (number, op) in ops.iter().enumerate() {
         let role = role(op, sign, stride);
+
+        // An add that returned the sum shows between which two heights it took effect.
         if role == Role::Told
             && let (CounterInput::Add(amount), Some(CounterOutput::Value(sum))) =
                 (&op.input, &op.seen)
@@ -170,9 +173,11 @@ fn as_monotone(initial: i128, ops: &[CounterOp]) -> Option<(MonotoneObject, bool
                 by: By::Op(narrow(number)),
             });
         }
+
         certain &= role != Role::Dropped || is_idle(op);
         object.roles.push(role);
     }
+
     object.steps.sort_unstable_by_key(|step| step.from);
     Some((object, certain))
 }

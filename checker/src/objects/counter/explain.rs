@@ -153,25 +153,34 @@ impl<'earlier> CounterScene<'earlier> {
         if bounds.contains(observed.value) {
             return None;
         }
-        let deed = self.scene.deed_at(observed.op);
+
+        // The sentence must hold for the whole recording, whose bounds can be wider.
         let LeapBounds { least, most } = self.recorded_bounds(since, observed.op)?;
-        let because = match (least, most) {
-            (least, most) if least == most => format!("it must be {least}"),
-            (least, _) if observed.value < least => format!("it must be {least} or more"),
-            (_, most) if observed.value > most => format!("it must be {most} or less"),
-            (least, most) => format!("it can only be some other number from {least} to {most}"),
+        let because = if least == most {
+            format!("it must be {least}")
+        } else if observed.value < least {
+            format!("it must be {least} or more")
+        } else if observed.value > most {
+            format!("it must be {most} or less")
+        } else {
+            format!("it can only be some other number from {least} to {most}")
         };
+
+        let deed = self.scene.deed_at(observed.op);
         let headline = match since {
             None => format!("{deed}, but given the additions so far {because}"),
             Some(earlier) => format!(
-                "{deed}, but {} had already seen {} (returned at {}), and given the additions since {because}",
+                "{deed}, but {} had already seen {} (returned at {}), \
+                 and given the additions since {because}",
                 self.scene.words.process(earlier.op),
                 earlier.value,
                 self.scene.words.ended(earlier.op)
             ),
         };
-        let involved = adds.into_iter().chain([observed.op]);
-        let involved: Vec<usize> = involved.chain(since.map(|earlier| earlier.op)).collect();
+
+        let mut involved = adds;
+        involved.push(observed.op);
+        involved.extend(since.map(|earlier| earlier.op));
         Some(self.scene.tell(headline, &involved))
     }
 }

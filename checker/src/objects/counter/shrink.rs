@@ -64,17 +64,18 @@ struct MergedAdds {
 
 /// Merges the adds without a result that lie between the same two observations and overlap none.
 fn join_additions(operations: &[Recorded], apart: Option<u64>) -> Option<Folded<Call, Answer>> {
-    let observes = |op: &&Recorded| result(op).is_some() || op.input.f == Function::Read;
-    let observers = || {
-        operations
-            .iter()
-            .filter(|op| answer(op).is_some())
-            .filter(observes)
-    };
-    let mut calls: Vec<Position> = observers().map(|op| op.called).collect();
-    let mut returns: Vec<Position> = observers().filter_map(|op| op.returned).collect();
+    // Reads observe the counter, and so do adds that return the sum.
+    let mut calls: Vec<Position> = Vec::new();
+    let mut returns: Vec<Position> = Vec::new();
+    for op in operations {
+        if answer(op).is_some() && (result(op).is_some() || op.input.f == Function::Read) {
+            calls.push(op.called);
+            returns.extend(op.returned);
+        }
+    }
     calls.sort_unstable();
     returns.sort_unstable();
+
     // The key is the number of observations that returned before the adds were called.
     let mut sums: FxHashMap<usize, MergedAdds> = FxHashMap::default();
     let mut keep = vec![true; operations.len()];
@@ -82,29 +83,33 @@ fn join_additions(operations: &[Recorded], apart: Option<u64>) -> Option<Folded<
         let (Some(returned), Some(amount)) = (operation.returned, silently_added(operation)) else {
             continue;
         };
+
+        // The two counts differ if an observation overlaps the add.
         let before = returns.partition_point(|&other| other < operation.called);
         let not_after = calls.partition_point(|&other| other <= returned);
         if before != not_after || Some(operation.call.index) == apart {
             continue;
         }
+
+        // Of each group, only the add that returns last stays.
         let MergedAdds { last, sum } = sums.entry(before).or_insert(MergedAdds {
             last: place,
             sum: 0,
         });
         *sum += amount;
         if *last != place {
-            let later = operations[*last].returned < Some(returned);
-            let gone = if later {
-                std::mem::replace(last, place)
+            if operations[*last].returned < Some(returned) {
+                keep[*last] = false;
+                *last = place;
             } else {
-                place
-            };
-            keep[gone] = false;
+                keep[place] = false;
+            }
         }
     }
     if !keep.contains(&false) {
         return None;
     }
+
     let mut operations = operations.to_vec();
     for MergedAdds { last, sum } in sums.into_values() {
         let call = &mut operations[last].input;
@@ -113,6 +118,7 @@ fn join_additions(operations: &[Recorded], apart: Option<u64>) -> Option<Folded<
             call.f = Function::Add;
         }
     }
+
     Some(Folded {
         operations,
         keep,

@@ -12,34 +12,37 @@ use crate::spec::operations::{Recorded, answer, result, returned_value};
 /// Guesses the initial elements: the prefixes of the first read that contain every element which it
 /// saw before that was appended.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
-    let read = operations.iter().find_map(|op| match &answer(op)?.value {
+    // A log that started empty gives some append the offset 0.
+    let lowest_offset = operations
+        .iter()
+        .filter_map(|op| answer(op)?.result.clone())
+        .min();
+    let skips_offset_zero = lowest_offset.is_some_and(|offset| offset != Value::Int(0));
+    let no_guesses = Guesses {
+        are_all: !skips_offset_zero,
+        ..Guesses::all([])
+    };
+
+    let first_read = operations.iter().find_map(|op| match &answer(op)?.value {
         Some(Value::List(elements)) if op.input.f == Function::Read => Some((op, elements)),
         _ => None,
     });
-    let offsets = operations
-        .iter()
-        .filter_map(|op| answer(op)?.result.clone());
-    // A log that started empty gives some append the offset 0.
-    let skips_offset_zero = offsets.min().is_some_and(|least| least != Value::Int(0));
-    let Some((read, elements)) = read else {
-        return Guesses {
-            are_all: !skips_offset_zero,
-            ..Guesses::all([])
-        };
+    let Some((read, elements)) = first_read else {
+        return no_guesses;
     };
+
+    // An element that was seen before any append of it is initial, and so are all before it.
     let appends = Insertions::of(operations, &Function::Append);
-    let least = elements
+    let Some(last_initial) = elements
         .iter()
-        .rposition(|element| appends.sighted(element, read) == Sighted::Before);
-    let Some(last) = least else {
-        return Guesses {
-            are_all: !skips_offset_zero,
-            ..Guesses::all([])
-        };
+        .rposition(|element| appends.sighted(element, read) == Sighted::Before)
+    else {
+        return no_guesses;
     };
-    let least = last + 1;
-    let starts = (least..=elements.len()).map(|end| Value::list(elements[..end].iter().cloned()));
-    let guesses = Guesses::all(starts);
+
+    let prefixes =
+        (last_initial + 1..=elements.len()).map(|end| Value::list(elements[..end].iter().cloned()));
+    let guesses = Guesses::all(prefixes);
     Guesses {
         are_all: guesses.are_all && !skips_offset_zero,
         ..guesses
@@ -50,6 +53,8 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
 /// offset, so reads supply the elements; unread ones get a placeholder.
 pub(super) fn starts(operations: &[&Recorded]) -> Starts {
     let appends = Insertions::of(operations, &Function::Append);
+
+    // The first read of the whole log supplies the elements, and reads of one offset add to them.
     let whole = operations.iter().find_map(|op| Some((op, whole_log(op)?)));
     let mut seen = BTreeMap::new();
     if let Some((op, elements)) = whole {
@@ -66,6 +71,7 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
                 .or_insert_with(|| (element, appends.sighted(element, op)));
         }
     }
+
     let longest = seen.keys().last().map_or(0, |last| last.saturating_add(1));
     let unseen = Value::str(SOMETHING);
     let mut starts = Starts::exhaustive();
@@ -73,6 +79,8 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
         if length > ELEMENTS_MAX {
             return Starts::default();
         }
+
+        // An element that was seen only after its append probably comes from that append.
         let mut elements = vec![unseen.clone(); length];
         let mut is_likely = true;
         for (&offset, &(element, sighted)) in seen.range(..length) {

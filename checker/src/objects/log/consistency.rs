@@ -47,6 +47,8 @@ impl Growing {
             log: Some(log.initial().len() as u64),
             toggled: None,
         };
+
+        // Index all appends first, since a read can show one that was called after it.
         let mut elements = LogIndex::of(log.initial());
         for &source in numbers {
             let operation = &history.operations()[source as usize];
@@ -56,6 +58,7 @@ impl Growing {
                 growing.append(element, &mut elements);
             }
         }
+
         elements.last_read_by = vec![0; growing.entries.len()];
         for number in 0..growing.acts.len() {
             let act = &growing.acts[number];
@@ -66,6 +69,7 @@ impl Growing {
                 growing.acts[number].sight = sight;
             }
         }
+
         growing.settle();
         growing
     }
@@ -117,6 +121,8 @@ impl<'a> LogIndex<'a> {
         let Outcome::Completed(output) = &operation.outcome else {
             return Observation::Nothing;
         };
+
+        // The log cannot be longer than its initial elements and the appends called so far.
         let called = initial + self.calls.partition_point(|&call| call <= end) as u64;
         match (&operation.input.input, output) {
             (LogInput::Read, LogOutput::Elements(all)) if all.len() as u64 <= called => {

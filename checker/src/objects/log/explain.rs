@@ -80,33 +80,35 @@ impl<'a> LogScene<'a> {
     /// An element that was seen more often than it can have been appended.
     fn never_appended(&self) -> Option<Explanation> {
         let scene = self.scene;
-        self.facts.iter().find_map(|fact| {
+        for fact in &self.facts {
+            // Each copy of an element is initial, or comes from an append that had begun.
             let element = fact.element;
             let seen = elements(scene, fact.op).map_or(1, |all| count(all, element));
             let begun = self.all.begun(Some(element), &scene.operations[fact.op]);
             let most = begun + scene.starts_with(element);
             if seen <= most {
-                return None;
+                continue;
             }
+
             let deed = scene.deed_at(fact.op);
             let mut appends = self.appends_of(element);
-            let headline = match appends.first() {
-                _ if most > 0 => {
-                    let seen = times(seen);
-                    let most = times(most);
-                    format!(
-                        "{deed}, where {element} occurs {seen}, but the log can have had it at most {most}"
-                    )
-                }
-                None => format!("{deed}, but no process can have appended {element} by then"),
-                Some(&first) => format!(
-                    "{deed}, but no process can have appended {element} before {}",
-                    scene.words.began(first)
-                ),
+            let headline = if most > 0 {
+                let seen = times(seen);
+                let most = times(most);
+                format!(
+                    "{deed}, where {element} occurs {seen}, \
+                     but the log can have had it at most {most}"
+                )
+            } else if let Some(&first) = appends.first() {
+                let began = scene.words.began(first);
+                format!("{deed}, but no process can have appended {element} before {began}")
+            } else {
+                format!("{deed}, but no process can have appended {element} by then")
             };
             appends.push(fact.op);
-            Some(scene.tell(headline, &appends))
-        })
+            return Some(scene.tell(headline, &appends));
+        }
+        None
     }
 
     fn same_offset(&self) -> Option<Explanation> {
@@ -146,24 +148,32 @@ impl<'a> LogScene<'a> {
     /// A read that lacks an element that was appended before.
     fn missing(&self) -> Option<Explanation> {
         let scene = self.scene;
-        self.certain.iter().find_map(|&read| {
-            let elements = elements(scene, read)?;
-            self.appends.iter().find_map(|&append| {
+        for &read in &self.certain {
+            let Some(elements) = elements(scene, read) else {
+                continue;
+            };
+
+            for &append in &self.appends {
                 let element = scene.argument(append);
                 // Count this append even if only its client's order, not its time, puts it before
                 // the read.
-                let ended = self.all.ended(Some(element), &scene.operations[read]).max(1);
+                let ended = self
+                    .all
+                    .ended(Some(element), &scene.operations[read])
+                    .max(1);
                 let seen = count(elements, element);
                 let least = ended + scene.starts_with(element);
                 if !scene.precedes(append, read) || seen >= least {
-                    return None;
+                    continue;
                 }
+
                 let deed = scene.deed_at(read);
                 let headline = if seen == 0 {
                     let process = scene.words.process(append);
                     let ended = scene.words.ended(append);
                     format!(
-                        "{deed} without {element}, which {process} had appended (returned at {ended})"
+                        "{deed} without {element}, \
+                         which {process} had appended (returned at {ended})"
                     )
                 } else {
                     let seen = times(seen);
@@ -172,9 +182,10 @@ impl<'a> LogScene<'a> {
                         "{deed}, where {element} occurs {seen}, but the log already had it {least}"
                     )
                 };
-                Some(scene.tell(headline, &[append, read]))
-            })
-        })
+                return Some(scene.tell(headline, &[append, read]));
+            }
+        }
+        None
     }
 
     /// An operation that found the log shorter than an earlier one.
@@ -249,24 +260,29 @@ impl<'a> LogScene<'a> {
     /// A list in which an element stands before one that was appended earlier, or without it.
     fn out_of_order(&self) -> Option<Explanation> {
         let scene = self.scene;
+
+        // Only an element that entered the log once identifies its append.
         let once = |op: usize| {
             let element = scene.argument(op);
             self.all.once(element) && scene.starts_with(element) == 0
         };
-        let ordered =
-            pairs(&self.appends).filter(|&(a, b)| scene.precedes(a, b) && once(a) && once(b));
-        ordered.into_iter().find_map(|(first, then)| {
+
+        for (first, then) in pairs(&self.appends) {
+            if !(scene.precedes(first, then) && once(first) && once(then)) {
+                continue;
+            }
+
             let early = scene.argument(first);
             let late = scene.argument(then);
-            let is_reversed = |&&op: &&usize| {
-                elements(scene, op).is_some_and(|elements| {
-                    let place = |of| elements.iter().position(|element| element == of);
-                    place(late).is_some_and(|late| place(early).is_none_or(|early| early > late))
-                })
+            let Some(&read) = self.certain.iter().find(|&&op| {
+                elements(scene, op).is_some_and(|list| is_reversed(list, early, late))
+            }) else {
+                continue;
             };
-            let read = *self.certain.iter().find(is_reversed)?;
+
             let headline = format!(
-                "{}, where {early} does not come before {late}, but {} had appended {early} (returned at {}), \
+                "{}, where {early} does not come before {late}, \
+                 but {} had appended {early} (returned at {}), \
                 before {} began to append {late} at {}",
                 scene.deed_at(read),
                 scene.words.process(first),
@@ -276,9 +292,16 @@ impl<'a> LogScene<'a> {
             );
             let mut found = scene.tell(headline, &[first, then, read]);
             found.cycle = scene.cycle(first, then);
-            Some(found)
-        })
+            return Some(found);
+        }
+        None
     }
+}
+
+/// Whether `list` has `late` without `early` before it.
+fn is_reversed(list: &[Value], early: &Value, late: &Value) -> bool {
+    let place = |of| list.iter().position(|element| element == of);
+    place(late).is_some_and(|late| place(early).is_none_or(|early| early > late))
 }
 
 fn element_count(elements: u64) -> String {

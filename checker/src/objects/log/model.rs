@@ -272,14 +272,21 @@ impl Model for Log {
             (LogInput::Append(element), None | Some(LogOutput::Done)) => {
                 Some(self.representative(state.appended(element.clone())))
             }
-            (LogInput::Append(element), Some(LogOutput::Offset(offset))) => (state.length()
-                == *offset)
-                .then(|| self.representative(state.appended(element.clone()))),
+            (LogInput::Append(element), Some(LogOutput::Offset(offset))) => {
+                if state.length() != *offset {
+                    return None;
+                }
+                Some(self.representative(state.appended(element.clone())))
+            }
+
+            // A read leaves the log as it is. Past the end, it finds null.
             (LogInput::Read | LogInput::ReadAt(_), None) => Some(state.clone()),
             (LogInput::Read, Some(LogOutput::Elements(elements))) => same(state.equals(elements)),
             (LogInput::ReadAt(offset), Some(LogOutput::Element(element))) => {
                 same(state.at(*offset).unwrap_or(&Value::Null) == element)
             }
+
+            // The answer does not fit the kind of call.
             (LogInput::Append(_), Some(LogOutput::Elements(_) | LogOutput::Element(_)))
             | (
                 LogInput::Read,

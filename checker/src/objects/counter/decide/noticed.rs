@@ -55,6 +55,7 @@ fn observations(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Vec<Su
     let mut certain_up = 0;
     let mut certain_down = 0;
     let mut certain_at_call: Vec<(Height, Height)> = vec![(0, 0); ops.len()];
+
     let mut observations = Vec::new();
     for (place, event) in (0..).zip(&timeline.events) {
         match *event {
@@ -66,6 +67,8 @@ fn observations(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Vec<Su
                 }
             }
             Event::Return(op) => {
+                // The sum includes the adds that had returned by this operation's call, and may
+                // include all that were called by now.
                 let (up, down) = certain_at_call[op as usize];
                 if let Some(CounterOutput::Value(seen)) = ops[op as usize].seen {
                     observations.push(SumObservation {
@@ -76,6 +79,7 @@ fn observations(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Vec<Su
                         },
                     });
                 }
+
                 if let CounterInput::Add(amount) = ops[op as usize].input {
                     certain_up += amount.max(0);
                     certain_down += amount.min(0);

@@ -28,6 +28,7 @@ pub(super) fn contents<'a>(
     model: &'a Log,
     ops: &'a [LogOp],
 ) -> Result<LogContents<'a>, LogContradiction> {
+    // The log is never shorter than at the start, and grows by one element for each append.
     let start = model.initial();
     let appends = ops.iter().filter(|op| is_append(op)).count();
     let most = start.len() + appends;
@@ -35,6 +36,7 @@ pub(super) fn contents<'a>(
         elements: start.iter().map(Some).collect(),
         append_at: FxHashMap::default(),
     };
+
     for (number, op) in ops.iter().enumerate() {
         match (&op.input, &op.seen) {
             (LogInput::Read, Some(LogOutput::Elements(read))) => {
@@ -44,6 +46,7 @@ pub(super) fn contents<'a>(
                 contents.record_prefix(read)?;
             }
             (LogInput::Append(element), Some(LogOutput::Offset(offset))) => {
+                // Each append gets an offset of its own, after the initial elements.
                 let offset = within(*offset, most)?;
                 let taken = contents.append_at.insert(offset as u64, narrow(number));
                 if taken.is_some() || offset < start.len() {

@@ -62,23 +62,32 @@ pub(super) fn growth(contents: &LogContents<'_>, start: usize, ops: &[LogOp]) ->
     {
         return Growth::FromNowhere;
     }
+
+    // The greedy can only choose wrongly if a spare append may fill a gap between known offsets.
     let spare = silent_appends.spare();
-    let is_whole = || contents.elements[start..].iter().all(Option::is_some);
-    let certain = spare.iter().all(|&spare| spare == 0) || is_whole();
-    let steps = (start..contents.elements.len()).filter_map(|offset| {
-        let by = match contents.append_at.get(&(offset as u64)) {
-            Some(&op) => By::Op(op),
-            None => silent_appends.of[contents.elements[offset]?].by(),
+    let certain = spare.iter().all(|&spare| spare == 0)
+        || contents.elements[start..].iter().all(Option::is_some);
+
+    // Each offset with known contents is a step. The others are left to the free appends.
+    let mut steps = Vec::new();
+    for offset in start..contents.elements.len() {
+        let by = if let Some(&op) = contents.append_at.get(&(offset as u64)) {
+            By::Op(op)
+        } else if let Some(element) = contents.elements[offset] {
+            silent_appends.of[element].by()
+        } else {
+            continue;
         };
-        Some(Step {
+        steps.push(Step {
             from: offset as Height,
             to: offset as Height + 1,
             by,
-        })
-    });
+        });
+    }
+
     let object = MonotoneObject {
         start: start as Height,
-        steps: steps.collect(),
+        steps,
         roles: ops.iter().map(|op| role(op, &silent_appends)).collect(),
         stride: 1,
         spare,

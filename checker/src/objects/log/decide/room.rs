@@ -28,31 +28,37 @@ impl<'a> Room<'a> {
         let longest = reads().max_by_key(|read| read.len()).unwrap_or_default();
         let mentioned: FxHashSet<(usize, Option<&Value>)> =
             ops.iter().filter_map(mentioned_offset).collect();
+
+        // A null that is an element might be what a read past the end found.
+        let others = if null_is_an_element(start, ops) {
+            usize::MAX
+        } else {
+            let known = longest.len().max(start.len());
+            unmentioned_offsets(known, mentioned.iter().map(|(offset, _)| *offset))
+        };
         let mut room = Room {
             by_element: FxHashMap::default(),
-            // A null that is an element might be what a read past the end found.
-            others: if null_is_an_element(start, ops) {
-                usize::MAX
-            } else {
-                unmentioned_offsets(
-                    longest.len().max(start.len()),
-                    mentioned.iter().map(|(offset, _)| *offset),
-                )
-            },
+            others,
         };
-        longest
-            .iter()
-            .skip(start.len())
-            .for_each(|element| room.add(element));
+        for element in longest.iter().skip(start.len()) {
+            room.add(element);
+        }
+
         // Where answers disagree about an offset, leave room for the element of each.
-        let others = reads().flat_map(|read| read.iter().zip(longest).skip(start.len()));
-        let others = others.filter(|(element, known)| element != known);
-        others.for_each(|(element, _)| room.add(element));
-        let elsewhere = |(offset, element): (usize, Option<&'a Value>)| {
-            element.filter(|element| longest.get(offset) != Some(element))
-        };
-        let others = mentioned.into_iter().filter_map(elsewhere);
-        others.for_each(|element| room.add(element));
+        for read in reads() {
+            for (element, known) in read.iter().zip(longest).skip(start.len()) {
+                if element != known {
+                    room.add(element);
+                }
+            }
+        }
+        for (offset, element) in mentioned {
+            if let Some(element) = element
+                && longest.get(offset) != Some(element)
+            {
+                room.add(element);
+            }
+        }
         room
     }
 

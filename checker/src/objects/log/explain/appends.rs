@@ -33,11 +33,11 @@ impl<'a> Appends<'a> {
         let mut of: FxHashMap<&Value, ElementAppends<'_>> = elements
             .map(|element| (element, ElementAppends::default()))
             .collect();
+
         for operation in history {
-            let append = operation.input.f == Function::Append;
-            if let Some(element) = operation.input.value.as_ref()
-                && append
+            if operation.input.f == Function::Append
                 && operation.outcome != Outcome::Failed
+                && let Some(element) = &operation.input.value
             {
                 all.add(operation);
                 if let Some(element) = of.get_mut(element) {
@@ -46,13 +46,11 @@ impl<'a> Appends<'a> {
                 }
             }
         }
-        for times in of
-            .values_mut()
-            .map(|element| &mut element.times)
-            .chain([&mut all])
-        {
-            times.calls.sort_unstable();
-            times.returns.sort_unstable();
+
+        // The appends before an operation are counted by bisection.
+        all.sort();
+        for element in of.values_mut() {
+            element.times.sort();
         }
         Appends { all, of }
     }
@@ -99,6 +97,11 @@ impl<'a> Appends<'a> {
 }
 
 impl AppendTimes {
+    fn sort(&mut self) {
+        self.calls.sort_unstable();
+        self.returns.sort_unstable();
+    }
+
     fn add(&mut self, append: &Operation<Call, Answer>) {
         self.calls.push(append.called);
         if matches!(append.outcome, Outcome::Completed(_)) {

@@ -47,6 +47,8 @@ struct Beginning<'a> {
 impl<'a> FoldedLog<'a> {
     fn without_beginning(&self) -> Option<Folded<Call, Answer>> {
         let beginning = self.beginning()?;
+
+        // Drop an append for each element of the beginning, until one has no append left.
         let mut droppable_appends = self.droppable_appends(&beginning);
         let mut keep = vec![true; self.operations.len()];
         let mut gone = 0;
@@ -61,19 +63,21 @@ impl<'a> FoldedLog<'a> {
         if gone == 0 {
             return None;
         }
+
         let mut operations = self.operations.to_vec();
         for (operation, keep) in operations.iter_mut().zip(&mut keep) {
             *keep &= self.shift(operation, gone);
         }
+
         // A remaining append may move to a later offset, so links to appends no longer hold.
         for operation in &mut operations {
-            let before = operation
-                .after
-                .map(|before| &self.operations[before as usize]);
-            if before.is_some_and(is_append) {
+            if let Some(before) = operation.after
+                && is_append(&self.operations[before as usize])
+            {
                 operation.after = None;
             }
         }
+
         Some(Folded {
             operations,
             keep,
@@ -85,33 +89,54 @@ impl<'a> FoldedLog<'a> {
     /// The longest prefix on which all reads agree, and which ends before any offset that an append
     /// returned.
     fn beginning(&self) -> Option<Beginning<'a>> {
-        let null = |op: &Recorded| is_append(op) && op.input.value.as_ref() == Some(&Value::Null);
-        let offsets = self.operations.iter().filter(|op| is_append(op));
-        let offsets = offsets.filter_map(|op| Some((offset(result(op)?)?, op.returned?)));
-        let first = offsets.min();
         let reads = || {
             self.operations
                 .iter()
                 .filter_map(|op| Some((whole(op)?, op.returned?)))
         };
-        if self.operations.iter().any(null) || reads().any(|(seen, _)| seen.contains(&Value::Null))
-        {
+
+        // A null in the log cannot be told from the answer to a read past its end.
+        let appends_null = self
+            .operations
+            .iter()
+            .any(|op| is_append(op) && op.input.value == Some(Value::Null));
+        if appends_null || reads().any(|(seen, _)| seen.contains(&Value::Null)) {
             return None;
         }
-        let most = first.map_or(usize::MAX, |(offset, _)| offset);
+
+        let lowest_offset = self
+            .operations
+            .iter()
+            .filter(|op| is_append(op))
+            .filter_map(|op| Some((offset(result(op)?)?, op.returned?)))
+            .min();
+
         let (seen, length, by) = if let Some(by) = reads().map(|(_, by)| by).min() {
-            let (seen, _) = reads().min_by_key(|(seen, _)| seen.len())?;
-            let same = |other: &[Value]| seen.iter().zip(other).take_while(|(a, b)| a == b).count();
-            let length = reads().map(|(other, _)| same(other)).min()?;
-            (Some(seen.get(self.start..)?), length.min(most), by)
+            let (shortest, _) = reads().min_by_key(|(seen, _)| seen.len())?;
+            let agreed = reads()
+                .map(|(other, _)| {
+                    shortest
+                        .iter()
+                        .zip(other)
+                        .take_while(|(a, b)| a == b)
+                        .count()
+                })
+                .min()?;
+            let most = lowest_offset.map_or(usize::MAX, |(offset, _)| offset);
+            (Some(shortest.get(self.start..)?), agreed.min(most), by)
         } else {
-            let asked = |op: &Recorded| op.input.f == Function::Read && result(op).is_some();
-            let (offset, by) = first?;
-            if self.operations.iter().any(asked) {
+            // The appends below that offset are interchangeable only if no read saw an element.
+            let (offset, by) = lowest_offset?;
+            if self
+                .operations
+                .iter()
+                .any(|op| op.input.f == Function::Read && result(op).is_some())
+            {
                 return None;
             }
             (None, offset, by)
         };
+
         let length = length.checked_sub(self.start)?;
         Some(Beginning { seen, length, by })
     }

@@ -71,10 +71,15 @@ impl Choices {
         stages: &Stages,
     ) -> Self {
         let mut choices = Choices::default();
+
+        // An add that returned this value accounts for the whole rise.
         if stage.made_by.is_some() {
             choices.begin(0);
             return choices;
         }
+
+        // The value is observed no earlier than `from`, so it includes each add that had returned
+        // by then.
         let from = state.from.max(stage.last_call);
         let mut rest = stage.rise;
         let mut alone = Vec::new();
@@ -90,20 +95,26 @@ impl Choices {
                 alone.push((add.amount, at));
             }
         }
+
+        // If the forced adds already exceed the rise, there is no choice.
         let Ok(rest) = usize::try_from(rest) else {
             return choices;
         };
+
+        // A choice takes a prefix of a class, so the adds that return first come first.
         for (amount, mut members) in alike.into_iter().rev() {
             members.sort_unstable_by_key(|&at| stages.adds[at as usize].end);
             choices
                 .classes
                 .extend(AmountClass::of(Sort::Alike, amount, members, rest));
         }
-        let alone = alone.into_iter();
-        let alone =
-            alone.filter_map(|(amount, at)| AmountClass::of(Sort::Alone, amount, vec![at], rest));
-        choices.classes.extend(alone);
+        for (amount, at) in alone {
+            choices
+                .classes
+                .extend(AmountClass::of(Sort::Alone, amount, vec![at], rest));
+        }
         choices.spares = spares(used, stage, stages, rest);
+
         choices.begin(rest);
         choices
     }

@@ -65,6 +65,7 @@ impl Stages {
             spares_by_amount: BTreeMap::new(),
             indifferent: Vec::new(),
         };
+
         let mut seen: BTreeMap<Height, Stage> = BTreeMap::new();
         for (number, op) in (0..).zip(ops) {
             let call = timeline.calls[number as usize];
@@ -72,33 +73,36 @@ impl Stages {
                 CounterInput::Read => 0,
                 CounterInput::Add(amount) => sign * amount,
             };
-            match op.seen {
-                Some(CounterOutput::Value(value)) => {
-                    let to = sign * value;
-                    seen.entry(to - amount).or_default();
-                    let stage = seen.entry(to).or_default();
-                    if amount == 0 {
-                        stage.readers.push(number);
-                    } else if stage.made_by.replace(number).is_some() {
-                        return None;
-                    }
-                    // An operation that made a number may return before the last operation that
-                    // sees it is called.
-                    stage.last_call = call.max(stage.last_call);
+
+            if let Some(CounterOutput::Value(value)) = op.seen {
+                // An add that returned its sum also shows the value before it.
+                let to = sign * value;
+                seen.entry(to - amount).or_default();
+                let stage = seen.entry(to).or_default();
+                if amount == 0 {
+                    stage.readers.push(number);
+                } else if stage.made_by.replace(number).is_some() {
+                    // The counter moves one way, so two adds cannot return the same sum.
+                    return None;
                 }
-                _ if amount > 0 => stages.add(BlindAdd {
+                // An operation that made a number may return before the last operation that
+                // sees it is called.
+                stage.last_call = call.max(stage.last_call);
+            } else if amount > 0 {
+                stages.add(BlindAdd {
                     op: number,
                     amount,
                     call,
                     end: timeline.returns[number as usize],
-                }),
-                _ if op.returned.is_some() => stages.indifferent.push(Point {
+                });
+            } else if op.returned.is_some() {
+                stages.indifferent.push(Point {
                     place: call,
                     op: number,
-                }),
-                _ => {}
+                });
             }
         }
+
         for (at, spare) in (0..).zip(&stages.spares) {
             stages
                 .spares_by_amount
@@ -106,9 +110,11 @@ impl Stages {
                 .or_default()
                 .push(at);
         }
-        stages
-            .build_stages(seen, sign * initial, ops, timeline)
-            .then_some(stages)
+
+        if !stages.build_stages(seen, sign * initial, ops, timeline) {
+            return None;
+        }
+        Some(stages)
     }
 
     fn add(&mut self, add: BlindAdd) {
@@ -135,6 +141,7 @@ impl Stages {
         ops: &[CounterOp],
         timeline: &Timeline,
     ) -> bool {
+        // No other value can be observed between the two ends of a single add.
         let mut below = initial;
         for (number, mut stage) in seen {
             stage.rise = number - below;
@@ -151,6 +158,8 @@ impl Stages {
             below = number;
             self.all.push(stage);
         }
+
+        // A deadline depends on all higher values, so the deadlines are set from the top down.
         let mut first = (NEVER, None);
         for stage in self.all.iter_mut().rev() {
             // No operation may observe a higher value and return before this one is asked for.
@@ -158,13 +167,14 @@ impl Stages {
             if stage.last_call > first_return_above {
                 return false;
             }
-            let standing = stage.made_by.iter().chain(&stage.readers);
-            for &op in standing {
+
+            for &op in stage.made_by.iter().chain(&stage.readers) {
                 first = first.min((timeline.returns[op as usize], Some(op)));
             }
             (stage.deadline, stage.first_to_return) = first;
-            let late = |&made_by: &u32| timeline.calls[made_by as usize] > stage.deadline;
-            if stage.made_by.as_ref().is_some_and(late) {
+            if let Some(made_by) = stage.made_by
+                && timeline.calls[made_by as usize] > stage.deadline
+            {
                 return false;
             }
         }
