@@ -41,6 +41,7 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
 /// Whether an element was there initially matters only to the first completed operation on it. So
 /// both cases are tried only if, of the operations that may be first, one saw it and one did not.
 pub(super) fn starts(operations: &[&Recorded]) -> Starts {
+    // A whole read shows every element, so operations after its return are never the first.
     let first_read = first_return(operations, |op| op.input.f == Function::Read);
     let mut reads = Vec::new();
     let mut by_element: FxHashMap<&Value, Vec<&Recorded>> = FxHashMap::default();
@@ -49,33 +50,43 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
             let element = op.input.value.as_ref().unwrap_or(&Value::Null);
             by_element.entry(element).or_default().push(op);
         } else if answer(op).is_some() {
-            reads.push((op.called, FxHashSet::from_iter(seen_in_set(op))));
+            let seen: FxHashSet<&Value> = seen_in_set(op).iter().collect();
+            reads.push((op.called, seen));
             for element in seen_in_set(op) {
                 by_element.entry(element).or_default();
             }
         }
     }
+
     let mut sure = Vec::new();
     let mut open = Vec::new();
     for (element, mut own) in by_element {
+        // Any operation on the element that was called before one had returned may be the first.
         let end = first_return(&own, |_| true);
         own.retain(|op| op.called <= end);
-        let answered = own.iter().filter(|op| result(op).is_some());
-        let mut sightings = Vec::from_iter(answered.map(|op| !seen_in_set(op).is_empty()));
+        let mut sightings: Vec<bool> = own
+            .iter()
+            .filter(|op| result(op).is_some())
+            .map(|op| !seen_in_set(op).is_empty())
+            .collect();
         let early = reads.iter().filter(|(called, _)| *called <= end);
         sightings.extend(early.map(|(_, seen)| seen.contains(element)));
+
         if sightings.contains(&true) && sightings.contains(&false) {
             open.push(element.clone());
         } else if sightings.contains(&true) {
             sure.push(element.clone());
         }
     }
+
     // An element that was missed, and that no call removes, was not there.
-    let removals = operations
+    let removed: FxHashSet<&Value> = operations
         .iter()
-        .filter(|op| op.input.f == Function::Remove);
-    let removed = FxHashSet::from_iter(removals.filter_map(|op| op.input.value.as_ref()));
+        .filter(|op| op.input.f == Function::Remove)
+        .filter_map(|op| op.input.value.as_ref())
+        .collect();
     open.retain(|element| removed.contains(element));
+
     let mut starts = Starts::exhaustive();
     each_subset(&sure, &sorted_once(open), |chosen| {
         starts.add(sorted_once(chosen), true)

@@ -40,17 +40,24 @@ impl Growing {
             set.initial(),
             numbers.iter().map(|&source| operation(source)),
         );
-        let effects = numbers.iter().map(|&source| ToggleEffect {
-            source,
-            operation: operation(source),
-            span: spans[source as usize],
-        });
+
+        // Elements that may have been removed can come and go, so they are examined separately.
+        let effects: Vec<_> = numbers
+            .iter()
+            .map(|&source| ToggleEffect {
+                source,
+                operation: operation(source),
+                span: spans[source as usize],
+            })
+            .collect();
         let mut growing = Growing {
             acts: Vec::with_capacity(numbers.len()),
             entries: Vec::new(),
             log: None,
-            toggled: elements.stale(set.initial(), &effects.collect::<Vec<_>>()),
+            toggled: elements.stale(set.initial(), &effects),
         };
+
+        // Index all adds first, since an answer can show one that was called after it.
         for &source in numbers {
             let added = operation(source);
             let act = Act::new(source, spans[source as usize]);
@@ -64,6 +71,7 @@ impl Growing {
         for act in growing.acts.iter_mut().filter(|act| act.end.is_some()) {
             act.sight = elements.observation(operation(act.source));
         }
+
         growing.settle();
         growing
     }
@@ -101,26 +109,31 @@ impl<'a> SetIndex<'a> {
                 added.entry(element).or_insert(operation.called);
             }
         }
+
         // A remove that reported no change may be wrong, unless the element cannot have been
         // present.
-        let was_there = |element: &Value, by: &KeyedSetOp| {
-            let added = added
-                .get(element)
-                .is_some_and(|&at| Some(at) <= by.returned);
-            added || initial.binary_search(element).is_ok()
-        };
-        let removed: FxHashSet<&Value> = operations
-            .filter_map(|operation| match &operation.input.input {
-                SetInput::Remove(element) => Some((element, operation)),
-                SetInput::Add(_) | SetInput::Contains(_) | SetInput::Read => None,
-            })
-            .filter(|(element, by)| !says(by, false) || was_there(element, by))
-            .map(|(element, _)| element)
+        let mut removed: FxHashSet<&Value> = FxHashSet::default();
+        for operation in operations {
+            let SetInput::Remove(element) = &operation.input.input else {
+                continue;
+            };
+            if !says(operation, false)
+                || added
+                    .get(element)
+                    .is_some_and(|&at| Some(at) <= operation.returned)
+                || initial.binary_search(element).is_ok()
+            {
+                removed.insert(element);
+            }
+        }
+
+        let constant = initial
+            .iter()
+            .filter(|&element| !removed.contains(element))
             .collect();
-        let stays = |element: &&Value| !removed.contains(*element);
         SetIndex {
             added: FxHashMap::default(),
-            constant: initial.iter().filter(stays).collect(),
+            constant,
             removed,
         }
     }

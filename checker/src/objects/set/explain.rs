@@ -141,16 +141,35 @@ impl<'a> ElementFacts<'a> {
             Some(Value::Bool(truth)) => Some(*truth),
             _ => None,
         };
-        let happened = |op: &usize| scene.answer(*op).is_some();
-        let reads = scene.certain(&Function::Read).into_iter();
-        let seen = reads.filter_map(|op| Some((op, shown(scene, op)?.contains(element))));
-        let asked = about(Function::Contains).filter_map(|op| Some((op, reported(op)?)));
-        let looked: Vec<(usize, bool)> = seen.chain(asked).collect();
-        let new = about(Function::Add).filter_map(|op| Some((op, !reported(op)?)));
-        let old = about(Function::Remove).filter_map(|op| Some((op, reported(op)?)));
-        let added = about(Function::Add).filter(happened).map(|op| (op, true));
-        let removed = about(Function::Remove).filter(happened);
-        let removed = removed.map(|op| (op, false));
+
+        // Reads and `contains` leave the element as they found it.
+        let mut looked = Vec::new();
+        for op in scene.certain(&Function::Read) {
+            if let Some(elements) = shown(scene, op) {
+                looked.push((op, elements.contains(element)));
+            }
+        }
+        for op in about(Function::Contains) {
+            if let Some(there) = reported(op) {
+                looked.push((op, there));
+            }
+        }
+
+        // An update that reports a change found the opposite of what it left.
+        let mut found = looked.clone();
+        let mut left = Vec::new();
+        for (f, there) in [(Function::Add, true), (Function::Remove, false)] {
+            for op in about(f) {
+                if let Some(changed) = reported(op) {
+                    found.push((op, if changed { !there } else { there }));
+                }
+                if scene.answer(op).is_some() {
+                    left.push((op, there));
+                }
+            }
+        }
+        left.extend(looked);
+
         let changes = |f| {
             let all = scene.words.original().iter();
             all.filter(|op| may_change(op, f, element)).collect()
@@ -159,8 +178,8 @@ impl<'a> ElementFacts<'a> {
             scene,
             element,
             changes: [changes(&Function::Remove), changes(&Function::Add)],
-            found: looked.iter().copied().chain(new).chain(old).collect(),
-            left: added.chain(removed).chain(looked.clone()).collect(),
+            found,
+            left,
         }
     }
 

@@ -57,8 +57,10 @@ impl Reader for PossibleMembers {
                 .binary_search_by(|member| member.element.cmp(element))
                 .ok()
         };
+
         Ok(match decode_one::<Set>(op)? {
             (_, Some(SetOutput::Elements(seen))) => {
+                // A whole read found every possible element absent, except those that it lists.
                 let mut needs: Vec<_> = self
                     .0
                     .iter()
@@ -69,14 +71,15 @@ impl Reader for PossibleMembers {
                     if seen.get(at + 1) == Some(element) {
                         return Ok(impossible());
                     }
-                    match place(element) {
-                        Some(place) => needs[place] = self.0[place].needs[1].clone(),
-                        None => return Ok(impossible()),
-                    }
+                    let Some(place) = place(element) else {
+                        return Ok(impossible());
+                    };
+                    needs[place] = self.0[place].needs[1].clone();
                 }
                 needs
             }
             (input, Some(SetOutput::Was(was))) => {
+                // An add answers true if the element was absent, other calls if it was present.
                 let present = was != matches!(input, SetInput::Add(_));
                 match input.element().and_then(place) {
                     Some(place) => vec![self.0[place].needs[usize::from(present)].clone()],

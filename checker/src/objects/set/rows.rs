@@ -24,12 +24,15 @@ impl OnRows for Set {
         if !key.is_well_formed() || !key.rows().all(|row| truths.covers(row)) {
             return None;
         }
+
         let ByElement {
             elements,
             starts_present,
         } = ByElement::of(self, key)?;
         let element_of = |op: u32| elements[op as usize].place as usize;
         let grouped = Point::in_order(&elements, starts_present.len());
+
+        // Search each element as a register of one bit. All of them share the steps.
         let formulas = formulas();
         let mut all = Found::impossible();
         let mut rows = Vec::new();
@@ -45,6 +48,7 @@ impl OnRows for Set {
                     label,
                 });
             }
+
             let initial = starts_present[element_of(ops[0])].into();
             let bit = Arithmetic {
                 initial,
@@ -59,6 +63,8 @@ impl OnRows for Set {
                 SearchAnswer::GaveUp(_) => return None,
             }
         }
+
+        // Linearizability is local, so the orders of the elements merge into one.
         all.answer = SearchAnswer::Order(Point::in_order(&points, grouped.len()));
         let found = replayed(all, |order| replay(self, key, truths, order));
         Some((found, Algorithm::SetGreedy))

@@ -28,6 +28,8 @@ pub(super) fn search_each(
     if !chosen.contains(&true) {
         return PartitionResult::Order(timeline.in_order(points));
     }
+
+    // All elements share one budget.
     let mut left = STEPS + STEPS_PER_OPERATION * ops.len() as u64;
     for members in by_element(ops, elements, chosen) {
         let part: Vec<SetOp> = members.iter().map(|&op| ops[op as usize].clone()).collect();
@@ -43,8 +45,10 @@ pub(super) fn search_each(
         let alone = alone(&part[0], elements.about(members[0]), elements);
         let found = search(&alone, &part, Prunings::ALL, limits);
         left = left.saturating_sub(found.work.steps);
+
         match found.answer {
             SearchAnswer::Order(order) => {
+                // Each operation gets the earliest place that keeps the element's order.
                 let mut place = 0;
                 for op in order.into_iter().map(|op| members[op as usize]) {
                     place = timeline.calls[op as usize].max(place);
@@ -55,6 +59,7 @@ pub(super) fn search_each(
             SearchAnswer::GaveUp(_) => return PartitionResult::NotCovered,
         }
     }
+
     PartitionResult::Order(timeline.in_order(points))
 }
 

@@ -59,23 +59,23 @@ pub(super) fn grow(
     let Some(groups) = groups(model, ops) else {
         return false;
     };
+
+    // Unless a whole read shows an element, its add comes after all of those reads.
+    let unconstrained = Insertion {
+        by: NONE,
+        is_reported: false,
+        needed: false,
+        not_before: 0,
+        place: 0,
+        stage: narrow(groups.len()),
+    };
     let mut growing = GrowingSet {
         ops,
         elements,
         chosen,
         timeline,
         points,
-        additions: vec![
-            Insertion {
-                by: NONE,
-                is_reported: false,
-                needed: false,
-                not_before: 0,
-                place: 0,
-                stage: narrow(groups.len()),
-            };
-            elements.count()
-        ],
+        additions: vec![unconstrained; elements.count()],
     };
     growing.grow(&groups).is_some()
 }
@@ -171,9 +171,11 @@ impl GrowingSet<'_> {
         let Some(element) = self.about(op) else {
             return Some(());
         };
+
         let from_start = self.elements.from_start[element as usize];
         let addition = &mut self.additions[element as usize];
         match effect(&self.ops[op as usize]) {
+            // Nothing removes the element, so it is new at most once, and never if it is initial.
             SetEffect::Saw(false) | SetEffect::Changed(true) if from_start => return None,
             SetEffect::Changed(true) if addition.is_reported => return None,
             SetEffect::Changed(true) => {
@@ -181,17 +183,21 @@ impl GrowingSet<'_> {
                 addition.is_reported = true;
                 addition.needed = true;
             }
+
             SetEffect::Saw(false) => {
                 let place = self.happens(op, 0)?;
                 self.additions[element as usize].not_before = place;
             }
             SetEffect::Saw(true) => addition.needed = true,
+
+            // Of the adds that tell nothing, the first to be called may as well be the one.
             made @ (SetEffect::Made(true) | SetEffect::MayHaveMade(true)) => {
                 addition.needed |= made == SetEffect::Made(true);
                 if addition.by == NONE {
                     addition.by = op;
                 }
             }
+
             SetEffect::MayHaveMade(false) | SetEffect::Nothing => {}
             SetEffect::Changed(false) | SetEffect::Made(false) | SetEffect::Nonsense => {
                 return None;

@@ -25,20 +25,25 @@ pub(super) fn possible(
         Some(SetOutput::Elements(elements)) => Some(elements),
         _ => None,
     })?;
+
+    // The read shows the start, except for the elements that may have changed before it.
     let pasts = pasts(model, stretch, by);
-    let touched = |element: &Value| pasts.iter().any(|(other, _)| *other == element);
-    let certain = |element: &&Value| !touched(element);
-    let mut states: Vec<Vec<Value>> = vec![read.iter().filter(certain).cloned().collect()];
+    let untouched = read
+        .iter()
+        .filter(|&element| !pasts.iter().any(|(touched, _)| *touched == element))
+        .cloned()
+        .collect();
+    let mut states: Vec<Vec<Value>> = vec![untouched];
+
+    // Each of those elements doubles the states, unless its past tells whether it was there.
     for (element, past) in &pasts {
         if past.was_there() == Some(false) {
             continue;
         }
-        let with = states.iter().map(|state| {
-            let mut state = state.clone();
+        let mut with = states.clone();
+        for state in &mut with {
             state.push((*element).clone());
-            state
-        });
-        let with: Vec<Vec<Value>> = with.collect();
+        }
         if past.was_there() == Some(true) {
             states = with;
         } else {
@@ -48,8 +53,13 @@ pub(super) fn possible(
             return None;
         }
     }
-    let states = states.into_iter();
-    Some(states.map(|state| Arc::new(state[..].into())).collect())
+
+    Some(
+        states
+            .into_iter()
+            .map(|state| Arc::new(state[..].into()))
+            .collect(),
+    )
 }
 
 /// The updates to an element before the stretch.

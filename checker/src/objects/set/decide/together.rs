@@ -193,12 +193,14 @@ impl<'a> SetSearch<'a> {
         reads: &'a Reads,
         outlooks: Outlooks,
     ) -> Self {
+        // Each distinct result of a read becomes a tree of the same shape as the elements' states.
         let mut shelf = Shelf::new(elements.count());
-        let row = |there: &Vec<bool>| {
-            let numbers: Vec<u32> = there.iter().map(|&there| u32::from(there)).collect();
-            shelf.row(&numbers, 0)
-        };
-        let rows = reads.seen.iter().map(row).collect();
+        let mut rows = Vec::with_capacity(reads.seen.len());
+        for seen in &reads.seen {
+            let numbers: Vec<u32> = seen.iter().map(|&there| u32::from(there)).collect();
+            rows.push(shelf.row(&numbers, 0));
+        }
+
         SetSearch {
             elements,
             timeline,

@@ -21,10 +21,14 @@ pub(super) fn since(
 ) -> Vec<Recorded> {
     let was_called = |op: &Recorded| op.called < moment;
     let had_ended = |op: &Recorded| op.returned.is_some_and(|returned| returned < moment);
+
+    // Later calls stay, and so do the updates that were open at the moment.
     let mut keep: Vec<bool> = operations
         .iter()
         .map(|op| !was_called(op) || !(had_ended(op) || is_pure(op)))
         .collect();
+
+    // Of the updates that had ended, only the last ones on each element tell its state.
     let mut last: FxHashMap<Value, Last> = FxHashMap::default();
     for (place, operation) in operations.iter().enumerate() {
         if had_ended(operation)
@@ -38,6 +42,8 @@ pub(super) fn since(
     for place in last.values().flat_map(Last::places) {
         keep[place] = true;
     }
+
+    // The answers of earlier calls may depend on what was dropped, so they are forgotten.
     let mut left = select(operations, &keep);
     for operation in left.iter_mut().filter(|op| was_called(op)) {
         operation.outcome = unanswered(&operation.outcome);

@@ -80,6 +80,7 @@ impl ElementNumbers {
             Outcome::Completed(answer) => Some(answer),
             Outcome::Failed | Outcome::Unknown => None,
         };
+
         let makes = match f {
             Function::Add => Some(true),
             Function::Remove => Some(false),
@@ -90,6 +91,10 @@ impl ElementNumbers {
             }
             _ => return Subject::Nothing,
         };
+        let Some(element) = value else {
+            return Subject::Nothing;
+        };
+
         let result = answer.and_then(|answer| match answer.result {
             Some(Value::Bool(result)) => Some(result),
             _ => None,
@@ -101,12 +106,11 @@ impl ElementNumbers {
             (Some(makes), None) => (None, Some(makes)),
             (None, result) => (result, None),
         };
-        value.as_ref().map_or(Subject::Nothing, |element| {
-            Subject::One(ElementAccess {
-                element: self.of_one(element),
-                found,
-                makes,
-            })
+
+        Subject::One(ElementAccess {
+            element: self.of_one(element),
+            found,
+            makes,
         })
     }
 

@@ -76,18 +76,25 @@ impl<'a> Alone<'a> {
             .zip(&read_times)
             .map(|(whole_read, &at)| (at, whole_read.read))
             .collect();
+
+        // With the whole reads fixed in time, the elements are independent of each other.
         for (number, element) in (0..).zip(&self.elements) {
-            let spans = element.members.iter().map(|&op| PlaceSpan {
-                op,
-                from: at(self.timeline.calls[op as usize]),
-                until: at(self.timeline.returns[op as usize]),
-            });
-            let spans: Vec<PlaceSpan> = spans.collect();
-            let read_times = self.boundary_reads(number, &spans, whole_reads, &read_times);
-            let (spans, found) = self.search(number, spans, read_times);
+            let spans: Vec<PlaceSpan> = element
+                .members
+                .iter()
+                .map(|&op| PlaceSpan {
+                    op,
+                    from: at(self.timeline.calls[op as usize]),
+                    until: at(self.timeline.returns[op as usize]),
+                })
+                .collect();
+            let reads = self.boundary_reads(number, &spans, whole_reads, &read_times);
+            let (spans, found) = self.search(number, spans, reads);
             let SearchAnswer::Order(order) = found.answer else {
                 return found.answer;
             };
+
+            // Each operation gets the earliest moment that keeps the element's order.
             let mut now = 0;
             for span in order.into_iter().map(|op| spans[op as usize]) {
                 now = span.from.max(now);
@@ -96,6 +103,7 @@ impl<'a> Alone<'a> {
                 }
             }
         }
+
         // The sort is stable and the reads were pushed first, so they precede others at their
         // moment.
         points.order_by(|&(at, _)| at);
@@ -166,24 +174,26 @@ impl<'a> Alone<'a> {
             .flat_map(|span| [span.from, span.until])
             .collect();
         events.sort_unstable();
-        let gap_and_answer = |(whole_read, &at): (&WholeRead, &u32)| {
-            let after = events.partition_point(|&event| event < at);
-            (after, self.saw(whole_read.read, element))
-        };
-        let all: Vec<(usize, bool)> = whole_reads
-            .iter()
-            .zip(read_times)
-            .map(gap_and_answer)
-            .collect();
-        let alike = |first: usize, second: usize| all.get(first) == all.get(second);
-        let inner = |at: usize| at > 0 && alike(at - 1, at) && alike(at, at + 1);
-        let outer = (0..whole_reads.len()).filter(|&at| !inner(at));
-        let span = |at: usize| PlaceSpan {
-            op: whole_reads[at].read,
-            from: read_times[at],
-            until: read_times[at],
-        };
-        outer.map(span).collect()
+
+        // The reads of one run lie in the same gap between events, and give the same answer.
+        let mut runs = Vec::with_capacity(whole_reads.len());
+        for (whole_read, &time) in whole_reads.iter().zip(read_times) {
+            let gap = events.partition_point(|&event| event < time);
+            runs.push((gap, self.saw(whole_read.read, element)));
+        }
+
+        let mut boundaries = Vec::new();
+        for (at, run) in runs.iter().enumerate() {
+            let is_inner = at > 0 && runs[at - 1] == *run && runs.get(at + 1) == Some(run);
+            if !is_inner {
+                boundaries.push(PlaceSpan {
+                    op: whole_reads[at].read,
+                    from: read_times[at],
+                    until: read_times[at],
+                });
+            }
+        }
+        boundaries
     }
 
     fn saw(&self, read: u32, element: u32) -> bool {
@@ -204,26 +214,29 @@ impl<'a> Alone<'a> {
             // No operation names this element.
             return (Vec::new(), Found::nothing_to_do());
         };
+
         spans.extend(reads);
         spans.order_by(|span| span.from);
-        let op = |span: &PlaceSpan| {
-            let op = &self.ops[span.op as usize];
-            let read = self.reads.seen(span.op).is_some();
-            let was = SetOutput::Was(self.saw(span.op, number));
-            Op {
+        let mut ops: Vec<SetOp> = Vec::with_capacity(spans.len());
+        for span in &spans {
+            // For one element, a whole read only tells whether that element was there.
+            let (input, seen) = if self.reads.seen(span.op).is_some() {
+                let was = SetOutput::Was(self.saw(span.op, number));
+                (SetInput::Contains(value.clone()), Some(was))
+            } else {
+                let op = &self.ops[span.op as usize];
+                (op.input.clone(), op.seen.clone())
+            };
+            ops.push(Op {
                 source: span.op,
-                input: if read {
-                    SetInput::Contains(value.clone())
-                } else {
-                    op.input.clone()
-                },
-                seen: if read { Some(was) } else { op.seen.clone() },
+                input,
+                seen,
                 called: span.from,
-                returned: Some(span.until).filter(|&until| until != NEVER),
+                returned: (span.until != NEVER).then_some(span.until),
                 after: None,
-            }
-        };
-        let ops: Vec<SetOp> = spans.iter().map(op).collect();
+            });
+        }
+
         let start = element.from_start.then(|| value.clone());
         let found = search(&Set::new(start), &ops, Prunings::ALL, self.limits);
         (spans, found)

@@ -83,6 +83,7 @@ impl Outlooks {
             looked: 0,
             too_many: false,
         };
+
         let mut slots = vec![NONE; ops.len()];
         for (place, &event) in (0..).zip(&timeline.events) {
             let (Event::Call(op) | Event::Return(op)) = event;
@@ -90,23 +91,28 @@ impl Outlooks {
                 continue;
             };
             let effect = elements::effect(&ops[op as usize]);
-            if let (
-                Event::Call(_),
-                SetEffect::Changed(there) | SetEffect::Made(there) | SetEffect::MayHaveMade(there),
-            ) = (event, effect)
+
+            if let Event::Call(_) = event
+                && let SetEffect::Changed(there)
+                | SetEffect::Made(there)
+                | SetEffect::MayHaveMade(there) = effect
             {
                 outlooks.makers[element as usize][usize::from(there)].push(place);
             }
+
+            // Derive the operations that are open after this event from those before it.
             let moments = &mut outlooks.moments[element as usize];
             let mut next = moments[moments.len() - 1].clone();
             next.returned = None;
             match (event, effect) {
                 (_, SetEffect::Nothing | SetEffect::Nonsense) => {}
                 (Event::Call(_), SetEffect::MayHaveMade(there)) => {
+                    // Unknown updates never return and are interchangeable, so a count is enough.
                     next.unknown[usize::from(there)] =
                         next.unknown[usize::from(there)].checked_add(1)?;
                 }
                 (Event::Call(op), _) => {
+                    // A required operation holds the lowest free slot until it returns.
                     let taken = next
                         .open
                         .iter()
@@ -116,6 +122,7 @@ impl Outlooks {
                     if slot == u64::BITS {
                         return None;
                     }
+
                     let end = timeline.returns[op as usize];
                     let at = next.open.partition_point(|other| other.end < end);
                     next.open.insert(at, OpenOnElement { slot, effect, end });
