@@ -118,6 +118,9 @@ pub(crate) fn dequeued_from_start<'a>(operations: &[&'a Recorded]) -> Vec<Dequeu
     let empty = operations.iter().find(|op| finds_nothing(op));
     let end = first_return(operations, finds_nothing);
     let enqueues = Insertions::of(operations, &Function::Enqueue);
+
+    // For each element, count its dequeues minus its enqueues that had returned before the queue
+    // was found empty.
     let mut dequeues = Vec::new();
     let mut surplus: FxHashMap<&Value, i64> = FxHashMap::default();
     let mut unanswered = 0;
@@ -136,13 +139,17 @@ pub(crate) fn dequeued_from_start<'a>(operations: &[&'a Recorded]) -> Vec<Dequeu
                     });
                 }
             }
-        } else if let (Some(element), Some(returned), Some(empty)) =
-            (&op.input.value, op.returned, empty)
+        } else if let Some(element) = &op.input.value
+            && let Some(returned) = op.returned
+            && let Some(empty) = empty
             && returned < empty.called
         {
             *surplus.entry(element).or_default() -= 1;
         }
     }
+
+    // An element can be initial only if more copies may have left than those enqueues brought. A
+    // dequeue without an answer may have taken any element.
     dequeues.retain(|dequeue| surplus[dequeue.element] + unanswered > 0);
     dequeues
 }

@@ -74,6 +74,7 @@ impl MutexAnomaly {
 
     /// The headline of the anomaly. `words` describes an operation, given its number.
     fn headline<'a>(self, words: impl Fn(usize) -> Words<'a>) -> String {
+        // Each `Words` holds a single operation, which has the number 0.
         match self {
             MutexAnomaly::HeldTwice(first, then)
                 if words(first.grant).process(0) == words(then.grant).process(0) =>
@@ -88,12 +89,14 @@ impl MutexAnomaly {
                     first.returned(0)
                 )
             }
+
             MutexAnomaly::HeldTwice(first, then) => {
-                let until = first
-                    .release
-                    .map_or("had not released it".to_owned(), |release| {
+                let until = match first.release {
+                    Some(release) => {
                         format!("did not call release before {}", words(release).began(0))
-                    });
+                    }
+                    None => "had not released it".to_owned(),
+                };
                 let first = words(first.grant);
                 let then = words(then.grant);
                 format!(
@@ -104,6 +107,7 @@ impl MutexAnomaly {
                     first.returned(0)
                 )
             }
+
             MutexAnomaly::StaleToken(first, then) => {
                 let first = words(first.grant);
                 let then = words(then.grant);
@@ -114,24 +118,31 @@ impl MutexAnomaly {
                     first.returned(0)
                 )
             }
+
             MutexAnomaly::NotHeld { release, since } => {
                 let release = words(release);
-                let because = since.map_or("never acquired it".to_owned(), |since| {
-                    format!(
+                let because = match since {
+                    Some(since) => format!(
                         "already released it {} and not acquired it since",
                         words(since).returned(0)
-                    )
-                });
+                    ),
+                    None => "never acquired it".to_owned(),
+                };
                 format!(
                     "{}, but {} had {because}",
                     release.deed_at(0),
                     release.process(0)
                 )
             }
+
             MutexAnomaly::NotBusy { refusal, since } => {
-                let last = since.map(&words).map_or(String::new(), |last| {
-                    format!(": the last holder, {}, had released it", last.process(0))
-                });
+                let last = match since {
+                    Some(since) => {
+                        let holder = words(since).process(0);
+                        format!(": the last holder, {holder}, had released it")
+                    }
+                    None => String::new(),
+                };
                 format!(
                     "{}, but no process can have held it{last}",
                     words(refusal).deed_at(0)

@@ -67,6 +67,7 @@ impl Model for Mutex {
             holder: Some(process),
             token,
         };
+
         match (*input, seen) {
             (MutexInput::Acquire { process }, None) => Some(if state.holder.is_none() {
                 held(process, state.token)
@@ -74,25 +75,31 @@ impl Model for Mutex {
                 *state
             }),
             (MutexInput::Acquire { process }, Some(MutexOutput::Granted(token))) => {
+                // A fencing token must exceed all earlier ones.
                 let increases = token.is_none() || *token > state.token;
-                let token = token.or(state.token);
-                (state.holder.is_none() && increases).then_some(held(process, token))
+                if state.holder.is_some() || !increases {
+                    return None;
+                }
+                Some(held(process, token.or(state.token)))
             }
             (MutexInput::Acquire { .. }, Some(MutexOutput::Refused)) => {
                 state.holder.is_some().then_some(*state)
             }
+
             (MutexInput::Release { process }, None | Some(MutexOutput::Released)) => {
-                let free = MutexState {
-                    holder: None,
-                    token: state.token,
-                };
-                let holds = state.holder == Some(process);
-                if holds {
-                    Some(free)
+                if state.holder == Some(process) {
+                    Some(MutexState {
+                        holder: None,
+                        token: state.token,
+                    })
+                } else if seen.is_none() {
+                    // Only the holder can release, so this call of unknown outcome did nothing.
+                    Some(*state)
                 } else {
-                    seen.is_none().then_some(*state)
+                    None
                 }
             }
+
             // The answer does not fit the kind of call.
             (MutexInput::Acquire { .. } | MutexInput::Release { .. }, Some(_)) => None,
         }

@@ -21,8 +21,11 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     let operations = links_as_positions(scene.operations);
     let anomaly = anomaly(scene.start(), &operations)?;
     let dequeue = scene.place_of(&operations[anomaly.dequeue as usize])?;
+
+    // These dequeues of unknown outcome may have taken a value before the blamed one.
     let mut unknown = scene.possible(&Function::Dequeue);
     unknown.retain(|&op| scene.answer(op).is_none() && !scene.precedes(dequeue, op));
+
     let is_excerpt = is_excerpt(scene);
     let because = because(
         scene,
@@ -37,6 +40,8 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     } else {
         taken_later(scene, dequeue, &elements).unwrap_or_default()
     };
+    let headline = format!("{}, {because}{later}", scene.deed_at(dequeue));
+
     let mut involved: Vec<usize> = elements
         .iter()
         .flat_map(|value| operations_on(scene, value))
@@ -45,10 +50,8 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     if anomaly.values.len() > 1 {
         involved.extend(unknown);
     }
-    let mut found = scene.tell(
-        format!("{}, {because}{later}", scene.deed_at(dequeue)),
-        &involved,
-    );
+
+    let mut found = scene.tell(headline, &involved);
     if anomaly.cause == Cause::Overtook {
         let late = operations_on(scene, &elements[0]).find(|&op| scene.precedes(dequeue, op));
         found.cycle = late.and_then(|late| scene.cycle(dequeue, late));
@@ -68,44 +71,34 @@ fn because(
     has_unknown: bool,
 ) -> Option<String> {
     let dequeue = scene.place_of(&operations[anomaly.dequeue as usize])?;
+
+    // An excerpt lacks operations on its values, so its sentence does not say how they entered.
+    if is_excerpt {
+        return Some(match anomaly.cause {
+            Cause::Surplus => why_not_its_turn(scene, moved(&scene.operations[dequeue])?, dequeue),
+            Cause::NotEmpty => "but in every order of the others a value was inside".to_owned(),
+            _ => "but in every order of the others it was the turn of another value".to_owned(),
+        });
+    }
+
     let values = anomaly
         .values
         .iter()
-        .filter_map(|entry| entry.value(scene.start(), operations));
-    let values = values.map(short).collect::<Vec<_>>().join(", ");
-    let entered = |entry| {
-        Some(match entry {
-            Arrival::Initial(_) => "it was there from the start".to_owned(),
-            Arrival::Enqueue(op) => {
-                let op = scene.place_of(&operations[op as usize])?;
-                match scene.answer(op) {
-                    Some(_) => format!(
-                        "{} had enqueued it {}",
-                        scene.words.process(op),
-                        scene.words.returned(op)
-                    ),
-                    None => format!("{} had enqueued it", scene.words.process(op)),
-                }
-            }
-        })
-    };
+        .filter_map(|entry| entry.value(scene.start(), operations))
+        .map(short)
+        .collect::<Vec<_>>()
+        .join(", ");
     let because = match (anomaly.cause, &anomaly.values[..]) {
-        (Cause::Surplus, _) if is_excerpt => {
-            why_not_its_turn(scene, moved(&scene.operations[dequeue])?, dequeue)
-        }
         (Cause::Surplus, _) => surplus(scene, dequeue)?,
-        (Cause::NotEmpty, _) if is_excerpt => {
-            "but in every order of the others a value was inside".to_owned()
-        }
-        _ if is_excerpt => {
-            "but in every order of the others it was the turn of another value".to_owned()
-        }
         (Cause::Overtook, &[ahead]) => format!(
             "but {values} was ahead of it: {}, {UNTAKEN}",
-            entered(ahead)?
+            entered(scene, operations, ahead)?
         ),
         (Cause::NotEmpty, &[inside]) => {
-            format!("but {values} was inside: {}, {UNTAKEN}", entered(inside)?)
+            format!(
+                "but {values} was inside: {}, {UNTAKEN}",
+                entered(scene, operations, inside)?
+            )
         }
         (Cause::NotEmpty, _) => format!(
             "but at every moment until {} one of {values} was inside{}",
@@ -117,11 +110,25 @@ fn because(
             }
         ),
         (_, lost) => format!(
-            "but {values} had to leave the queue by then, and other dequeues can have taken at most {} of them",
+            "but {values} had to leave the queue by then, \
+             and other dequeues can have taken at most {} of them",
             lost.len() - 1
         ),
     };
     Some(because)
+}
+
+/// A clause that says how a value came into the queue.
+fn entered(scene: &Scene<'_>, operations: &[Recorded], arrival: Arrival) -> Option<String> {
+    let Arrival::Enqueue(op) = arrival else {
+        return Some("it was there from the start".to_owned());
+    };
+    let op = scene.place_of(&operations[op as usize])?;
+    let process = scene.words.process(op);
+    Some(match scene.answer(op) {
+        Some(_) => format!("{process} had enqueued it {}", scene.words.returned(op)),
+        None => format!("{process} had enqueued it"),
+    })
 }
 
 /// A clause that names the later dequeue of a value, to show that no omitted dequeue of unknown
@@ -156,20 +163,25 @@ fn operations_on(scene: &Scene<'_>, value: &Value) -> impl Iterator<Item = usize
 /// Why nothing was left of the value that a dequeue returned.
 fn surplus(scene: &Scene<'_>, dequeue: usize) -> Option<String> {
     let value = moved(&scene.operations[dequeue])?;
+
+    // Operations that began after the dequeue had returned can neither supply nor take its copy.
     let (later, others): (Vec<usize>, Vec<usize>) = operations_on(scene, value)
         .filter(|&op| op != dequeue)
         .partition(|&op| scene.precedes(dequeue, op));
     let is_enqueue = |op: &usize| scene.operations[*op].input.f == Function::Enqueue;
     let (puts, takes): (Vec<usize>, Vec<usize>) = others.into_iter().partition(is_enqueue);
-    let when = scene.words.by_then();
-    Some(match (puts.len() + scene.starts_with(value), &takes[..]) {
+
+    let copies = puts.len() + scene.starts_with(value);
+    Some(match (copies, &takes[..]) {
         (0, _) => {
-            let late = later.into_iter().find(is_enqueue);
-            let when = late.map_or(when.to_owned(), |put| {
-                let began = scene.words.began(put);
-                let ended = scene.words.ended(dequeue);
-                format!("before {began}, and the dequeue returned at {ended}")
-            });
+            let when = match later.into_iter().find(is_enqueue) {
+                Some(put) => {
+                    let began = scene.words.began(put);
+                    let ended = scene.words.ended(dequeue);
+                    format!("before {began}, and the dequeue returned at {ended}")
+                }
+                None => scene.words.by_then().to_owned(),
+            };
             format!("but no process can have enqueued {} {when}", short(value))
         }
         (1, &[other]) => format!(
@@ -177,10 +189,10 @@ fn surplus(scene: &Scene<'_>, dequeue: usize) -> Option<String> {
             scene.words.process(other),
             scene.words.returned(other)
         ),
-        (there, _) => format!(
+        _ => format!(
             "but other dequeues took it {}, and it had been in the queue at most {}",
             times(takes.len()),
-            times(there)
+            times(copies)
         ),
     })
 }

@@ -109,6 +109,8 @@ impl<'a> Holds<'a> {
         let returns = &self.timeline.returns;
         let call = self.timeline.calls[number as usize];
         let end = returns[number as usize];
+
+        // The algorithm covers an overlap within one process only after an unknown outcome.
         let process = self.processes.entry(process(op)).or_default();
         if let Some(last) = process.last.replace(number)
             && returns[last as usize] > call
@@ -117,6 +119,7 @@ impl<'a> Holds<'a> {
             process.overlaps_from.get_or_insert(call);
             self.is_covered &= returns[last as usize] == NEVER;
         }
+
         let hold = |token| Hold {
             grant: number,
             release: None,
@@ -156,6 +159,7 @@ impl<'a> Holds<'a> {
                         .push(MutexAnomaly::NotHeld { release, since });
                 }
             }
+            // The answer does not fit the kind of call.
             (_, Some(_)) => self.is_covered = false,
         }
     }

@@ -46,25 +46,29 @@ fn fifo_order<'a>(values: &[&'a Passage]) -> Option<Vec<&'a Passage>> {
     let in_until = sorted(|value| value.in_until);
     let out_from = sorted(|value| value.out_from);
     let out_until = sorted(|value| value.out_until);
+
+    // Each sorted list has a cursor: the next value that can begin, or the first that is due.
     let mut next_in = 0;
     let mut next_out = 0;
-    let mut last_in = 0;
-    let mut last_out = 0;
+    let mut due_in = 0;
+    let mut due_out = 0;
+
     let mut ready = vec![0_u8; values.len()];
     let mut gone = vec![false; values.len()];
     let mut queue = Vec::with_capacity(values.len());
     let mut order = Vec::with_capacity(values.len());
     while order.len() < values.len() {
-        while gone[in_until[last_in]] {
-            last_in += 1;
+        while gone[in_until[due_in]] {
+            due_in += 1;
         }
-        while gone[out_until[last_out]] {
-            last_out += 1;
+        while gone[out_until[due_out]] {
+            due_out += 1;
         }
+
         // A value may go next if its enqueue and its dequeue can both begin by the earliest
         // deadlines of the remaining values.
-        let in_by = values[in_until[last_in]];
-        let out_by = values[out_until[last_out]];
+        let in_by = values[in_until[due_in]];
+        let out_by = values[out_until[due_out]];
         while next_in < values.len() && values[in_from[next_in]].in_from <= in_by.in_until {
             mark_ready(in_from[next_in], &mut ready, &mut queue);
             next_in += 1;
@@ -73,6 +77,7 @@ fn fifo_order<'a>(values: &[&'a Passage]) -> Option<Vec<&'a Passage>> {
             mark_ready(out_from[next_out], &mut ready, &mut queue);
             next_out += 1;
         }
+
         let first = queue.pop()?;
         gone[first] = true;
         order.push(values[first]);

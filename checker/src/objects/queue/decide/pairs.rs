@@ -97,18 +97,21 @@ struct PairNode {
 impl PairSearch<'_> {
     fn run(mut self, timeline: &Timeline, limits: Limits<'_>) -> Found {
         self.visit(PairState::start(self.lanes), None);
+
         let mut turns = 0;
         while let Some(node) = self.agenda.next() {
             turns += 1;
             if let Some(reason) = limits.exhausted(self.steps, turns, || self.bytes()) {
                 return self.found(SearchAnswer::GaveUp(reason));
             }
+
             let state = &self.nodes[node as usize].state;
             if state.is_final() {
                 let order = self.order(timeline, node);
                 return self.found(SearchAnswer::Order(order));
             }
             self.furthest = self.furthest.max(state.returns_next(self.lanes));
+
             let moves = match self.ways {
                 Ways::Few => state.moves(self.lanes),
                 Ways::Every => state.every_move(self.lanes),
@@ -117,12 +120,15 @@ impl PairSearch<'_> {
                 let mut state = self.nodes[node as usize].state.clone();
                 state.make(next, self.lanes, &mut |_| {});
                 self.steps += 1;
+
+                // The search that confirms a counterexample does not rely on this pruning.
                 let before = &self.nodes[node as usize].state;
                 if self.ways == Ways::Every || state.has_enough_values(before, next, self.lanes) {
                     self.visit(state, Some((node, next)));
                 }
             }
         }
+
         self.found(SearchAnswer::NoOrder)
     }
 

@@ -28,12 +28,16 @@ pub(super) fn assign_unknown_dequeues(
     emptied.sort_unstable();
     let mut due_values = due_values(values, &emptied);
     due_values.sort_unstable();
-    let called = |taker: usize| {
-        unknown
-            .get(taker)
-            .map_or(NEVER, |&op| places.calls[op as usize])
-    };
-    if let Some(late) = (0..due_values.len()).find(|&at| due_values[at].deadline < called(at)) {
+
+    // The value that must leave first gets the dequeue that was called first. There are enough
+    // exactly if each was called in time.
+    let first_late = due_values.iter().enumerate().position(|(at, due)| {
+        let called = unknown
+            .get(at)
+            .map_or(NEVER, |&op| places.calls[op as usize]);
+        due.deadline < called
+    });
+    if let Some(late) = first_late {
         // Empty answers were checked before, so this deadline comes from a dequeued value.
         let left = || {
             values
@@ -51,6 +55,7 @@ pub(super) fn assign_unknown_dequeues(
             return Err(QueueAnomaly::new(dequeue, Cause::Lost { behind }, lost));
         }
     }
+
     for (DueValue { deadline, number }, &taker) in due_values.into_iter().zip(unknown) {
         let given = Passage {
             dequeue: Some(taker),
@@ -73,6 +78,7 @@ pub(super) fn emptied(
     if empties.is_empty() {
         return Ok(Vec::new());
     }
+
     let mut occupied = vec![0; places.count as usize + 1];
     // The values that certainly entered and that no answer names, minus the unknown dequeues
     // called. Like `occupied`, it holds the difference from each place to the next.
@@ -87,36 +93,44 @@ pub(super) fn emptied(
     for &op in unknown {
         left[places.calls[op as usize] as usize] -= 1;
     }
+
+    // The queue can be empty where neither count is positive. `next` leads to the first such place.
     let free = next_not_above_zero(&occupied);
     let enough = next_not_above_zero(&left);
-    let mut emptied = Vec::with_capacity(empties.len());
     let mut next = vec![NEVER; free.len() + 1];
     for place in (0..free.len()).rev() {
         let here = free[place] as usize == place && enough[place] as usize == place;
         next[place] = if here { free[place] } else { next[place + 1] };
     }
+
+    let mut emptied = Vec::with_capacity(empties.len());
     for &op in empties {
-        let call = places.calls[op as usize];
-        let end = places.returns[op as usize];
-        let place = next[call as usize];
-        if place > end {
-            let inside = values
-                .iter()
-                .filter(|value| value.in_until < end && call < value.out_from);
-            let spare = first_call(unknown, places);
-            let alone = inside
-                .clone()
-                .find(|value| value.in_until < call && end < value.leaves(spare));
-            let inside = alone.map_or_else(|| inside.collect(), |alone| vec![alone]);
-            return Err(QueueAnomaly::new(
-                op,
-                Cause::NotEmpty,
-                inside.into_iter().map(Passage::entry),
-            ));
+        let place = next[places.calls[op as usize] as usize];
+        if place > places.returns[op as usize] {
+            return Err(not_empty(op, values, unknown, places));
         }
         emptied.push(Empty { op, place });
     }
     Ok(emptied)
+}
+
+/// The anomaly of the dequeue `op`, which cannot have found the queue empty. It names one value
+/// that was inside throughout, or else all that were inside at some time.
+fn not_empty(op: u32, values: &[Passage], unknown: &[u32], places: &EventPlaces) -> QueueAnomaly {
+    let call = places.calls[op as usize];
+    let end = places.returns[op as usize];
+    let spare = first_call(unknown, places);
+
+    let inside = values
+        .iter()
+        .filter(|value| value.in_until < end && call < value.out_from);
+    let throughout = inside
+        .clone()
+        .find(|value| value.in_until < call && end < value.leaves(spare));
+    match throughout {
+        Some(value) => QueueAnomaly::new(op, Cause::NotEmpty, [value.entry()]),
+        None => QueueAnomaly::new(op, Cause::NotEmpty, inside.map(Passage::entry)),
+    }
 }
 
 /// A value that an unknown dequeue must take by a deadline.

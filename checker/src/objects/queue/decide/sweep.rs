@@ -136,19 +136,22 @@ fn passages(
             takers.insert(value, number);
         }
     }
+
+    // An enqueue of unknown outcome certainly happened only if a dequeue took its value.
     let mut values = Vec::new();
-    let mut pass = |value, enqueue, from, until| {
+    let mut add_passage = |value, enqueue, from, until| {
         let taker = takers.get(value).copied();
         if (taker.is_some() || until != NEVER) && !repeated.contains(value) {
             values.push(Passage::new(enqueue, from, until, taker, places).tightened());
         }
     };
+
     for (value, place) in initial.iter().zip(0..) {
-        pass(value, None, place, place);
+        add_passage(value, None, place, place);
     }
     for (number, op) in ops.iter().enumerate() {
         if let QueueInput::Enqueue(value) = &op.input {
-            pass(
+            add_passage(
                 value,
                 Some(narrow(number)),
                 places.calls[number],

@@ -31,23 +31,31 @@ pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> PartitionResul
     let Some(enqueues) = enqueues(initial, ops, &turns) else {
         return PartitionResult::Contradiction;
     };
+
+    // Replace the links by narrower intervals, at both ends of the queue.
     let mut rest: Vec<QueueOp> = ops.to_vec();
     for (number, op) in (0..).zip(&mut rest) {
         op.source = number;
         op.after = None;
     }
     let chains = || turns.iter().chain(&enqueues);
-    chains().for_each(|chain| narrow_intervals(chain, &mut rest));
-    let is_impossible = |op: &QueueOp| op.returned.is_some_and(|returned| returned < op.called);
-    if rest.iter().any(is_impossible) {
+    for chain in chains() {
+        narrow_intervals(chain, &mut rest);
+    }
+    if rest
+        .iter()
+        .any(|op| op.returned.is_some_and(|returned| returned < op.called))
+    {
         return PartitionResult::Contradiction;
     }
+
+    // An order without the links may swap two operations of a chain, which can be swapped back.
     rest.order_by(|op| op.called);
     let mut judged = judge(initial, &rest);
     if let PartitionResult::Order(order) = &mut judged {
-        order
-            .iter_mut()
-            .for_each(|op| *op = rest[*op as usize].source);
+        for op in order.iter_mut() {
+            *op = rest[*op as usize].source;
+        }
         restore_chain_order(chains(), order, ops.len());
     }
     judged

@@ -138,12 +138,15 @@ impl Drained {
                 return Vec::new();
             }
         };
+
         let returns = match self.held.front() {
             Some(HeldReport::End { ticket, event, .. }) if ticket.is_held_as(number) => {
                 Some(*event)
             }
             _ => None,
         };
+
+        // Each dequeue follows the one before: that one has ended, or else a link orders the two.
         let mut after = after.to_vec();
         let mut open = Vec::new();
         for element in elements(answer.value.as_ref()) {
@@ -157,6 +160,7 @@ impl Drained {
                 }
             }
         }
+
         // Following overlapping drains would take every interleaving, so judge the key as a whole.
         if let [_, .., last] = open[..] {
             self.queues.judge_whole(last.key);
@@ -210,6 +214,8 @@ impl Drained {
         if ticket.key != HELD {
             return self.forward_known_end(ticket, call, outcome, event);
         }
+
+        // A held call got its real tickets when it was forwarded, a drain one for each element.
         let tickets = self.forwarded.remove(&ticket.op).unwrap_or_default();
         match outcome {
             Outcome::Completed(answer) if call.f.is_drain() => {

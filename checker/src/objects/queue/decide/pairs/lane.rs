@@ -75,6 +75,8 @@ impl Lanes {
             ..Lanes::default()
         };
         let mut numbers: FxHashMap<&Value, u32> = FxHashMap::default();
+
+        // Each initial value is enqueued at a place of its own, before all events.
         for (place, value) in (0..).zip(initial) {
             let value = lanes.number(&mut numbers, value);
             lanes.enqueues.push(LaneOp {
@@ -84,6 +86,8 @@ impl Lanes {
                 end: place,
             });
         }
+
+        // The places of the events come after those of the initial values.
         for (number, op) in ops.iter().enumerate() {
             let end = match timeline.returns[number] {
                 NEVER => NEVER,
@@ -103,6 +107,7 @@ impl Lanes {
             };
             lanes.add(operation, op.input == QueueInput::Dequeue);
         }
+
         lanes.build_indexes();
         lanes
     }
@@ -133,14 +138,15 @@ impl Lanes {
             self.first_spare.push(self.unknown);
             self.unknown += spares.len();
         }
+
         self.values.resize_with(self.spares.len(), Balance::default);
         for (at, operation) in (0..).zip(&self.enqueues) {
             self.values[operation.value as usize].enqueues.push(at);
         }
-        let known = (0..)
-            .zip(&self.dequeues)
-            .filter(|(_, operation)| operation.value != EMPTY);
-        for (at, operation) in known {
+        for (at, operation) in (0..).zip(&self.dequeues) {
+            if operation.value == EMPTY {
+                continue;
+            }
             let value = &mut self.values[operation.value as usize];
             value.dequeues.push(at);
             value.ends.push(DequeueReturn {
@@ -149,21 +155,20 @@ impl Lanes {
                 least_surplus: 0,
             });
         }
+
+        // The least surplus at a return covers all later returns, so it is computed backwards.
         for (value, spares) in self.values.iter_mut().zip(&self.spares) {
             value.ends.sort_unstable();
             let mut surplus = i64::MAX;
             let mut needed = value.ends.len() as i64;
-            for DequeueReturn {
-                end, least_surplus, ..
-            } in value.ends.iter_mut().rev()
-            {
+            for dequeue in value.ends.iter_mut().rev() {
                 let known = value
                     .enqueues
-                    .partition_point(|&at| self.enqueues[at as usize].call <= *end);
-                let unknown = spares.partition_point(|operation| operation.call <= *end);
+                    .partition_point(|&at| self.enqueues[at as usize].call <= dequeue.end);
+                let unknown = spares.partition_point(|operation| operation.call <= dequeue.end);
                 surplus = surplus.min((known + unknown) as i64 - needed);
                 needed -= 1;
-                *least_surplus = surplus;
+                dequeue.least_surplus = surplus;
             }
         }
     }

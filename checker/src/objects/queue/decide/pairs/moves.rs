@@ -226,6 +226,8 @@ impl PairState {
     fn has_enough(&self, value: u32, lanes: &Lanes) -> bool {
         let balance = &lanes.values[value as usize];
         let spares = &lanes.spares[value as usize];
+
+        // Count the copies that have entered so far, and those that completed dequeues took.
         let first = lanes.first_spare[value as usize];
         let used = self
             .unused(first, spares.len())
@@ -237,6 +239,7 @@ impl PairState {
         let dequeued = self
             .dequeues
             .happened(&balance.dequeues, &lanes.dequeues, value);
+
         // A dequeue that returned before `out_from` must already have taken effect.
         let mut happened = balance
             .ends
@@ -248,6 +251,7 @@ impl PairState {
             least_surplus,
         } in &balance.ends[happened..]
         {
+            // Past all dequeues that have happened, the precomputed surplus covers the rest.
             if happened == dequeued {
                 return least_surplus >= enqueued as i64 - dequeued as i64;
             }
@@ -255,6 +259,7 @@ impl PairState {
                 happened += 1;
                 continue;
             }
+
             wanted += 1;
             let known = balance
                 .enqueues
@@ -283,15 +288,17 @@ impl PairState {
         let deadline = self.dequeues.deadline(&lanes.dequeues);
         let mut wanted = self.dequeues.undominated(&lanes.dequeues, self.out_from);
         wanted.retain(|&at| lanes.dequeues[at as usize].value != EMPTY);
+
         let mut then = self.clone();
         let mut takes = 0;
-        let mut new = 0;
+        let mut first_new = 0;
         let mut since = None;
         while !wanted.is_empty() {
             let best = then.enqueues.undominated(&lanes.enqueues, then.in_from);
             for &dequeue in &wanted {
                 let value = lanes.dequeues[dequeue as usize].value;
-                for from in then.matching_enqueues(value, &best, new, since, lanes) {
+                for from in then.matching_enqueues(value, &best, first_new, since, lanes) {
+                    // Try the pair on a copy: it must leave each waiting dequeue time to happen.
                     let next = DequeueMove {
                         takes: 0,
                         dequeue,
@@ -304,13 +311,17 @@ impl PairState {
                     }
                 }
             }
-            new = then.enqueues.called;
+
+            // Let an unknown dequeue remove one more value, so that further enqueues can be next.
+            first_new = then.enqueues.called;
             let Some(taken) = then.take(lanes, &mut |_| {}) else {
                 break;
             };
             if then.out_from > deadline {
                 break;
             }
+
+            // A dequeue that wants the removed value could have taken it itself.
             wanted.retain(|&at| lanes.dequeues[at as usize].value != taken.value);
             takes += 1;
             since = Some(taken.end);

@@ -10,13 +10,6 @@ use super::moves::{DequeueMove, From, PairState};
 impl PairState {
     /// All moves after which whatever still waits can happen before it returns.
     pub(super) fn every_move(&self, lanes: &Lanes) -> Vec<DequeueMove> {
-        let enqueues = &self.enqueues.waiting;
-        let dequeues = &self.dequeues.waiting;
-        let of_value = |value: u32| {
-            let given = enqueues.iter().copied();
-            let given = given.filter(move |at| lanes.enqueues[*at as usize].value == value);
-            given.map(From::Lane)
-        };
         let mut moves = Vec::new();
         let mut list = |dequeue, from| {
             moves.push(DequeueMove {
@@ -25,20 +18,31 @@ impl PairState {
                 from,
             });
         };
-        for &dequeue in dequeues {
-            match lanes.dequeues[dequeue as usize].value {
-                EMPTY => list(dequeue, From::Nowhere),
-                value => {
-                    of_value(value).for_each(|from| list(dequeue, from));
-                    if self.has_spare(value, lanes) {
-                        list(dequeue, From::Spare);
-                    }
+
+        // A completed dequeue can be paired with any enqueue of its value.
+        for &dequeue in &self.dequeues.waiting {
+            let value = lanes.dequeues[dequeue as usize].value;
+            if value == EMPTY {
+                list(dequeue, From::Nowhere);
+                continue;
+            }
+            for &at in &self.enqueues.waiting {
+                if lanes.enqueues[at as usize].value == value {
+                    list(dequeue, From::Lane(at));
                 }
             }
+            if self.has_spare(value, lanes) {
+                list(dequeue, From::Spare);
+            }
         }
+
+        // A dequeue of unknown outcome can take any value.
         if self.unused(0, lanes.unknown_dequeues.len()).is_some() {
-            enqueues.iter().for_each(|at| list(NONE, From::Lane(*at)));
+            for &at in &self.enqueues.waiting {
+                list(NONE, From::Lane(at));
+            }
         }
+
         moves.retain(|next| self.is_in_time(*next, lanes));
         moves
     }
