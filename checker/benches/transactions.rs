@@ -32,9 +32,12 @@ fn main() -> io::Result<()> {
         && command == "write"
     {
         let mut history = Workload::lists(1_000_000).history(1);
-        return io::copy(&mut history, &mut fs::File::create(file)?).map(drop);
+        io::copy(&mut history, &mut fs::File::create(file)?)?;
+        return Ok(());
     }
+
     let wants = |name: &str| words.is_empty() || words.iter().any(|word| name.starts_with(word));
+
     // The peak of memory only rises, so the two cases that report it come first.
     if wants("online") {
         let history = Workload::lists(10_000_000).history(1);
@@ -47,6 +50,7 @@ fn main() -> io::Result<()> {
             )
         });
     }
+
     if wants("columns") {
         let history = scanned(Workload::lists(10_000_000).history(1), 1);
         measure("columns", || {
@@ -57,6 +61,7 @@ fn main() -> io::Result<()> {
             )
         });
     }
+
     if wants("text") {
         let text = io::read_to_string(Workload::lists(1_000_000).history(1))?;
         measure("text", || {
@@ -67,6 +72,7 @@ fn main() -> io::Result<()> {
             )
         });
     }
+
     searches(&wants);
     Ok(())
 }
@@ -77,7 +83,7 @@ fn searches(wants: &dyn Fn(&str) -> bool) {
         skews_from,
         ..workload
     };
-    for (name, workload, has_real_time) in [
+    let cases = [
         (
             "violation, late",
             skewed(99_000, Workload::lists(100_000)),
@@ -113,7 +119,9 @@ fn searches(wants: &dyn Fn(&str) -> bool) {
             Workload::registers(10_000, 1.0),
             false,
         ),
-    ] {
+    ];
+
+    for (name, workload, has_real_time) in cases {
         if wants(name) {
             let history = scanned(workload.history(1), 1);
             measure(name, || judge(&history, has_real_time));

@@ -246,17 +246,17 @@ impl Judge {
         {
             return Measured::Skipped(MEMORY);
         }
-        let prepared = |item: &Item| {
+
+        let mut prepared: Vec<(Prepared, bool)> = Vec::new();
+        for item in items {
+            let model = item.history.model();
             let history = item.history.expand();
-            Some((
-                peer::prepared(item.history.model(), &history, item.initial.as_ref())?,
-                item.legal,
-            ))
-        };
-        let prepared: Option<Vec<(Prepared, bool)>> = items.iter().map(prepared).collect();
-        let Some(prepared) = prepared else {
-            return Measured::Skipped(MODEL);
-        };
+            let Some(translated) = peer::prepared(model, &history, item.initial.as_ref()) else {
+                return Measured::Skipped(MODEL);
+            };
+            prepared.push((translated, item.legal));
+        }
+
         // Only the first run needs the peer's timer.
         let mut limit = Some(self.time);
         self.measure(|| {

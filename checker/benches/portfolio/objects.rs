@@ -125,11 +125,15 @@ pub(crate) fn history(model: Model, load: &Load) -> RecordedHistory {
     let mut begun = 0;
     let mut ended = 0;
     let mut lost = 0;
+
     let key = (model == Model::Kv).then(|| Value::str("text"));
     let keyed = |call| Call {
         key: key.clone(),
         ..call
     };
+
+    // Each turn advances a random client by one stage: it calls, its call takes effect, or it gets
+    // the answer.
     while ended < load.operations {
         let (process, client) = &mut clients[rng.random_range(0..load.processes)];
         match std::mem::replace(client, Client::Idle) {
@@ -142,6 +146,7 @@ pub(crate) fn history(model: Model, load: &Load) -> RecordedHistory {
                         history.complete(op, answer);
                     }
                 }
+
                 let call = keyed(object.choose(model, *process, begun, rng));
                 *client = Client::Called(history.invoke(*process, call.clone()), call);
             }
@@ -154,6 +159,9 @@ pub(crate) fn history(model: Model, load: &Load) -> RecordedHistory {
             }
             Client::Answered(op, answer) => {
                 ended += 1;
+
+                // The timeouts are spread evenly over the history. After one, the client goes on as
+                // a new process.
                 let is_due = ended * (load.unknown + 1) > (lost + 1) * load.operations;
                 if is_due && answer == Answer::default() {
                     history.unknown(op);
@@ -165,5 +173,6 @@ pub(crate) fn history(model: Model, load: &Load) -> RecordedHistory {
             }
         }
     }
+
     history.finish()
 }
