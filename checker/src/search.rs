@@ -62,7 +62,7 @@ pub(crate) fn search<M: Model>(
     prunings: Prunings,
     limits: Limits<'_>,
 ) -> Found {
-    depth_first(Problem::of(model, Vec::new(), ops), prunings, limits)
+    depth_first(Problem::new(model, Vec::new(), ops), prunings, limits)
 }
 
 fn depth_first(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>) -> Found {
@@ -92,7 +92,7 @@ pub(crate) fn sweep<M: Model>(
     prunings: Prunings,
     limits: Limits<'_>,
 ) -> Found {
-    breadth_first(Problem::of(model, starts, ops), prunings, limits)
+    breadth_first(Problem::new(model, starts, ops), prunings, limits)
 }
 
 fn breadth_first(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>) -> Found {

@@ -43,7 +43,7 @@ where
 {
     // A weakened history has lost the mapping from processes to clients, so use the recorded one.
     let of_key = by_clients(
-        of_key(judge, history, key),
+        select_key(judge, history, key),
         recorded.as_ref().unwrap_or(history),
     );
     let until = furthest.and_then(|op| history.operations()[op as usize].returned);
@@ -159,7 +159,7 @@ fn explain<I, O>(
 }
 
 /// The operations on one key that may have happened, with `after` links among themselves.
-fn of_key<I: Clone, O: Clone>(
+fn select_key<I: Clone, O: Clone>(
     judge: &dyn Judge<I, O>,
     history: &History<I, O>,
     key: &Option<Value>,

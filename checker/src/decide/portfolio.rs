@@ -127,7 +127,7 @@ impl<M: Model> Portfolio<'_, M> {
             return others;
         }
         let ops = without_unseen_reads(self.model, self.ops.to_vec());
-        let problem = Problem::of(self.model, Vec::new(), &ops);
+        let problem = Problem::new(self.model, Vec::new(), &ops);
         let mut found = search_in_call_order(problem, Limits { steps, ..limits });
         found.work += others.found.work;
         if found.is_decided() {
@@ -144,7 +144,7 @@ impl<M: Model> Portfolio<'_, M> {
     /// Runs the search with lazy writes on the partition as it is.
     fn search_unsimplified(&self, limits: Limits<'_>) -> Option<Result> {
         let (found, algorithm) =
-            with_lazy_writes(Problem::of(self.model, Vec::new(), self.ops), limits)?;
+            with_lazy_writes(Problem::new(self.model, Vec::new(), self.ops), limits)?;
         Some(self.named(self.ops, found, algorithm))
     }
 

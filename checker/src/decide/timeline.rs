@@ -39,7 +39,7 @@ pub(crate) struct Point {
 
 impl Timeline {
     /// The events of operations that are in the order of their calls. O(n log n).
-    pub(crate) fn of<I, O>(ops: &[Op<I, O>]) -> Self {
+    pub(crate) fn new<I, O>(ops: &[Op<I, O>]) -> Self {
         Timeline::by(ops, |op| op.called, |op| op.returned)
     }
 

@@ -191,7 +191,7 @@ fn from_any(
     }
 
     // The default value does not explain the key, so list the other values to try.
-    let mut guesses = Guesses::of(part, for_object!(model, B => B::first_values));
+    let mut guesses = Guesses::from_history(part, for_object!(model, B => B::first_values));
     let mut starts = Starts::default();
     if let Some(admits) = admits {
         guesses
@@ -199,7 +199,7 @@ fn from_any(
             .retain(|value| admits(value, part.operations()));
         starts.are_all = guesses.are_all;
     } else {
-        starts = Starts::of(part, for_object!(model, B => B::starts));
+        starts = Starts::from_history(part, for_object!(model, B => B::starts));
         starts
             .likely
             .retain(|value| !guesses.values.contains(value));

@@ -251,7 +251,7 @@ impl<'a> ColumnCheck<'a> {
             return Decision::linearizable(judgement, move || self.witness(&order, &[]));
         }
 
-        let rest = Rest::of(self.history, &self.keys, excused, stalls);
+        let rest = Rest::new(self.history, &self.keys, excused, stalls);
         let solution = match rest.solve(self.initial.as_ref(), &self.budget) {
             Ok(solution) => solution,
             Err(reason) => {

@@ -29,7 +29,7 @@ pub(crate) struct Guesses {
 
 impl Guesses {
     /// The candidate initial values of an object with these operations.
-    pub(crate) fn of(history: &RecordedHistory, guess: fn(&[&Recorded]) -> Self) -> Self {
+    pub(crate) fn from_history(history: &RecordedHistory, guess: fn(&[&Recorded]) -> Self) -> Self {
         guess(&Vec::from_iter(&by_return(history)))
     }
 
@@ -99,7 +99,7 @@ pub(crate) enum Sighted {
 pub(crate) struct Insertions<'a>(HashMap<&'a Value, Vec<&'a Recorded>>);
 
 impl<'a> Insertions<'a> {
-    pub(crate) fn of(operations: &[&'a Recorded], f: &Function) -> Self {
+    pub(crate) fn new(operations: &[&'a Recorded], f: &Function) -> Self {
         let mut insertions: HashMap<&Value, Vec<&Recorded>> = HashMap::new();
         for op in operations.iter().filter(|op| op.input.f == *f) {
             if let Some(value) = &op.input.value {

@@ -103,7 +103,7 @@ impl Object for PriorityQueue {
 
     /// The numbers that were dequeued before any call enqueued them.
     fn first_values(operations: &[&Recorded]) -> Guesses {
-        let enqueues = Insertions::of(operations, &Function::Enqueue);
+        let enqueues = Insertions::new(operations, &Function::Enqueue);
         let first = Vec::from_iter(operations.iter().filter_map(|op| {
             let value = returned_value(op).filter(|value| integer(value).is_ok())?;
             (enqueues.sighted(value, op) == Sighted::Before).then(|| value.clone())

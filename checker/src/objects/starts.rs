@@ -28,7 +28,7 @@ pub(crate) struct Starts {
 }
 
 impl Starts {
-    pub(crate) fn of(history: &RecordedHistory, list: fn(&[&Recorded]) -> Self) -> Self {
+    pub(crate) fn from_history(history: &RecordedHistory, list: fn(&[&Recorded]) -> Self) -> Self {
         list(&Vec::from_iter(&by_return(history)))
     }
 
@@ -117,7 +117,7 @@ pub(crate) fn dequeued_from_start<'a>(operations: &[&'a Recorded]) -> Vec<Dequeu
         |op: &Recorded| op.input.f == Function::Dequeue && returned_value(op) == Some(&Value::Null);
     let empty = operations.iter().find(|op| finds_nothing(op));
     let end = first_return(operations, finds_nothing);
-    let enqueues = Insertions::of(operations, &Function::Enqueue);
+    let enqueues = Insertions::new(operations, &Function::Enqueue);
 
     // For each element, count its dequeues minus its enqueues that had returned before the queue
     // was found empty.

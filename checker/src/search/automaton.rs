@@ -51,7 +51,7 @@ pub(crate) struct Problem<'m> {
 }
 
 impl<'m> Problem<'m> {
-    pub(crate) fn of<M: Model>(
+    pub(crate) fn new<M: Model>(
         model: &'m M,
         starts: Vec<M::State>,
         ops: &'m [Op<M::Input, M::Output>],

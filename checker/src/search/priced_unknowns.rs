@@ -37,7 +37,7 @@ pub(crate) fn search_priced<M: Model>(
     prunings: Prunings,
     limits: Limits<'_>,
 ) -> Found {
-    raise_prices(Problem::of(model, starts, ops), prunings, limits)
+    raise_prices(Problem::new(model, starts, ops), prunings, limits)
 }
 
 fn raise_prices(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>) -> Found {

@@ -138,7 +138,7 @@ fn has_plain_order<B: Object>(history: &RecordedHistory) -> bool {
     };
     let mut witness = Witness::default();
     for part in parts::<B>(history) {
-        let problem = Problem::of(&model, Vec::new(), &part.ops);
+        let problem = Problem::new(&model, Vec::new(), &part.ops);
         let order = match plain::search_in_call_order(problem, limits).answer {
             SearchAnswer::Order(order) => order,
             SearchAnswer::NoOrder => return false,

@@ -50,7 +50,7 @@ impl Growing {
 
     /// The answers that lack an element which was present before their call and is never removed.
     fn lacking(&self) -> Vec<Stale> {
-        let mut arrivals = Arrivals::of(self);
+        let mut arrivals = Arrivals::new(self);
         let mut stale = Vec::new();
         for (number, act) in (1..).zip(&self.acts) {
             let Some(shown) = act.shown().filter(|shown| shown.denies()) else {
@@ -70,7 +70,7 @@ impl Growing {
 }
 
 impl<'a> Arrivals<'a> {
-    fn of(key: &'a Growing) -> Self {
+    fn new(key: &'a Growing) -> Self {
         let numbered = (0..).zip(&key.entries);
         let mut entries: Vec<(Moment, u32)> = numbered
             .filter(|(_, entry)| entry.effect < NEVER)

@@ -31,7 +31,7 @@ pub(super) struct Rest<'a> {
 }
 
 impl<'a> Rest<'a> {
-    pub(super) fn of(
+    pub(super) fn new(
         history: &'a CompactHistory,
         keys: &'a Keys,
         chosen: &'a [bool],

@@ -49,7 +49,7 @@ pub(crate) struct CounterKey {
 
 impl CounterKey {
     /// The counter whose operations have these numbers, in the order of their calls.
-    pub(super) fn of(
+    pub(super) fn new(
         counter: &Counter,
         history: &Decoded<Counter>,
         numbers: &[u32],
@@ -199,7 +199,7 @@ pub(super) fn examine(
 ) -> Result<Counted, String> {
     let counter = Counter::starting_as(initial)?;
     found.each_key::<Counter>(|found, key, all, numbers| {
-        let sum = CounterKey::of(&counter, all, numbers, found.spans);
+        let sum = CounterKey::new(&counter, all, numbers, found.spans);
         found.add_answers(key, &sum.answers(), sum.stale());
     })?;
     Ok(Counted::Adds)

@@ -40,7 +40,7 @@ impl Hints<Counter> for CounterHints {
     }
 
     fn decide(&self, model: &Counter, ops: &[CounterOp]) -> Option<Decided> {
-        let timeline = Timeline::of(ops);
+        let timeline = Timeline::new(ops);
         let judged = if is_unreachable(model.initial(), ops)
             || bounds::is_violated(model.initial(), ops, &timeline)
         {

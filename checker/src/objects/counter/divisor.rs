@@ -32,7 +32,7 @@ pub(super) fn separates(divisor: i128, from: i128, to: i128) -> bool {
 }
 
 /// The greatest common divisor of the amounts of all adds that did not fail.
-pub(super) fn of_additions(operations: &[Operation<Call, Answer>]) -> i128 {
+pub(super) fn gcd_of_additions(operations: &[Operation<Call, Answer>]) -> i128 {
     let possible = operations.iter().filter(|op| op.outcome != Outcome::Failed);
     gcd(possible.filter_map(added))
 }
@@ -40,7 +40,7 @@ pub(super) fn of_additions(operations: &[Operation<Call, Answer>]) -> i128 {
 /// The first operation that observed a value which no multiple of the amounts' GCD leads to from
 /// `initial`. That operation is illegal even without the others.
 pub(super) fn unreachable(initial: i128, operations: &[Operation<Call, Answer>]) -> Option<usize> {
-    let divisor = of_additions(operations);
+    let divisor = gcd_of_additions(operations);
     let is_off = |op| value_after(op).is_some_and(|value| separates(divisor, initial, value));
     operations.iter().position(is_off)
 }

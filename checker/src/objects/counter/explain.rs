@@ -75,7 +75,7 @@ impl<'earlier> CounterScene<'earlier> {
 
     /// Explains a value that differs from the initial one by no multiple of the amounts' GCD.
     fn not_a_multiple(&self, observed: ValueAfter) -> Option<Explanation> {
-        let divisor = divisor::of_additions(self.scene.words.original());
+        let divisor = divisor::gcd_of_additions(self.scene.words.original());
         if !divisor::separates(divisor, self.initial, observed.value) {
             return None;
         }

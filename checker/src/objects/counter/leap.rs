@@ -61,7 +61,7 @@ impl LeapBounds {
 /// their indices. Of several pairs it takes the one with the fewest adds. The operations are those
 /// of one key, in call order. O(n · processes).
 pub(super) fn leap(operations: &[Recorded]) -> Option<(usize, usize)> {
-    let counter = LeapCounter::of(operations);
+    let counter = LeapCounter::new(operations);
     let mut by_return = counter.readings.clone();
     by_return.order_by(|reading| reading.returned);
     let leaps = counter.readings.iter().flat_map(|then| {
@@ -92,7 +92,7 @@ struct UnknownAdds {
 }
 
 impl LeapCounter {
-    fn of(operations: &[Recorded]) -> Self {
+    fn new(operations: &[Recorded]) -> Self {
         let mut counter = LeapCounter {
             readings: Vec::new(),
             added: Vec::new(),

@@ -32,7 +32,7 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     };
 
     // An element that was seen before any append of it is initial, and so are all before it.
-    let appends = Insertions::of(operations, &Function::Append);
+    let appends = Insertions::new(operations, &Function::Append);
     let Some(last_initial) = elements
         .iter()
         .rposition(|element| appends.sighted(element, read) == Sighted::Before)
@@ -52,7 +52,7 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
 /// The log's candidate initial contents, one for each possible length. An element never leaves its
 /// offset, so reads supply the elements; unread ones get a placeholder.
 pub(super) fn starts(operations: &[&Recorded]) -> Starts {
-    let appends = Insertions::of(operations, &Function::Append);
+    let appends = Insertions::new(operations, &Function::Append);
 
     // The first read of the whole log supplies the elements, and reads of one offset add to them.
     let whole = operations.iter().find_map(|op| Some((op, whole_log(op)?)));

@@ -35,7 +35,7 @@ struct LogIndex<'a> {
 impl Growing {
     /// Collects the appends and observations of one log. `numbers` are its operations in call
     /// order.
-    pub(super) fn of_log(
+    pub(super) fn from_log(
         log: &Log,
         history: &Decoded<Log>,
         numbers: &[u32],
@@ -49,7 +49,7 @@ impl Growing {
         };
 
         // Index all appends first, since a read can show one that was called after it.
-        let mut elements = LogIndex::of(log.initial());
+        let mut elements = LogIndex::new(log.initial());
         for &source in numbers {
             let operation = &history.operations()[source as usize];
             let act = Act::new(source, spans[source as usize]);
@@ -97,7 +97,7 @@ impl Growing {
 }
 
 impl<'a> LogIndex<'a> {
-    fn of(initial: &'a [Value]) -> Self {
+    fn new(initial: &'a [Value]) -> Self {
         LogIndex {
             initial,
             appenders: initial
@@ -200,7 +200,7 @@ pub(super) fn examine(
 ) -> Result<Counted, String> {
     let log = Log::starting_as(initial)?;
     found.each_key::<Log>(|found, key, all, numbers| {
-        let grown = Growing::of_log(&log, all, numbers, found.spans);
+        let grown = Growing::from_log(&log, all, numbers, found.spans);
         found.add_growing(key, &grown);
     })?;
     Ok(Counted::Elements)

@@ -45,7 +45,7 @@ impl Hints<Log> for LogHints {
         if ops.iter().all(|op| op.returned.is_some()) {
             return Simplified::to(ops);
         }
-        let mut room = Room::of(model.initial(), &ops);
+        let mut room = Room::new(model.initial(), &ops);
         let keep: Vec<bool> = ops.iter().map(|op| room.is_left_for(op)).collect();
         Simplified::to(retain(ops, &keep))
     }
@@ -96,7 +96,7 @@ fn judge(model: &Log, ops: &[LogOp]) -> PartitionResult {
             mut object,
             certain,
         } => {
-            let timeline = Timeline::of(ops);
+            let timeline = Timeline::new(ops);
             if let Some(order) = climb(&object, &timeline) {
                 return PartitionResult::Order(order);
             }

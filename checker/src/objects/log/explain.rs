@@ -62,7 +62,7 @@ impl<'a> LogScene<'a> {
         let facts: Vec<OffsetFact<'_>> = certain.iter().flat_map(|&op| facts(scene, op)).collect();
         let asked = appends.iter().map(|&op| scene.argument(op));
         let elements = asked.chain(facts.iter().map(|fact| fact.element));
-        let all = Appends::of(scene.words.original(), elements);
+        let all = Appends::new(scene.words.original(), elements);
         LogScene {
             scene,
             appends,

@@ -14,7 +14,7 @@ pub(super) fn reader(
     all: &[Recorded],
     updates: &Rc<[u32]>,
 ) -> Result<Box<dyn Reader>, String> {
-    Ok(Box::new(LogAppends::of(initial, all, updates)?))
+    Ok(Box::new(LogAppends::new(initial, all, updates)?))
 }
 
 /// The appends to one log.
@@ -25,7 +25,7 @@ struct LogAppends {
 }
 
 impl LogAppends {
-    fn of(initial: Option<&Value>, all: &[Recorded], updates: &Rc<[u32]>) -> Result<Self, String> {
+    fn new(initial: Option<&Value>, all: &[Recorded], updates: &Rc<[u32]>) -> Result<Self, String> {
         let log = Log::starting_as(initial)?;
         let appenders = by_element(all, updates)?;
         Ok(LogAppends {

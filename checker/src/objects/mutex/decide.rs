@@ -58,7 +58,7 @@ impl Hints<Mutex> for MutexHints {
     }
 
     fn decide(&self, _model: &Mutex, ops: &[MutexOp]) -> Option<Decided> {
-        let holds = Holds::of(ops);
+        let holds = Holds::new(ops);
         // Tokens are checked separately, since holds prove nothing where a process's calls overlap.
         let judged = if tokens_rise(ops) && holds.anomalies().is_empty() {
             holds
@@ -111,7 +111,7 @@ fn tokens_rise(ops: &[MutexOp]) -> bool {
 /// first, since it causes others, and then a release without a hold, since it stands alone; the
 /// others in the order in which they show.
 pub(super) fn anomalies(operations: &[Recorded]) -> Vec<MutexAnomaly> {
-    let mut anomalies = Holds::of(&decode_key::<Mutex>(operations)).anomalies();
+    let mut anomalies = Holds::new(&decode_key::<Mutex>(operations)).anomalies();
     anomalies.order_by_key(|anomaly| {
         let shows = anomaly
             .answers()

@@ -21,7 +21,7 @@ struct MutexReader<'a> {
 }
 
 impl<'a> MutexReader<'a> {
-    fn of(history: &'a CompactHistory) -> Self {
+    fn new(history: &'a CompactHistory) -> Self {
         let [yes, no] = [true, false].map(|truth| history.values().find(&Value::Bool(truth)));
         MutexReader { history, yes, no }
     }
@@ -70,7 +70,7 @@ fn formula(input: MutexInput, seen: Option<MutexOutput>) -> Option<Formula> {
 
 impl AsFormulas for Mutex {
     fn formulas(&self, key: KeyRows<'_>) -> Option<(Arithmetic, Vec<Row<Formula>>)> {
-        let reader = MutexReader::of(key.history);
+        let reader = MutexReader::new(key.history);
         let rows = key.translate(|number, row| {
             let (input, seen) = reader.read(number, row)?;
             formula(input, seen)
@@ -80,7 +80,7 @@ impl AsFormulas for Mutex {
     }
 
     fn replay(&self, key: KeyRows<'_>, order: &[u32]) -> Result<(), String> {
-        let reader = MutexReader::of(key.history);
+        let reader = MutexReader::new(key.history);
         let mut state = self.init();
         key.replay(order, |number, row| {
             reader

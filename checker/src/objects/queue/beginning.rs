@@ -12,7 +12,7 @@ use crate::spec::operations::{Recorded, answer};
 /// The elements that were dequeued before any enqueue of them was invoked, in the order of the
 /// calls.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
-    let enqueues = Insertions::of(operations, &Function::Enqueue);
+    let enqueues = Insertions::new(operations, &Function::Enqueue);
     let mut first: Vec<&Recorded> = Vec::new();
     for op in operations
         .iter()

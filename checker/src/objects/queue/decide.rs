@@ -128,7 +128,7 @@ fn is_well_formed(op: &QueueOp) -> bool {
 }
 
 fn judge(initial: &[Value], ops: &[QueueOp]) -> PartitionResult {
-    let timeline = Timeline::of(ops);
+    let timeline = Timeline::new(ops);
     if surplus(initial, ops, &timeline).is_some() {
         return PartitionResult::Contradiction;
     }
@@ -147,7 +147,7 @@ fn judge(initial: &[Value], ops: &[QueueOp]) -> PartitionResult {
 /// links.
 pub(super) fn anomaly(initial: &[Value], operations: &[Recorded]) -> Option<QueueAnomaly> {
     let ops = &decode_key::<Queue>(operations);
-    let timeline = Timeline::of(ops);
+    let timeline = Timeline::new(ops);
     surplus(initial, ops, &timeline).or_else(|| {
         // Copies of a value that is never dequeued can be treated as distinct values.
         let named: FxHashSet<&Value> = ops.iter().filter_map(turns::taken).collect();

@@ -57,14 +57,14 @@ impl Reductions for Queue {
     /// a clearer result.
     fn places(&self, operations: &[Recorded]) -> Range<usize> {
         if self.starts_empty() && turns::repeats(operations) {
-            0..Turns::of(operations).len()
+            0..Turns::new(operations).len()
         } else {
             0..0
         }
     }
 
     fn excerpt(&self, operations: &[Recorded], places: &Range<usize>) -> Option<Vec<Recorded>> {
-        Some(Turns::of(operations).excerpt(operations, places))
+        Some(Turns::new(operations).excerpt(operations, places))
     }
 
     fn lead(&self, operations: &[Recorded]) -> Option<Lead> {

@@ -28,7 +28,7 @@ pub(super) fn examine(
         return Err(ADDS.to_owned());
     }
     found.each_key::<Cell>(|found, key, history, numbers| {
-        let versions = &KeyVersions::of(cell.initial(), history, numbers, found.spans);
+        let versions = &KeyVersions::new(cell.initial(), history, numbers, found.spans);
         let here = versions.answers();
         found.count(&here);
         found.delta.add(versions, &here);

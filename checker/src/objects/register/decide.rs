@@ -58,7 +58,7 @@ impl Hints<Cell> for CellHints {
         ops: &[CellOp],
         limits: Limits<'_>,
     ) -> Option<(Found, Algorithm)> {
-        let (object, rows) = formulas::of(model.initial(), ops)?;
+        let (object, rows) = formulas::translate(model.initial(), ops)?;
         // The bridged search rarely proves a violation, so leave steps for the searches that can.
         let half = Limits {
             steps: limits.steps / 2,

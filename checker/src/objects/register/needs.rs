@@ -18,7 +18,7 @@ pub(super) fn reader(
     all: &[Recorded],
     updates: &Rc<[u32]>,
 ) -> Result<Box<dyn Reader>, String> {
-    Ok(Box::new(Values::of(initial, all, updates)?))
+    Ok(Box::new(Values::new(initial, all, updates)?))
 }
 
 /// A call and its answer.
@@ -40,7 +40,7 @@ struct Values {
 }
 
 impl Values {
-    fn of(initial: Option<&Value>, all: &[Recorded], updates: &Rc<[u32]>) -> Result<Self, String> {
+    fn new(initial: Option<&Value>, all: &[Recorded], updates: &Rc<[u32]>) -> Result<Self, String> {
         let initial = Cell::starting_as(initial)?.initial().clone();
         let mut key = Values {
             initial,

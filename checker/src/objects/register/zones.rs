@@ -313,7 +313,7 @@ impl Zones {
             } else {
                 part.len()
             };
-            let mut layout = BlockLayout::of(room);
+            let mut layout = BlockLayout::with_capacity(room);
             for first in part {
                 layout.add(self.block(times, narrow(first)));
             }

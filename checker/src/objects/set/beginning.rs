@@ -10,7 +10,7 @@ use crate::spec::operations::{Recorded, answer, result};
 
 /// An element was there at first if it was seen before any call that adds it.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
-    let adds = Insertions::of(operations, &Function::Add);
+    let adds = Insertions::new(operations, &Function::Add);
     let mut surely = FxHashSet::default();
     let mut perhaps = Vec::new();
     for op in operations {

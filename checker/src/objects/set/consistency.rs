@@ -29,14 +29,14 @@ struct SetIndex<'a> {
 
 impl Growing {
     /// Collects the adds and observations of one set. `numbers` are its operations in call order.
-    pub(super) fn of_set(
+    pub(super) fn from_set(
         set: &Set,
         history: &Decoded<Set>,
         numbers: &[u32],
         spans: &[Span],
     ) -> Self {
         let operation = |source: u32| &history.operations()[source as usize];
-        let mut elements = SetIndex::of(
+        let mut elements = SetIndex::new(
             set.initial(),
             numbers.iter().map(|&source| operation(source)),
         );
@@ -102,7 +102,7 @@ pub(super) fn says(operation: &KeyedSetOp, was: bool) -> bool {
 }
 
 impl<'a> SetIndex<'a> {
-    fn of(initial: &'a [Value], operations: impl Iterator<Item = &'a KeyedSetOp> + Clone) -> Self {
+    fn new(initial: &'a [Value], operations: impl Iterator<Item = &'a KeyedSetOp> + Clone) -> Self {
         let mut added: FxHashMap<&Value, Position> = FxHashMap::default();
         for operation in operations.clone() {
             if let SetInput::Add(element) = &operation.input.input {
@@ -207,7 +207,7 @@ pub(super) fn examine(
 ) -> Result<Counted, String> {
     let set = Set::starting_as(initial)?;
     found.each_key::<Set>(|found, key, all, numbers| {
-        let grown = Growing::of_set(&set, all, numbers, found.spans);
+        let grown = Growing::from_set(&set, all, numbers, found.spans);
         found.add_growing(key, &grown);
     })?;
     Ok(Counted::Elements)

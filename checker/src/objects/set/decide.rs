@@ -79,7 +79,7 @@ impl Hints<Set> for SetHints {
     }
 
     fn decide(&self, model: &Set, ops: &[SetOp]) -> Option<Decided> {
-        let elements = Elements::of(model, ops);
+        let elements = Elements::new(model, ops);
         let algorithm = if elements.together {
             Algorithm::SetChain
         } else {
@@ -113,7 +113,7 @@ fn judge(model: &Set, ops: &[SetOp], elements: &Elements<'_>) -> PartitionResult
     let by = |algorithm| -> Vec<bool> { covers.iter().map(|by| *by == algorithm).collect() };
     let growing = by(Covered::Growing);
     let toggling = by(Covered::Toggling);
-    let timeline = Timeline::of(ops);
+    let timeline = Timeline::new(ops);
     let mut points = Vec::with_capacity(ops.len());
     let explained = grow(model, ops, elements, &growing, &timeline, &mut points)
         && (elements.together || toggle(ops, elements, &toggling, &timeline, &mut points));

@@ -15,7 +15,7 @@ pub(super) fn reader(
     all: &[Recorded],
     updates: &Rc<[u32]>,
 ) -> Result<Box<dyn Reader>, String> {
-    Ok(Box::new(PossibleMembers::of(initial, all, updates)?))
+    Ok(Box::new(PossibleMembers::new(initial, all, updates)?))
 }
 
 /// The elements that a set may have, sorted, with the needs of finding each absent and present.
@@ -28,7 +28,7 @@ struct PossibleMember {
 }
 
 impl PossibleMembers {
-    fn of(initial: Option<&Value>, all: &[Recorded], updates: &[u32]) -> Result<Self, String> {
+    fn new(initial: Option<&Value>, all: &[Recorded], updates: &[u32]) -> Result<Self, String> {
         let set = Set::starting_as(initial)?;
         let elements = by_element(all, updates)?;
         let member = |element: Value| {

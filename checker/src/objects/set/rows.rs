@@ -28,7 +28,7 @@ impl OnRows for Set {
         let ByElement {
             elements,
             starts_present,
-        } = ByElement::of(self, key)?;
+        } = ByElement::new(self, key)?;
         let element_of = |op: u32| elements[op as usize].place as usize;
         let grouped = Point::in_order(&elements, starts_present.len());
 
@@ -90,7 +90,7 @@ struct ByElement {
 }
 
 impl ByElement {
-    fn of(set: &Set, key: KeyRows<'_>) -> Option<Self> {
+    fn new(set: &Set, key: KeyRows<'_>) -> Option<Self> {
         let mut numbers = FxHashMap::default();
         let mut elements = Vec::with_capacity(key.numbers.len());
         let mut starts_present = Vec::new();

@@ -55,7 +55,7 @@ pub(crate) fn search_bridged(
     if object.states != States::Names {
         return None;
     }
-    let walker = Walker::of_completed(object, rows)?;
+    let walker = Walker::from_completed(object, rows)?;
 
     // The attempts can only find orders, so a plain stale read is refuted first.
     if let Some(stale) = overwritten::first_stale(&walker) {
@@ -77,7 +77,7 @@ pub(crate) fn search_bridged(
         && patience <= most
     {
         let steps = limits.steps - found.work.steps;
-        let walker = Walker::of_completed(object, rows)?;
+        let walker = Walker::from_completed(object, rows)?;
         let mut next = attempt(walker, patience, Limits { steps, ..limits });
         next.work += found.work;
         found = next.after(&found);

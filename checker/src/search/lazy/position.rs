@@ -75,7 +75,7 @@ impl<'a, R: Rules> Walker<'a, R> {
     }
 
     /// Like [`new`](Self::new), but gives unknown updates no slots, so there may be any number.
-    pub(super) fn of_completed(rules: R, rows: &'a [Row<R::Label>]) -> Option<Self> {
+    pub(super) fn from_completed(rules: R, rows: &'a [Row<R::Label>]) -> Option<Self> {
         Walker::start(rules, rows, false)
     }
 

@@ -106,7 +106,7 @@ fn lazily(
     patience: u64,
 ) -> Option<SearchAnswer> {
     let parts = TypedJudge { model }.split(history);
-    let mut problem = Problem::of(model, Vec::new(), &parts[0].ops);
+    let mut problem = Problem::new(model, Vec::new(), &parts[0].ops);
     let limits = Limits {
         steps: budget.steps,
         bytes: budget.bytes,

@@ -46,8 +46,8 @@ pub(super) fn search(
     ops: &[CounterOp],
     limits: Limits<'_>,
 ) -> Option<Found> {
-    let timeline = Timeline::of(ops);
-    let Some(stages) = Stages::of(sign, initial, ops, &timeline) else {
+    let timeline = Timeline::new(ops);
+    let Some(stages) = Stages::new(sign, initial, ops, &timeline) else {
         return Some(Found::impossible());
     };
     let covered = stages.all.iter().all(|stage| Choices::cover(stage.rise));
@@ -109,7 +109,7 @@ impl LevelSearch<'_> {
         let stage = self.frames.len();
         self.furthest = self.furthest.max(stage);
         self.frames.push(LevelFrame {
-            choices: Choices::of(&state, &self.used, &self.stages.all[stage], self.stages),
+            choices: Choices::new(&state, &self.used, &self.stages.all[stage], self.stages),
             taken: Choice::default(),
             state,
         });

@@ -30,7 +30,7 @@ pub(super) fn noticed(initial: i128, ops: &[CounterOp]) -> Vec<bool> {
     if all_known {
         return vec![true; ops.len()];
     }
-    let timeline = Timeline::of(ops);
+    let timeline = Timeline::new(ops);
     let observations = observations(initial, ops, &timeline);
     let room = largest_slacks(&observations);
     let mut keep = Vec::with_capacity(ops.len());

@@ -54,7 +54,7 @@ pub(super) fn null_is_an_element(start: &[Value], ops: &[LogOp]) -> bool {
 
 /// How the log grows, given what it is known to hold and how long it is at first.
 pub(super) fn growth(contents: &LogContents<'_>, start: usize, ops: &[LogOp]) -> Growth {
-    let silent_appends = SilentAppends::of(contents, start, ops);
+    let silent_appends = SilentAppends::new(contents, start, ops);
     if silent_appends
         .of
         .values()
@@ -103,7 +103,7 @@ impl Silent {
 }
 
 impl<'a> SilentAppends<'a> {
-    fn of(contents: &LogContents<'a>, start: usize, ops: &'a [LogOp]) -> Self {
+    fn new(contents: &LogContents<'a>, start: usize, ops: &'a [LogOp]) -> Self {
         let mut silent_appends = SilentAppends {
             of: FxHashMap::default(),
             classes: 0,

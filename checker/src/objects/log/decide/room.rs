@@ -23,7 +23,7 @@ pub(super) struct Room<'a> {
 
 impl<'a> Room<'a> {
     /// Counts the offsets that unknown appends may fill. O(n), plus the length of all reads.
-    pub(super) fn of(start: &[Value], ops: &'a [LogOp]) -> Self {
+    pub(super) fn new(start: &[Value], ops: &'a [LogOp]) -> Self {
         let reads = || ops.iter().filter_map(whole);
         let longest = reads().max_by_key(|read| read.len()).unwrap_or_default();
         let mentioned: FxHashSet<(usize, Option<&Value>)> =

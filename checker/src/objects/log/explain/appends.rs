@@ -25,7 +25,7 @@ struct AppendTimes {
 
 impl<'a> Appends<'a> {
     /// Indexes the times of all appends, and separately those of each of `elements`. O(n log n).
-    pub(super) fn of(
+    pub(super) fn new(
         history: &'a [Operation<Call, Answer>],
         elements: impl Iterator<Item = &'a Value>,
     ) -> Self {

@@ -80,10 +80,10 @@ pub(super) fn process(op: &MutexOp) -> u64 {
 
 impl<'a> Holds<'a> {
     /// Pairs grants with releases, and collects the suspected anomalies. O(n log n).
-    pub(super) fn of(ops: &'a [MutexOp]) -> Self {
+    pub(super) fn new(ops: &'a [MutexOp]) -> Self {
         let mut all = Holds {
             ops,
-            timeline: Timeline::of(ops),
+            timeline: Timeline::new(ops),
             processes: FxHashMap::default(),
             holds: Vec::new(),
             refused: Vec::new(),

@@ -62,8 +62,8 @@ pub(super) enum Ways {
 
 /// Looks for an order of the operations of a queue. Positions must say all about order.
 pub(super) fn search(initial: &[Value], ops: &[QueueOp], ways: Ways, limits: Limits<'_>) -> Found {
-    let timeline = Timeline::of(ops);
-    let lanes = Lanes::of(initial, ops, &timeline);
+    let timeline = Timeline::new(ops);
+    let lanes = Lanes::new(initial, ops, &timeline);
     PairSearch {
         visited: Settled::new(lanes.unknown),
         lanes: &lanes,

@@ -54,7 +54,7 @@ pub(super) fn sweep(
     timeline: Timeline,
     repeated: &FxHashSet<&Value>,
 ) -> Result<(Vec<Passage>, Vec<Empty>), QueueAnomaly> {
-    let places = EventPlaces::of(initial.len(), timeline);
+    let places = EventPlaces::new(initial.len(), timeline);
     let mut values = passages(initial, ops, repeated, &places);
     let empties = numbers(ops, |op| op.seen == Some(QueueOutput::Empty));
     let unknown = numbers(ops, |op| {
@@ -96,7 +96,7 @@ fn overtaken(values: &[Passage], spare: u32) -> Result<(), QueueAnomaly> {
 }
 
 impl EventPlaces {
-    fn of(initial: usize, timeline: Timeline) -> Self {
+    fn new(initial: usize, timeline: Timeline) -> Self {
         let Timeline {
             events,
             mut calls,

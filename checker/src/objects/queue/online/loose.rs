@@ -136,7 +136,7 @@ impl QueuedValue {
 }
 
 impl QueueContents {
-    fn of(entries: Vec<QueuedValue>) -> Self {
+    fn new(entries: Vec<QueuedValue>) -> Self {
         QueueContents {
             entries: Arc::new(entries.into()),
             ..QueueContents::default()
@@ -165,7 +165,7 @@ impl QueueContents {
         let mut entries = self.entries.all.clone();
         let at = entries.partition_point(|other| other.place.op < entry.place.op);
         entries.insert(at, entry.clone());
-        Some(QueueContents::of(entries))
+        Some(QueueContents::new(entries))
     }
 
     /// The state after an enqueue of unknown outcome, whose value must be dequeued next.
@@ -209,7 +209,7 @@ impl QueueContents {
         }
         Some(QueueContents {
             ahead,
-            ..QueueContents::of(left)
+            ..QueueContents::new(left)
         })
     }
 
@@ -238,7 +238,7 @@ impl Model for LooseQueue {
                 ..Place::default()
             },
         };
-        QueueContents::of((0..).zip(self.0.initial()).map(entry).collect())
+        QueueContents::new((0..).zip(self.0.initial()).map(entry).collect())
     }
 
     fn step(

@@ -35,7 +35,7 @@ enum QueueEffect {
 
 impl Turns {
     /// The turns of operations that are in the order of their calls. O(n log n).
-    pub(super) fn of(operations: &[Recorded]) -> Self {
+    pub(super) fn new(operations: &[Recorded]) -> Self {
         let taken = ends(QueueEffect::Dequeue, operations);
         let mut starts = ends(QueueEffect::Enqueue, operations);
         starts.retain(|end| *end > 0 && taken.binary_search(end).is_ok());
@@ -90,7 +90,7 @@ pub(crate) fn enqueued_in_turn(operations: &[Recorded], dequeue: u64) -> Vec<&Va
     let Some((number, dequeue)) = dequeues.find(|(_, op)| op.call.index == dequeue) else {
         return Vec::new();
     };
-    let starts = Turns::of(operations).starts;
+    let starts = Turns::new(operations).starts;
     let next = starts.partition_point(|&start| start <= number);
     let end = starts.get(next).copied().unwrap_or(usize::MAX);
     let start = starts[next - 1];

@@ -78,7 +78,7 @@ type KeyedCellOp = Operation<KeyedInput<CellInput>, CellOutput>;
 impl KeyVersions {
     /// Works out which operations wrote and saw each version of one key. `numbers` are its
     /// operations in call order.
-    pub(super) fn of(
+    pub(super) fn new(
         initial: &Value,
         history: &Decoded<Cell>,
         numbers: &[u32],

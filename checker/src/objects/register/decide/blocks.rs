@@ -160,7 +160,7 @@ impl<'a> Builder<'a> {
                 *role = BlockRole::Dropped;
             }
         }
-        let timeline = Timeline::of(self.ops);
+        let timeline = Timeline::new(self.ops);
         self.assemble(starts_empty, &timeline)?;
         Ok(timeline)
     }

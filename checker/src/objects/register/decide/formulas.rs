@@ -12,7 +12,10 @@ use crate::search::lazy::arithmetic::{Arithmetic, Formula, States};
 
 /// Translates the operations into formulas. `None` if values are appended or added to, or an answer
 /// does not fit its call.
-pub(super) fn of(initial: &Value, ops: &[CellOp]) -> Option<(Arithmetic, Vec<Row<Formula>>)> {
+pub(super) fn translate(
+    initial: &Value,
+    ops: &[CellOp],
+) -> Option<(Arithmetic, Vec<Row<Formula>>)> {
     // Each distinct value is named by a number.
     let mut names = FxHashMap::default();
     let mut name = |value| {

@@ -69,7 +69,7 @@ pub(super) fn close_writers(
     initial: &Value,
     ops: &mut [CellOp],
 ) -> Result<UniqueObservations, Unwritten> {
-    let writers = Writers::of(initial, ops);
+    let writers = Writers::new(initial, ops);
     let mut observations = UniqueObservations::default();
     if writers.of_initial() == Writer::Missing {
         observations.initial = Some(initial.clone());
@@ -177,7 +177,7 @@ fn took_effect(op: &mut CellOp) {
 }
 
 impl<'a> Writers<'a> {
-    fn of(initial: &'a Value, ops: &[CellOp]) -> Self {
+    fn new(initial: &'a Value, ops: &[CellOp]) -> Self {
         let mut direct = FxHashMap::default();
         let mut appended = FxHashMap::default();
         let mut lengths = Vec::new();

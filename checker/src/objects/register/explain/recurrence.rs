@@ -42,7 +42,7 @@ pub(super) fn explain(
     let values = sorted_once(operations.iter().filter_map(seen));
     let turns = values
         .iter()
-        .map(|value| Alternation::of(value, operations, &start, first));
+        .map(|value| Alternation::find_longest(value, operations, &start, first));
     turns
         .filter_map(|turns| turns.explanation(words))
         .min_by_key(|explanation| explanation.marked.len())
@@ -51,7 +51,7 @@ pub(super) fn explain(
 impl<'a> Alternation<'a> {
     /// Builds the longest alternation after the operation `first`, greedily: the candidate that
     /// ends first is always as good as any other.
-    fn of(
+    fn find_longest(
         value: &'a Value,
         operations: &'a [Operation<Call, Answer>],
         start: &Value,

@@ -38,7 +38,7 @@ pub(super) struct BlockLayout {
 
 impl BlockLayout {
     /// An empty layout with capacity for the blocks of this many clusters.
-    pub(super) fn of(clusters: usize) -> Self {
+    pub(super) fn with_capacity(clusters: usize) -> Self {
         BlockLayout {
             blocks: Vec::with_capacity(clusters),
             clashes: Vec::new(),
@@ -64,7 +64,7 @@ impl BlockLayout {
         parts
             .into_iter()
             .reduce(BlockLayout::with)
-            .unwrap_or(BlockLayout::of(0))
+            .unwrap_or(BlockLayout::with_capacity(0))
     }
 
     /// Merges another sorted layout into this one. Only the short overlap of the two is sorted

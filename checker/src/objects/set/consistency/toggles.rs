@@ -62,7 +62,7 @@ pub(super) fn stale(
     if elements.len().saturating_mul(reads.count()) > MOST_LOOKUPS {
         return None;
     }
-    let mut toggles = Toggles::of(elements);
+    let mut toggles = Toggles::new(elements);
     effects.iter().for_each(|effect| toggles.record(effect));
     toggles.settle();
     Some(
@@ -80,7 +80,7 @@ struct Toggles<'a> {
 }
 
 impl<'a> Toggles<'a> {
-    fn of(elements: &[(&'a Value, bool)]) -> Self {
+    fn new(elements: &[(&'a Value, bool)]) -> Self {
         let toggle = |&(_, from_start): &(&Value, bool)| ElementToggles {
             from_start,
             ..ElementToggles::default()

@@ -39,7 +39,7 @@ pub(super) struct Elements<'a> {
 }
 
 impl<'a> Elements<'a> {
-    pub(super) fn of(model: &'a Set, ops: &'a [SetOp]) -> Self {
+    pub(super) fn new(model: &'a Set, ops: &'a [SetOp]) -> Self {
         let mut elements = Elements {
             numbers: FxHashMap::default(),
             of: Vec::with_capacity(ops.len()),

@@ -58,11 +58,11 @@ const PADDING: u32 = u32::MAX - 1;
 /// Looks for an order of a set's operations, which must have no `after` links. `None` if this
 /// search does not cover them.
 pub(super) fn search(model: &Set, ops: &[SetOp], limits: Limits<'_>) -> Option<Found> {
-    let elements = Elements::of(model, ops);
+    let elements = Elements::new(model, ops);
     let covered = elements.together && ops.iter().all(|op| effect(op) != SetEffect::Nonsense);
-    let timeline = covered.then(|| Timeline::of(ops))?;
-    let outlooks = Outlooks::of(ops, &elements, &timeline)?;
-    let Some(reads) = Reads::of(ops, &elements) else {
+    let timeline = covered.then(|| Timeline::new(ops))?;
+    let outlooks = Outlooks::new(ops, &elements, &timeline)?;
+    let Some(reads) = Reads::new(ops, &elements) else {
         return Some(Found::impossible());
     };
     let mut search = SetSearch::new(&elements, &timeline, &reads, outlooks);
@@ -86,7 +86,7 @@ struct Reads {
 
 impl Reads {
     /// `None` if a read saw something impossible: an element twice, or one that was never added.
-    fn of(ops: &[SetOp], elements: &Elements<'_>) -> Option<Self> {
+    fn new(ops: &[SetOp], elements: &Elements<'_>) -> Option<Self> {
         let mut numbers: FxHashMap<&[Value], u32> = FxHashMap::default();
         let mut reads = Reads {
             of: Vec::with_capacity(ops.len()),

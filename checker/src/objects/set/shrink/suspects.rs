@@ -15,7 +15,7 @@ const MOST_LOOKUPS: usize = 500_000_000;
 /// The elements of the first read that contradicts what is known of them, if there is one.
 /// O(reads · elements · processes).
 pub(super) fn suspects(initial: &Value, operations: &[Recorded]) -> Vec<Value> {
-    let subjects = Subjects::of(initial, operations);
+    let subjects = Subjects::new(initial, operations);
     let mut sweep = SuspectSweep::over(operations, &subjects);
     sweep.run();
     let found = sweep.found.into_iter().min_by_key(|found| found.by);
@@ -51,9 +51,9 @@ struct Subjects {
 }
 
 impl Subjects {
-    fn of(initial: &Value, operations: &[Recorded]) -> Self {
+    fn new(initial: &Value, operations: &[Recorded]) -> Self {
         let mut numbers = ElementNumbers::default();
-        let from_start = numbers.of_all(initial).len();
+        let from_start = numbers.intern_all(initial).len();
         let of = operations
             .iter()
             .map(|operation| numbers.subject(operation))
@@ -87,7 +87,7 @@ impl ElementNumbers {
             Function::Contains => None,
             Function::Read => {
                 let read = answer.and_then(|answer| answer.value.as_ref());
-                return read.map_or(Subject::Nothing, |read| Subject::All(self.of_all(read)));
+                return read.map_or(Subject::Nothing, |read| Subject::All(self.intern_all(read)));
             }
             _ => return Subject::Nothing,
         };
@@ -108,13 +108,13 @@ impl ElementNumbers {
         };
 
         Subject::One(ElementAccess {
-            element: self.of_one(element),
+            element: self.intern(element),
             found,
             makes,
         })
     }
 
-    fn of_one(&mut self, element: &Value) -> u32 {
+    fn intern(&mut self, element: &Value) -> u32 {
         let next = narrow(self.elements.len());
         let number = *self.of.entry(canonical(element)).or_insert(next);
         if number == next {
@@ -123,13 +123,13 @@ impl ElementNumbers {
         number
     }
 
-    fn of_all(&mut self, list: &Value) -> Vec<u32> {
+    fn intern_all(&mut self, list: &Value) -> Vec<u32> {
         let Value::List(elements) = list else {
             return Vec::new();
         };
         elements
             .iter()
-            .map(|element| self.of_one(element))
+            .map(|element| self.intern(element))
             .collect()
     }
 }
@@ -146,7 +146,7 @@ struct ElementWrite {
 }
 
 impl ElementWriters {
-    fn of(operations: &[Recorded], subjects: &Subjects) -> Self {
+    fn new(operations: &[Recorded], subjects: &Subjects) -> Self {
         let mut writers = vec![[Vec::new(), Vec::new()]; subjects.elements.len()];
         for (operation, subject) in operations.iter().zip(&subjects.of) {
             if let Subject::One(ElementAccess {
@@ -215,7 +215,7 @@ impl<'a> SuspectSweep<'a> {
         SuspectSweep {
             operations,
             subjects,
-            writers: ElementWriters::of(operations, subjects),
+            writers: ElementWriters::new(operations, subjects),
             since: (0..subjects.elements.len()).map(start).collect(),
             open: Vec::new(),
             looks: 0,

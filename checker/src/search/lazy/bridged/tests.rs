@@ -92,7 +92,7 @@ fn orders_and_refutations_are_right_and_hardly_an_order_is_missed() {
         let rows = draw(count, rng);
         let all = (1 << count) - 1;
         let is_surely_legal = || count < 13 && has_order(&rows, all, 0, None);
-        let walker = Walker::of_completed(REGISTER, &rows).unwrap();
+        let walker = Walker::from_completed(REGISTER, &rows).unwrap();
         if overwritten::first_stale(&walker).is_some() {
             assert!(!is_surely_legal(), "{seed}");
             refuted += 1;

@@ -64,7 +64,7 @@ impl Choices {
     }
 
     /// The sets of adds that can lead from `state` to the observed value of `stage`.
-    pub(super) fn of(
+    pub(super) fn new(
         state: &LevelState,
         used: &UsedSpares,
         stage: &Stage,
@@ -106,12 +106,12 @@ impl Choices {
             members.sort_unstable_by_key(|&at| stages.adds[at as usize].end);
             choices
                 .classes
-                .extend(AmountClass::of(Sort::Alike, amount, members, rest));
+                .extend(AmountClass::new(Sort::Alike, amount, members, rest));
         }
         for (amount, at) in alone {
             choices
                 .classes
-                .extend(AmountClass::of(Sort::Alone, amount, vec![at], rest));
+                .extend(AmountClass::new(Sort::Alone, amount, vec![at], rest));
         }
         choices.spares = spares(used, stage, stages, rest);
 
@@ -228,7 +228,7 @@ impl Choices {
 
 impl AmountClass {
     /// Creates a class, unless a single member already exceeds the needed sum `rest`.
-    fn of(sort: Sort, amount: Height, members: Vec<u32>, rest: usize) -> Option<Self> {
+    fn new(sort: Sort, amount: Height, members: Vec<u32>, rest: usize) -> Option<Self> {
         let amount = usize::try_from(amount)
             .ok()
             .filter(|&amount| amount <= rest)?;
@@ -250,7 +250,7 @@ fn spares(used: &UsedSpares, stage: &Stage, stages: &Stages, rest: usize) -> Vec
         let is_called = |at: &u32| stages.spares[*at as usize].call <= stage.deadline;
         let members = Vec::from_iter(unused.iter().copied().take(fitting).take_while(is_called));
         if !members.is_empty() {
-            classes.extend(AmountClass::of(Sort::Spare, amount, members, rest));
+            classes.extend(AmountClass::new(Sort::Spare, amount, members, rest));
         }
     }
     classes

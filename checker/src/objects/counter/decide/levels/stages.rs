@@ -52,7 +52,7 @@ pub(super) struct Stages {
 impl Stages {
     /// Groups the operations by the value that they observed. `None` if that already shows a
     /// contradiction.
-    pub(super) fn of(
+    pub(super) fn new(
         sign: Height,
         initial: Height,
         ops: &[CounterOp],

@@ -69,7 +69,7 @@ pub(super) struct DequeueReturn {
 }
 
 impl Lanes {
-    pub(super) fn of(initial: &[Value], ops: &[QueueOp], timeline: &Timeline) -> Self {
+    pub(super) fn new(initial: &[Value], ops: &[QueueOp], timeline: &Timeline) -> Self {
         let mut lanes = Lanes {
             from_start: narrow(initial.len()),
             ..Lanes::default()

@@ -20,7 +20,7 @@ fn whatever_explains_a_queue_explains_some_of_its_turns() {
             .map(|op| op.outcome != Outcome::Failed)
             .collect();
         let operations = select(history.operations(), &possible);
-        let turns = Turns::of(&operations);
+        let turns = Turns::new(&operations);
         if turns.len() == 1 {
             continue;
         }
@@ -28,7 +28,11 @@ fn whatever_explains_a_queue_explains_some_of_its_turns() {
         let part = first..rng.random_range(first..turns.len()) + 1;
         let left = turns.excerpt(&operations, &part);
         assert!(left.len() < operations.len() || part.len() == turns.len());
-        assert_eq!(Turns::of(&left).len(), part.len(), "seed {seed}: {left:#?}");
+        assert_eq!(
+            Turns::new(&left).len(),
+            part.len(),
+            "seed {seed}: {left:#?}"
+        );
         tally.compare(Kind::Queue, &initial, &operations, &part, &left);
     }
     assert!(tally.is_enough(), "{tally:?}");

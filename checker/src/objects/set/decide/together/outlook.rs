@@ -73,7 +73,7 @@ pub(super) struct Outlooks {
 
 impl Outlooks {
     /// Indexes the events of each element; `None` if one has too many open or unknown operations.
-    pub(super) fn of(ops: &[SetOp], elements: &Elements<'_>, timeline: &Timeline) -> Option<Self> {
+    pub(super) fn new(ops: &[SetOp], elements: &Elements<'_>, timeline: &Timeline) -> Option<Self> {
         let mut outlooks = Outlooks {
             known: Interner::new(),
             moments: vec![vec![OpenAfterEvent::default()]; elements.count()],
