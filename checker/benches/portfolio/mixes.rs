@@ -4,8 +4,8 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{Answer, CompactHistory, Function, History, Model, Value};
 
+use crate::load::timed::call;
 use crate::measured::Item;
-use crate::objects::call;
 use crate::simulated::schedule::CallChooser;
 use crate::simulated::{Fault, Schedule, simulate};
 

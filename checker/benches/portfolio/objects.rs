@@ -1,49 +1,32 @@
 //! Loads on other objects than registers: linearizable by construction, or with one more client
 //! that gets an impossible answer near the end.
-
-use std::collections::{BTreeSet, VecDeque};
+//!
+//! The objects are those of `simulated`. Its schedule leaves hazards to chance, and the
+//! clients of `load` know only registers, so the clients here are separate.
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{Answer, Call, Function, History, Model, OpId, RecordedHistory, Value};
 
 use crate::load::Load;
+use crate::load::timed::{call, found};
+use crate::simulated::object::Object;
 
 /// The elements that clients use; the impossible answer is about the next one.
 const ELEMENTS: i64 = 16;
 /// A text is overwritten once in this many operations, so that reads stay short.
 const OVERWRITES: u32 = 20;
 
-/// The state of whichever object is called.
-#[derive(Default)]
-struct Object {
-    count: i64,
-    holder: Option<u64>,
-    queue: VecDeque<Value>,
+/// The object that is called, and what its impossible answers are made of.
+struct Store {
+    object: Object,
     last_dequeued: Value,
-    set: BTreeSet<Value>,
-    text: String,
 }
 
 enum Client {
     Idle,
     Called(OpId, Call),
     Answered(OpId, Answer),
-}
-
-pub(crate) fn call(f: Function, value: Option<Value>) -> Call {
-    Call {
-        f,
-        key: None,
-        value,
-    }
-}
-
-fn value(value: Value) -> Answer {
-    Answer {
-        value: Some(value),
-        ..Answer::default()
-    }
 }
 
 fn result(truth: bool) -> Answer {
@@ -53,13 +36,29 @@ fn result(truth: bool) -> Answer {
     }
 }
 
-impl Object {
+impl Store {
+    fn new(model: Model) -> Self {
+        let initial = if model == Model::Kv {
+            Value::str("")
+        } else {
+            Value::Null
+        };
+        Store {
+            object: Object::new(model, &initial),
+            last_dequeued: Value::Null,
+        }
+    }
+
+    fn is_held_by(&self, process: u64) -> bool {
+        matches!(self.object, Object::Mutex { holder, .. } if holder == Some(process))
+    }
+
     fn choose(&self, model: Model, process: u64, number: usize, rng: &mut ChaCha8Rng) -> Call {
         let element = Some(Value::Int(rng.random_range(0..ELEMENTS)));
         let text = || Some(Value::str(&format!("{number} ")));
         match (model, rng.random_bool(0.5)) {
             (Model::Counter, true) => call(Function::Add, Some(Value::Int(1))),
-            (Model::Mutex, _) if self.holder == Some(process) => call(Function::Release, None),
+            (Model::Mutex, _) if self.is_held_by(process) => call(Function::Release, None),
             (Model::Mutex, _) => call(Function::Acquire, None),
             (Model::Queue, true) => call(Function::Enqueue, Some((number as u64).into())),
             (Model::Queue, false) => call(Function::Dequeue, None),
@@ -72,44 +71,41 @@ impl Object {
         }
     }
 
-    fn apply(&mut self, model: Model, process: u64, call: &Call) -> Answer {
-        match (model, &call.f, call.value.clone().unwrap_or_default()) {
-            (Model::Counter, Function::Read, _) => return value(Value::Int(self.count)),
-            (Model::Counter, ..) => self.count += 1,
-            (_, Function::Acquire, _) => {
-                return result(*self.holder.get_or_insert(process) == process);
-            }
-            (_, Function::Release, _) => self.holder = None,
-            (_, Function::Enqueue, element) => self.queue.push_back(element),
-            (_, Function::Dequeue, _) => return value(self.queue.pop_front().unwrap_or_default()),
-            (_, Function::Add, element) => _ = self.set.insert(element),
-            (_, Function::Remove, element) => _ = self.set.remove(&element),
-            (_, Function::Contains, element) => return result(self.set.contains(&element)),
-            (_, Function::Write, Value::Str(text)) => self.text = text.to_string(),
-            (_, Function::Append, Value::Str(text)) => self.text.push_str(&text),
-            _ => return value(Value::str(&self.text)),
+    fn apply(&mut self, process: u64, call: &Call) -> Answer {
+        let answer = self
+            .object
+            .apply(process, call, false)
+            .expect("clients release only what they hold, and append only to a text");
+
+        // A grant has no fencing token, and is answered with `true`.
+        if call.f == Function::Acquire {
+            return result(self.is_held_by(process));
         }
-        Answer::default()
+        if call.f == Function::Dequeue && answer.value != Some(Value::Null) {
+            self.last_dequeued = answer.value.clone().unwrap_or_default();
+        }
+        answer
     }
 
     /// Operations that no order explains, whatever the other clients do.
-    fn impossible(&self, model: Model) -> [(Call, Answer); 2] {
-        let read = |seen| (call(Function::Read, None), value(seen));
+    fn impossible(&self) -> [(Call, Answer); 2] {
+        let read = |seen| (call(Function::Read, None), found(seen));
         let spare = |f| call(f, Some(Value::Int(ELEMENTS)));
-        match model {
-            Model::Counter => [self.count, self.count - 1].map(Value::Int).map(read),
-            Model::Mutex => [(); 2].map(|()| (call(Function::Acquire, None), result(true))),
-            Model::Queue => [(); 2].map(|()| {
+        match &self.object {
+            &Object::Counter(count) => [count, count - 1].map(Value::Int).map(read),
+            Object::Mutex { .. } => [(); 2].map(|()| (call(Function::Acquire, None), result(true))),
+            Object::Queue(_) => [(); 2].map(|()| {
                 (
                     call(Function::Dequeue, None),
-                    value(self.last_dequeued.clone()),
+                    found(self.last_dequeued.clone()),
                 )
             }),
-            Model::Set => [
+            Object::Set(_) => [
                 (spare(Function::Add), Answer::default()),
                 (spare(Function::Contains), result(false)),
             ],
-            _ => [&self.text, ""].map(Value::str).map(read),
+            Object::Cell(text) => [text.clone(), Value::str("")].map(read),
+            Object::Log(_) => unreachable!("no load calls a log"),
         }
     }
 }
@@ -117,7 +113,7 @@ impl Object {
 /// The history of a load's clients on an object of a model; for `kv` one text that starts empty.
 pub(crate) fn history(model: Model, load: &Load) -> RecordedHistory {
     let rng = &mut ChaCha8Rng::seed_from_u64(load.seed);
-    let mut object = Object::default();
+    let mut store = Store::new(model);
     let mut clients: Vec<_> = (1..=load.processes as u64)
         .map(|process| (process, Client::Idle))
         .collect();
@@ -141,21 +137,17 @@ pub(crate) fn history(model: Model, load: &Load) -> RecordedHistory {
             Client::Idle => {
                 begun += 1;
                 if load.stale && begun == load.operations * 99 / 100 {
-                    for (call, answer) in object.impossible(model) {
+                    for (call, answer) in store.impossible() {
                         let op = history.invoke(0, keyed(call));
                         history.complete(op, answer);
                     }
                 }
 
-                let call = keyed(object.choose(model, *process, begun, rng));
+                let call = keyed(store.choose(model, *process, begun, rng));
                 *client = Client::Called(history.invoke(*process, call.clone()), call);
             }
             Client::Called(op, call) => {
-                let answer = object.apply(model, *process, &call);
-                if call.f == Function::Dequeue && answer.value != Some(Value::Null) {
-                    object.last_dequeued = answer.value.clone().unwrap_or_default();
-                }
-                *client = Client::Answered(op, answer);
+                *client = Client::Answered(op, store.apply(*process, &call));
             }
             Client::Answered(op, answer) => {
                 ended += 1;

@@ -4,6 +4,9 @@
 //! Every process calls again as soon as it has an answer. An operation takes effect at one random
 //! instant between its call and its return; one with an unknown outcome then, or much later, or
 //! never.
+//!
+//! `simulated` cannot replace this: there, unknown outcomes and faults come by chance, and a fault
+//! need not make the history illegal. Recorded step counts also depend on the order of the draws.
 
 mod clients;
 pub(crate) mod timed;

@@ -3,6 +3,9 @@
 //! Half of the calls read, a quarter write, and a quarter compare and set. A call and its answer
 //! each travel for about a millisecond. Half of the calls that time out take effect, twenty times
 //! as late. On a counter, two calls in three add.
+//!
+//! The other loads advance a random client at each turn. This one needs a clock and an agenda of
+//! its own, because latencies, timeouts and the lag of reads are durations.
 
 use std::collections::BTreeMap;
 
@@ -309,14 +312,14 @@ fn amount(call: &Call) -> i64 {
     }
 }
 
-fn found(value: Value) -> Answer {
+pub(crate) fn found(value: Value) -> Answer {
     Answer {
         value: Some(value),
         ..Answer::default()
     }
 }
 
-fn call(f: Function, value: Option<Value>) -> Call {
+pub(crate) fn call(f: Function, value: Option<Value>) -> Call {
     Call {
         f,
         key: None,
