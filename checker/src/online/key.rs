@@ -113,9 +113,12 @@ impl<M: Follow> Key<M> {
                 Judged::NotCovered => {}
             }
         }
+
+        // The search takes over what the fast path does not cover, or calls illegal.
         let (watch, numbers) = self.by_search(at.id - 1);
         match numbers.end(op) {
             Number::Watched(op) => watch.end(machine, op, outcome, at, limits),
+            // An operation that is known to have taken effect cannot fail.
             Number::Done
                 if matches!(outcome, Outcome::Failed) && *watch.standing() == WatchState::Fine =>
             {
@@ -124,6 +127,7 @@ impl<M: Follow> Key<M> {
             Number::Done => {}
             Number::Gone => numbers.late |= !matches!(outcome, Outcome::Unknown),
         }
+
         if illegal {
             confirm(watch, machine, at, limits);
         }

@@ -39,32 +39,32 @@ pub(crate) fn first_illegal(
 ) -> Option<Position> {
     let mut stream = Stream::of(watcher(LIMITS));
     let mut tickets: Vec<Ticket> = Vec::with_capacity(operations.len());
+
     for events in events(operations).chunks(AT_ONCE) {
-        for &ReplayEvent {
-            position,
-            is_end,
-            number,
-        } in events
-        {
-            let op = &operations[number as usize];
-            if is_end {
+        for event in events {
+            let number = event.number as usize;
+            let op = &operations[number];
+            if event.is_end {
                 let origin = Origin {
-                    index: u64::from(position),
+                    index: u64::from(event.position),
                     ..Origin::default()
                 };
-                stream.end(tickets[number as usize], &op.input, &op.outcome, origin);
+                stream.end(tickets[number], &op.input, &op.outcome, origin);
             } else {
                 let after = op
                     .after
-                    .filter(|&before| is_completed(&operations[before as usize]));
-                let after = after.map(|before| tickets[before as usize]);
+                    .filter(|&before| is_completed(&operations[before as usize]))
+                    .map(|before| tickets[before as usize]);
                 tickets.push(stream.call(op.process, &op.input, after.as_slice()));
             }
         }
+
         if stream.violation().is_some() || budget.stopped() {
             break;
         }
     }
+
+    // The stream's check may lag behind the events that it was given.
     stream.catch_up();
     let violation = stream.violation()?;
     Position::try_from(violation.event.index).ok()

@@ -45,11 +45,13 @@ impl Tickets {
                 }
             }
         }
+
         // Drop the tickets of ended operations. Calls rank before ends of the same time, so no
         // later call links to them.
         for operation in ended {
             self.0.remove(&operation);
         }
+
         completed
     }
 }

@@ -211,11 +211,15 @@ impl<M: Follow> Watch<M> {
         if self.standing != WatchState::Fine {
             return;
         }
+
         let is_unknown = matches!(outcome, Outcome::Unknown);
         let Some(tracked) = self.tracked_mut(op).filter(|op| op.is_open()) else {
+            // The operation hung for so long that it was taken as unknown. Its answer can no longer
+            // be checked.
             self.late |= !is_unknown;
             return;
         };
+
         let EndEvent { id: at, origin } = event;
         tracked.ended = at;
         tracked.fate = match outcome {
@@ -230,6 +234,9 @@ impl<M: Follow> Watch<M> {
             completed: matches!(self.tracked(op), Some(op) if op.is_completed()),
         });
         self.settle(machine, limits);
+
+        // The settled frontier lags behind open operations, so the whole prefix is checked whenever
+        // the events held have doubled.
         if self.events.len() >= self.due {
             self.catch_up(machine, limits);
             self.abandon_hanging_operations(machine, limits);
@@ -314,6 +321,7 @@ impl<M: Follow> Watch<M> {
             since: tracked.since,
             until: EventId::MAX,
         };
+
         match &tracked.fate {
             Fate::Failed if tracked.ended <= limit => {}
             Fate::Completed(output) if tracked.ended <= limit => {
@@ -326,6 +334,7 @@ impl<M: Follow> Watch<M> {
                 };
                 frontier.call(machine, link, label, tracked.ended);
             }
+            // The outcome was not known at the event `limit`, so the operation is optional.
             Fate::Open | Fate::Unknown | Fate::Failed | Fate::Completed(_) => {
                 let label = machine.label_at(&tracked.input, place, None);
                 frontier.call_optional(machine, tracked.after, label);
@@ -429,11 +438,12 @@ impl<M: Follow> Watch<M> {
                 HeldEvent::End { .. } | HeldEvent::Call(_) => None,
             })
             .collect();
+
+        // Bisect: the prefixes that end before `legal` are legal, and those from `illegal` on are
+        // not. The longest is probed first, to confirm that there is a violation.
         let mut legal = 0;
         let mut illegal = ends.len();
         let mut known_illegal = false;
-        // The prefixes that end before `legal` are legal, and those from `illegal` on are not. The
-        // longest is probed first, to confirm that there is a violation.
         while legal < illegal {
             let middle = if known_illegal {
                 legal + (illegal - legal) / 2
@@ -450,6 +460,7 @@ impl<M: Follow> Watch<M> {
                 Ok(()) => legal = middle + 1,
             }
         }
+
         match ends.get(illegal) {
             Some(&(at, origin)) => WatchState::Illegal(at, origin),
             None => WatchState::GivenUp(Reason::EvidenceFailed(

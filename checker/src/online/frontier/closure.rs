@@ -218,13 +218,16 @@ impl<'f> Closure<'f> {
     /// records the resulting configurations.
     fn meet(&mut self, row: &[u32], needs: &[MachineLabel]) {
         let Some((&need, others)) = needs.split_first() else {
+            // Every need is met, so the reads that have become legal can happen.
             let mut row = row.to_vec();
             row[0] = NONE;
             absorb(self.slots, self.machine, &mut row);
-            return self.reach(&row);
+            self.reach(&row);
+            return;
         };
+
+        // Try each open update that meets the first need.
         let slots = self.slots;
-        let classes = self.classes;
         for (number, slot) in slots.iter().enumerate() {
             if let Some(slot) = slot
                 && !slot.pure
@@ -237,6 +240,9 @@ impl<'f> Closure<'f> {
                 self.meet(&after, others);
             }
         }
+
+        // An optional operation may meet it too.
+        let classes = self.classes;
         for (number, class) in classes.iter().enumerate() {
             if self.machine.asks(class.label, need)
                 && self.is_left(row, number, class)

@@ -13,18 +13,19 @@ impl<M: Follow> Watch<M> {
     pub(crate) fn resume(earlier: Vec<Earlier<M>>, legal: EventId) -> Self {
         let mut watch = Watch::new();
         watch.legal = legal;
+
         let mut events = Vec::new();
         for (op, earlier) in (0..).zip(earlier) {
             events.push((earlier.called, HeldEvent::Call(op)));
-            events.extend(earlier.returned.map(|returned| {
+            if let Some(returned) = earlier.returned {
                 let end = HeldEvent::End {
                     op,
                     at: legal,
                     origin: Origin::default(),
                     completed: matches!(earlier.fate, Fate::Completed(_)),
                 };
-                (returned, end)
-            }));
+                events.push((returned, end));
+            }
             watch.ops.push_back(Tracked {
                 input: earlier.input,
                 fate: earlier.fate,
@@ -34,11 +35,13 @@ impl<M: Follow> Watch<M> {
                 before_another: false,
             });
         }
+
         // A write and its return may have one time.
         events.order_by_key(|(time, event)| (*time, matches!(event, HeldEvent::End { .. })));
         watch
             .events
             .extend(events.into_iter().map(|(_, event)| event));
+
         watch.due = HELD.max(watch.events.len() * 2);
         watch
     }
