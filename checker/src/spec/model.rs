@@ -148,6 +148,7 @@ pub fn breach<M: Model>(
 ) -> Option<Breach<M::State, M::Input, M::Output>> {
     for state in states {
         for input in inputs {
+            // Test first the step whose answer is unknown.
             let unseen = model.step(state, input, None);
             if pure_step_changes_state(model, state, input, None, unseen.as_ref()) {
                 return Some(Breach::PureChangesState(state.clone(), input.clone(), None));
@@ -159,6 +160,8 @@ pub fn breach<M: Model>(
                     None,
                 ));
             }
+
+            // An overwrite must ignore the state, with any answer or none.
             let mut answers = [None].into_iter().chain(outputs.iter().map(Some));
             if let Some(seen) =
                 answers.find(|&seen| overwrite_depends_on_state(model, state, input, seen))
@@ -169,6 +172,8 @@ pub fn breach<M: Model>(
                     seen.cloned(),
                 ));
             }
+
+            // Whatever a known answer allows, the unknown one must allow too.
             for output in outputs {
                 if let Some(breach) = breach_of(model, state, input, output, unseen.as_ref()) {
                     return Some(breach);

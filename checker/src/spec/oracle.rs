@@ -33,25 +33,24 @@ pub(crate) fn within<M: Model>(
 ) -> Option<bool> {
     let operations = history.operations();
     let keys = sorted_once(operations.iter().map(|op| model.key(&op.input)));
+
     for key in keys {
-        let happened = |op: &Operation<_, _>| !matches!(op.outcome, Outcome::Failed);
         let part: Vec<usize> = (0..operations.len())
-            .filter(|&op| happened(&operations[op]) && model.key(&operations[op].input) == key)
+            .filter(|&op| !matches!(operations[op].outcome, Outcome::Failed))
+            .filter(|&op| model.key(&operations[op].input) == key)
             .collect();
         if part.len() > MOST_OPERATIONS {
             return None;
         }
+
         let mut tried = HashSet::new();
-        if !has_order(
-            model,
-            operations,
-            &part,
-            0,
-            &model.init(),
-            &mut tried,
-            states,
-        ) {
-            return (tried.len() < states).then_some(false);
+        let start = model.init();
+        if !has_order(model, operations, &part, 0, &start, &mut tried, states) {
+            // A search that ran out of states has refuted nothing.
+            if tried.len() >= states {
+                return None;
+            }
+            return Some(false);
         }
     }
     Some(true)
@@ -69,32 +68,38 @@ fn has_order<M: Model>(
 ) -> bool {
     let is_done = |place: usize| done >> place & 1 == 1;
     let completed = |place: usize| matches!(operations[part[place]].outcome, Outcome::Completed(_));
+
+    // Operations of unknown outcome need not happen at all.
     if (0..part.len()).all(|place| is_done(place) || !completed(place)) {
         return true;
     }
     if tried.len() >= most_states || !tried.insert((done, state.clone())) {
         return false;
     }
-    (0..part.len())
-        .filter(|&place| !is_done(place))
-        .any(|place| {
-            let may_go_next = (0..part.len()).all(|other| {
-                let waiting = completed(other) && !is_done(other);
-                other == place || !waiting || !precedes(operations, part[other], part[place])
-            });
-            let operation = &operations[part[place]];
-            let seen = match &operation.outcome {
-                Outcome::Completed(output) => Some(output),
-                Outcome::Failed | Outcome::Unknown => None,
-            };
-            may_go_next
-                && model
-                    .step(state, &operation.input, seen)
-                    .is_some_and(|next| {
-                        let done = done | 1 << place;
-                        has_order(model, operations, part, done, &next, tried, most_states)
-                    })
-        })
+
+    for place in (0..part.len()).filter(|&place| !is_done(place)) {
+        let may_go_next = (0..part.len()).all(|other| {
+            let waiting = completed(other) && !is_done(other);
+            other == place || !waiting || !precedes(operations, part[other], part[place])
+        });
+        if !may_go_next {
+            continue;
+        }
+
+        let operation = &operations[part[place]];
+        let seen = match &operation.outcome {
+            Outcome::Completed(output) => Some(output),
+            Outcome::Failed | Outcome::Unknown => None,
+        };
+        let Some(next) = model.step(state, &operation.input, seen) else {
+            continue;
+        };
+        let done = done | 1 << place;
+        if has_order(model, operations, part, done, &next, tried, most_states) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Whether completed operation `a` must come before `b`: it returned before `b` was called, or

@@ -58,13 +58,17 @@ pub(crate) fn split<I, O, J, P, E>(
 ) -> Result<Vec<Partition<J, P>>, E> {
     let operations = history.operations();
     let (mut parts, places) = parts(operations, key_of);
+
+    // Only `after` links need each operation's number within its partition.
     let linked = operations.iter().any(|op| op.after.is_some());
     let mut local: Vec<u32> = vec![0; if linked { operations.len() } else { 0 }];
+
     for (number, operation) in operations.iter().enumerate() {
         let Asked { input, seen } = asked(operation)?;
         if matches!(operation.outcome, Outcome::Failed) {
             continue;
         }
+
         let part = &mut parts[places.part_of(number)].ops;
         let after = predecessor(operations, &places, number).map(|before| local[before]);
         if linked {
@@ -80,6 +84,8 @@ pub(crate) fn split<I, O, J, P, E>(
             after,
         });
     }
+
+    // A key whose operations have all failed is left out.
     parts.retain(|part| !part.ops.is_empty());
     Ok(parts)
 }
@@ -89,33 +95,34 @@ fn parts<I, O, J, P>(
     operations: &[Operation<I, O>],
     key_of: impl Fn(&I) -> Option<Value>,
 ) -> (Vec<Partition<J, P>>, Places) {
+    // Number the keys as they appear, and count their operations.
     let mut places: FxHashMap<Option<Value>, u32> = FxHashMap::default();
     let mut keys: Vec<KeyCount> = Vec::new();
     let mut place_of: Vec<u32> = Vec::with_capacity(operations.len());
     for operation in operations {
         let key = key_of(&operation.input);
         // An operation with the key of the previous one needs no lookup in the map.
-        let same = place_of
-            .last()
-            .filter(|&&place| keys[place as usize].key == key);
-        let place = same.copied().unwrap_or_else(|| {
-            *places.entry(key).or_insert_with_key(|key| {
+        let place = match place_of.last() {
+            Some(&previous) if keys[previous as usize].key == key => previous,
+            _ => *places.entry(key).or_insert_with_key(|key| {
                 keys.push(KeyCount {
                     key: key.clone(),
                     operations: 0,
                 });
                 narrow(keys.len() - 1)
-            })
-        });
+            }),
+        };
         keys[place as usize].operations += 1;
         place_of.push(place);
     }
+
     let mut order: Vec<usize> = (0..keys.len()).collect();
     order.order_by_key(|&key| &keys[key].key);
     let mut rank = vec![0; keys.len()];
     for (place, &key) in order.iter().enumerate() {
         rank[key] = place;
     }
+
     let parts = order
         .iter()
         .map(|&key| Partition {

@@ -154,6 +154,7 @@ impl<'h, I: Clone, O: Clone, W: Meaning<I, O>> Replay<'h, I, O, W> {
     ) -> Result<(), WitnessError> {
         let mut state = self.meaning.init();
         let mut latest_call: Option<Position> = None;
+
         for number in order {
             let number = number?;
             let operation = &*(self.operation)(number);
@@ -164,18 +165,22 @@ impl<'h, I: Clone, O: Clone, W: Meaning<I, O>> Replay<'h, I, O, W> {
             if !self.meaning.is_on(operation, key) {
                 return Err(WitnessError::WrongKey(index));
             }
+
+            // Real time is kept if no operation returned before the latest call placed so far.
             let completed = matches!(operation.outcome, Outcome::Completed(_));
             let ended = operation.returned.zip(latest_call);
             if completed && ended.is_some_and(|(end, call)| end < call) {
                 return Err(WitnessError::RealTime(index));
             }
             latest_call = latest_call.max(Some(operation.called));
+
             if self.predecessor_is_missing(operation, key) {
                 return Err(WitnessError::ProcessOrder(index));
             }
             if std::mem::replace(&mut self.placed[number], true) {
                 return Err(WitnessError::Twice(index));
             }
+
             if !self.meaning.advance(&mut state, operation) {
                 let operation = self.meaning.describe(operation);
                 return Err(WitnessError::Illegal { index, operation });
