@@ -98,6 +98,8 @@ impl<'a> StoreChanges<'a> {
         inspection: &mut Inspection<'a>,
     ) -> Result<Self, Reason> {
         let history = inspection.history;
+
+        // An update that reported its revision stands there. The others stay open.
         let mut all = Vec::new();
         let mut open = FxHashMap::<_, Vec<_>>::default();
         for (op, _) in operations(history) {
@@ -106,8 +108,10 @@ impl<'a> StoreChanges<'a> {
             if placing == Placing::Never {
                 continue;
             }
-            let changes = changes_of(history, op);
-            for change in changes.iter().flat_map(|changes| changes.iter().cloned()) {
+            let Some(changes) = changes_of(history, op) else {
+                continue;
+            };
+            for change in changes.iter().cloned() {
                 match placing {
                     Placing::At(revision) => all.push(Revised::new(revision, change, op)),
                     _ => open.entry(change).or_default().push(OpenUpdate {
@@ -117,12 +121,16 @@ impl<'a> StoreChanges<'a> {
                 }
             }
         }
-        open.values_mut()
-            .for_each(|updates| updates.sort_unstable());
+
+        for updates in open.values_mut() {
+            updates.sort_unstable();
+        }
         sort(&mut all);
         for _ in &all {
             inspection.census.count(ACKNOWLEDGED, &|| None);
         }
+
+        // A revision belongs to one update. The changes of any other are accused and dropped.
         all.dedup_by(|next, kept| {
             let is_second = next.revision == kept.revision && next.shown_by != kept.shown_by;
             if is_second {
@@ -130,6 +138,7 @@ impl<'a> StoreChanges<'a> {
             }
             is_second
         });
+
         Ok(StoreChanges {
             history,
             all,
@@ -151,9 +160,10 @@ impl<'a> StoreChanges<'a> {
     ) -> bool {
         let shown = Revised::new(revision, change, op);
         let key = shown.key();
+
+        // If the revision was acknowledged, one of its changes is at this place or just before it.
         let at = self.place(revision, key);
-        let mut near = [at, at.wrapping_sub(1)].into_iter();
-        let near = near.find(|&at| {
+        let near = [at, at.wrapping_sub(1)].into_iter().find(|&at| {
             self.all
                 .get(at)
                 .is_some_and(|revised| revised.revision == revision)
@@ -165,11 +175,18 @@ impl<'a> StoreChanges<'a> {
                 keys.entry(Arc::clone(key)).or_insert_with(|| shown.clone())
             }
         };
+
         if known.change != shown.change {
             clash(known, &shown, inspection);
             return false;
         }
-        is_watch && std::mem::replace(&mut known.watched_by, op) == op
+        if !is_watch {
+            return false;
+        }
+
+        let is_repeated = known.watched_by == op;
+        known.watched_by = op;
+        is_repeated
     }
 
     /// Where a change stands, or would stand. Most watches are near the present, and a search of
@@ -203,6 +220,7 @@ impl<'a> StoreChanges<'a> {
             self.complete(&mut keys, inspection);
             found.extend(keys.into_values());
         }
+
         let mut copies: FxHashMap<&KeyChange, Vec<&Revised>> = FxHashMap::default();
         for revised in &found {
             let copies = copies.entry(&revised.change).or_default();
@@ -210,6 +228,9 @@ impl<'a> StoreChanges<'a> {
             if let [only] = self.makers(&revised.change) {
                 self.placed.insert(only.op, revised.revision);
             }
+
+            // Each copy of a change needs an update of its own, which was invoked before the store
+            // was seen at that revision.
             let maker = self.makers(&revised.change).get(copies.len() - 1);
             let past =
                 maker.map(|maker| progress.past(self.history, maker.op, revised.revision - 1));
@@ -219,12 +240,14 @@ impl<'a> StoreChanges<'a> {
                 None if copies.len() > 1 => (DUPLICATED, Some(WatchRule::Made)),
                 None => (UNEXPLAINED, Some(WatchRule::Made)),
             };
+
             inspection
                 .census
                 .count(name, &|| rule.map(|_| revised.revision.into()));
             if let Some(rule) = rule
                 && inspection.accuse(rule as u8, &|| self.unmade(copies, past.flatten()))
             {
+                // A change before all acknowledged ones may be older than the history.
                 let is_early = self
                     .all
                     .first()
@@ -232,6 +255,7 @@ impl<'a> StoreChanges<'a> {
                 inspection.census.may_have_started_filled = is_early;
             }
         }
+
         self.all.append(&mut found);
         sort(&mut self.all);
         Ok(())
@@ -267,42 +291,32 @@ impl<'a> StoreChanges<'a> {
     fn unmade(&self, copies: &[&Revised], past: Option<NumberedOp>) -> Counterexample {
         let history = self.history;
         let last = copies[copies.len() - 1];
-        let mut revisions = Vec::from_iter(copies.iter().map(|copy| copy.revision));
-        let mut shown = Vec::from_iter(copies.iter().map(|copy| copy.shown_by));
-        let has_it =
-            |op: u32| changes_of(history, op).is_some_and(|changes| changes.contains(&last.change));
-        let mut failed = (0..)
-            .zip(history.rows())
-            .filter(|(_, row)| row.fate == Fate::Failed);
-        let mut acknowledged = self.all.iter().filter(|revised| !revised.is_removal());
-        let why = match (
-            past,
-            acknowledged.find(|revised| revised.change == last.change),
-        ) {
-            (
-                Some(NumberedOp {
-                    number: reached,
-                    op: earlier,
-                }),
-                _,
-            ) => {
-                revisions.push(reached);
-                shown.push(earlier);
-                format!("its update was invoked only after revision {reached} had been seen")
-            }
-            _ if let [.., other, _] = copies => {
-                format!(
-                    "its update had taken effect at revision {} already",
-                    other.revision
-                )
-            }
-            (None, Some(other)) => {
-                shown.push(other.shown_by);
-                format!("its update was acknowledged at revision {}", other.revision)
-            }
-            _ if failed.any(|(op, _)| has_it(op)) => "its update had failed".to_owned(),
-            _ => "no update can have made that change".to_owned(),
+        let mut revisions: Vec<i64> = copies.iter().map(|copy| copy.revision).collect();
+        let mut shown: Vec<u32> = copies.iter().map(|copy| copy.shown_by).collect();
+
+        let acknowledged = self
+            .all
+            .iter()
+            .find(|revised| !revised.is_removal() && revised.change == last.change);
+        let why = if let Some(past) = past {
+            let reached = past.number;
+            revisions.push(reached);
+            shown.push(past.op);
+            format!("its update was invoked only after revision {reached} had been seen")
+        } else if let [.., other, _] = copies {
+            format!(
+                "its update had taken effect at revision {} already",
+                other.revision
+            )
+        } else if let Some(other) = acknowledged {
+            shown.push(other.shown_by);
+            format!("its update was acknowledged at revision {}", other.revision)
+        } else if self.has_failed(&last.change) {
+            "its update had failed".to_owned()
+        } else {
+            "no update can have made that change".to_owned()
         };
+
         let excerpt = excerpt(history, &shown, &revisions, None);
         let did = deed(history, &excerpt, last.shown_by);
         let when = excerpt.returned(last.shown_by);
@@ -311,6 +325,15 @@ impl<'a> StoreChanges<'a> {
             last.revision,
             named(&last.change)
         ))
+    }
+
+    /// Whether an update that would have made this change has failed.
+    fn has_failed(&self, change: &KeyChange) -> bool {
+        (0..)
+            .zip(self.history.rows())
+            .filter(|(_, row)| row.fate == Fate::Failed)
+            .filter_map(|(op, _)| changes_of(self.history, op))
+            .any(|changes| changes.contains(change))
     }
 }
 

@@ -83,14 +83,20 @@ pub(super) fn find_gaps(
     inspection: &mut Inspection<'_>,
 ) -> Result<(), Reason> {
     let history = inspection.history;
+
+    // Note where each watch starts and ends among the changes. One with an event for every change
+    // of any key can have missed nothing.
     let mut ends: Vec<(u32, u32)> = Vec::new();
     for (number, watch) in (0..).zip(watches) {
         let places = places(changes, watch);
         if places.len() > watch.events as usize {
-            ends.extend([places.start, places.end].map(|place| (narrow(place), number)));
+            ends.push((narrow(places.start), number));
+            ends.push((narrow(places.end), number));
         }
     }
     ends.sort_unstable();
+
+    // Count the changes that were due to each watch.
     let mut counts = ChangeCounts(vec![0; keys.names.len()]);
     let mut counted = 0;
     let mut due = vec![0; watches.len()];
@@ -104,28 +110,39 @@ pub(super) fn find_gaps(
         // The watch's start stores the count so far, and its end turns that into the difference.
         *due = counts.below(range.end) - counts.below(range.start) - *due;
     }
-    for (watch, _) in watches
-        .iter()
-        .zip(due)
-        .filter(|&(watch, due)| due > watch.events)
-    {
+
+    for (watch, due) in watches.iter().zip(due) {
+        if due <= watch.events {
+            continue;
+        }
         inspection.check_stop()?;
-        let missed = || {
-            let answer = answer_of(history, watch.op);
-            let events =
-                listed(&answer).filter_map(|notice| Some((notice.revision, notice.key()?)));
-            let events = FxHashSet::from_iter(events);
-            let due = places(changes, watch).filter(|&at| watch.keys.contains(&keys.of_change[at]));
-            let mut due = due.map(|at| &changes[at]);
-            let missed = due.find(|change| !events.contains(&(change.revision, change.key())));
-            missed.expect("the watch has fewer events than were due")
-        };
+
+        // The missed change is looked up only if it is reported.
+        let missed = || first_missed(history, changes, keys, watch);
         inspection
             .census
             .count(GAPS, &|| Some(missed().revision.into()));
         inspection.accuse(WatchRule::Complete as u8, &|| gap(history, watch, missed()));
     }
     Ok(())
+}
+
+/// The first change that a watch lacks. The watch must have fewer events than were due.
+fn first_missed<'a>(
+    history: &CompactHistory,
+    changes: &'a [Revised],
+    keys: &KeyOrder,
+    watch: &WatchSpan,
+) -> &'a Revised {
+    let answer = answer_of(history, watch.op);
+    let events: FxHashSet<_> = listed(&answer)
+        .filter_map(|notice| Some((notice.revision, notice.key()?)))
+        .collect();
+    places(changes, watch)
+        .filter(|&at| watch.keys.contains(&keys.of_change[at]))
+        .map(|at| &changes[at])
+        .find(|change| !events.contains(&(change.revision, change.key())))
+        .expect("the watch has fewer events than were due")
 }
 
 fn gap(history: &CompactHistory, watch: &WatchSpan, missed: &Revised) -> Counterexample {
@@ -179,31 +196,36 @@ pub(super) fn awaited(
     watches: &[WatchSpan],
     inspection: &mut Inspection<'_>,
 ) -> Option<i64> {
+    // The last revision of each watched range of keys, sorted so that the lowest start pops first.
     let mut ranges: FxHashMap<Range<u32>, i64> = FxHashMap::default();
     for watch in watches {
         let reached = ranges.entry(watch.keys.clone()).or_insert(-1);
         *reached = watch.last.max(*reached);
     }
-    let mut ranges = Vec::from_iter(ranges);
+    let mut ranges: Vec<_> = ranges.into_iter().collect();
     ranges.order_by(|(range, _)| u32::MAX - range.start);
+
     // A sweep over the keys finds the highest revision that a watch of each key reached. The heap
     // has the last revision and the end of each range that has begun.
     let mut begun: BinaryHeap<(i64, u32)> = BinaryHeap::new();
-    let reached = Vec::from_iter((0..narrow(keys.names.len())).map(|key| {
+    let mut reached = Vec::with_capacity(keys.names.len());
+    for key in 0..narrow(keys.names.len()) {
         while let Some((range, last)) = ranges.pop_if(|(range, _)| range.start <= key) {
             begun.push((last, range.end));
         }
         while begun.peek().is_some_and(|&(_, end)| end <= key) {
             begun.pop();
         }
-        begun.peek().map_or(i64::MAX, |&(last, _)| last)
-    }));
+        reached.push(begun.peek().map_or(i64::MAX, |&(last, _)| last));
+    }
+
     let mut awaited = None;
     for (change, &key) in changes.iter().zip(&keys.of_change) {
         if !change.is_watched() && change.is_acknowledged(inspection.history) {
             inspection.census.count(NEVER_WATCHED, &|| None);
-            awaited =
-                awaited.or((change.revision > reached[key as usize]).then_some(change.revision));
+            if awaited.is_none() && change.revision > reached[key as usize] {
+                awaited = Some(change.revision);
+            }
         }
     }
     awaited

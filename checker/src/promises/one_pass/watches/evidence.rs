@@ -53,14 +53,14 @@ pub(super) fn excerpt(
     accused: Option<AccusedKey<'_>>,
 ) -> Excerpt {
     let shown = sorted_once(shown.iter().copied());
-    let of = |action| {
+    let shown_with = |action| {
         shown
             .iter()
             .copied()
             .filter(move |&op| row(history, op).action == action)
     };
-    let mut revisions = FxHashSet::from_iter(revisions.iter().copied());
-    let mut answers = Vec::new();
+    let mut revisions: FxHashSet<i64> = revisions.iter().copied().collect();
+
     // The revisions whose updates are kept.
     let mut made = FxHashSet::default();
     for &op in &shown {
@@ -69,18 +69,25 @@ pub(super) fn excerpt(
         }
     }
     revisions.extend(&made);
-    for op in of(Action::Read) {
+
+    // The entries that a read keeps bring their own revisions along.
+    let mut answers = Vec::new();
+    for op in shown_with(Action::Read) {
         let kept = narrowed(history, op, &revisions, accused);
         revisions.extend(
             listed(&kept.notices).filter_map(|notice| notice.event.and(Some(notice.revision))),
         );
         answers.push(kept);
     }
-    let watched = Vec::from_iter(of(Action::Watch).map(|op| answer_of(history, op)));
+
+    // A removal is legal only after a write, so that write's revision is kept too.
+    let watched: Vec<Value> = shown_with(Action::Watch)
+        .map(|op| answer_of(history, op))
+        .collect();
     let writes = writes_before_removals(history, &watched, &revisions);
     revisions.extend(&writes);
     made.extend(writes);
-    for (op, answer) in of(Action::Watch).zip(&watched) {
+    for (op, answer) in shown_with(Action::Watch).zip(&watched) {
         let notices = kept(answer, &|notice| revisions.contains(&notice.revision));
         answers.push(KeptAnswer {
             op,
@@ -88,25 +95,31 @@ pub(super) fn excerpt(
             range: None,
         });
     }
+
+    // Add every update that may have made one of the kept events.
     let mut changes: FxHashSet<KeyChange> = FxHashSet::default();
     for notice in answers.iter().flat_map(|answer| listed(&answer.notices)) {
         made.extend(notice.event.and(Some(notice.revision)));
         changes.extend(notice.change());
     }
-    let may_explain = |op: &u32| match placing(history, *op) {
-        Placing::Never => false,
-        Placing::At(revision) => made.contains(&revision),
-        Placing::Open => changes_of(history, *op)
-            .is_some_and(|made| made.iter().any(|change| changes.contains(change))),
-    };
-    let updates = (0..).take(history.len()).filter(may_explain);
-    let operations = Vec::from_iter(updates.chain(shown.iter().copied()));
+    let operations: Vec<u32> = (0..)
+        .take(history.len())
+        .filter(|&op| match placing(history, op) {
+            Placing::Never => false,
+            Placing::At(revision) => made.contains(&revision),
+            Placing::Open => changes_of(history, op)
+                .is_some_and(|made| made.iter().any(|change| changes.contains(change))),
+        })
+        .chain(shown.iter().copied())
+        .collect();
+
     let mut excerpt = Excerpt::of(history, "store", &operations);
     excerpt.wording.predicate = predicate;
     for KeptAnswer { op, notices, range } in answers {
         excerpt.answer_with(op, notices);
-        let key = &mut excerpt.kept(op).input.key;
-        *key = range.or(key.take());
+        if range.is_some() {
+            excerpt.kept(op).input.key = range;
+        }
     }
     excerpt
 }
@@ -121,28 +134,35 @@ fn narrowed(
 ) -> KeptAnswer {
     let answer = answer_of(history, op);
     let asked = KeyRange::of(history, op).expect("the shapes were checked");
-    let keys = listed(&answer).filter(|notice| revisions.contains(&notice.revision));
-    let mut keys = Vec::from_iter(keys.filter_map(Notice::key));
-    if let Some(AccusedKey {
-        key,
-        is_own_witness,
-    }) = accused
-        && asked.contains(key)
+
+    let mut keys: Vec<_> = listed(&answer)
+        .filter(|notice| revisions.contains(&notice.revision))
+        .filter_map(Notice::key)
+        .collect();
+    if let Some(accused) = accused
+        && asked.contains(accused.key)
     {
-        if !is_own_witness {
+        if !accused.is_own_witness {
             keys.clear();
         }
-        keys.push(key);
+        keys.push(accused.key);
     }
+
+    // A read lists every key of its range, so the keys in between stay too.
     let start = keys.iter().min();
     let end = keys.iter().max();
-    let is_within = |key| start <= Some(&key) && Some(&key) <= end;
-    let kept = kept(&answer, &|notice| notice.key().is_none_or(is_within));
-    let range = [
+    let kept = kept(&answer, &|notice| {
+        notice
+            .key()
+            .is_none_or(|key| start <= Some(&key) && Some(&key) <= end)
+    });
+
+    // The end of a range is exclusive, and a null character makes the very next key.
+    let bounds = [
         start.map(|key| key.to_string()),
         end.map(|key| format!("{key}\0")),
     ];
-    let range = Value::list(range.map(|bound| Value::str(&bound.unwrap_or_default())));
+    let range = Value::list(bounds.map(|bound| Value::str(&bound.unwrap_or_default())));
     KeptAnswer {
         op,
         notices: kept,
@@ -160,6 +180,8 @@ fn writes_before_removals(
         Placing::At(revision) => Some((revision, op)),
         _ => None,
     });
+
+    // Gather the removals at these revisions, from the watches and from the acknowledged updates.
     let mut removals: FxHashMap<Arc<str>, Vec<KeyRemoval>> = FxHashMap::default();
     let mut note = |revision: i64, (key, value): KeyChange| {
         if value == Value::Null {
@@ -169,24 +191,23 @@ fn writes_before_removals(
             });
         }
     };
-    for notice in watched
-        .iter()
-        .flat_map(listed)
-        .filter(|notice| revisions.contains(&notice.revision))
-    {
-        if let Some(change) = notice.change() {
+    for notice in watched.iter().flat_map(listed) {
+        if revisions.contains(&notice.revision)
+            && let Some(change) = notice.change()
+        {
             note(notice.revision, change);
         }
     }
-    for (revision, op) in acknowledged
-        .clone()
-        .filter(|(revision, _)| revisions.contains(revision))
-    {
-        let changes = changes_of(history, op).unwrap_or_default();
-        changes
-            .iter()
-            .for_each(|change| note(revision, change.clone()));
+    for (revision, op) in acknowledged.clone() {
+        if !revisions.contains(&revision) {
+            continue;
+        }
+        for change in changes_of(history, op).unwrap_or_default().iter() {
+            note(revision, change.clone());
+        }
     }
+
+    // Each write is a candidate for all later removals of its key.
     for (revision, op) in acknowledged {
         let changes = changes_of(history, op).unwrap_or_default();
         for (key, _) in changes.iter().filter(|(_, value)| *value != Value::Null) {
@@ -196,6 +217,7 @@ fn writes_before_removals(
             }
         }
     }
+
     removals
         .values()
         .flatten()
@@ -223,43 +245,50 @@ pub(super) fn deed(history: &CompactHistory, excerpt: &Excerpt, op: u32) -> Stri
 }
 
 fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
-    let told = |op: &Recorded| {
-        let told =
-            answer(op).and_then(|answer| answer.result.clone().or_else(|| answer.value.clone()));
-        told.unwrap_or_default()
-    };
+    // The answer as it was recorded, and as the counterexample keeps it.
+    let [whole, kept] = words.versions(op).map(|op: &Recorded| {
+        answer(op)
+            .and_then(|answer| answer.result.clone().or_else(|| answer.value.clone()))
+            .unwrap_or_default()
+    });
     let call = &words.versions(op)[0].input;
-    let [whole, kept] = words.versions(op).map(told);
-    let keys = call.key.as_ref().map(plain).filter(|keys| !keys.is_empty());
-    let keys = keys.unwrap_or_else(|| "all keys".to_owned());
+    let keys = call
+        .key
+        .as_ref()
+        .map(plain)
+        .filter(|keys| !keys.is_empty())
+        .unwrap_or_else(|| "all keys".to_owned());
     let argument = call.value.clone().unwrap_or_default();
-    let at = |word: &str, revision: &Value| match revision {
-        Value::Int(revision) => format!(" {word} revision {revision}"),
-        _ => String::new(),
-    };
-    let list = || with_gaps(items(&whole), items(&kept)).unwrap_or_else(|| short(&kept));
+
+    if matches!(call.f, Function::Watch | Function::Read) {
+        let list = with_gaps(items(&whole), items(&kept)).unwrap_or_else(|| short(&kept));
+        if call.f == Function::Watch {
+            let from = revision_phrase("from", &argument);
+            return Some(format!("watched {keys}{from} and received {list}"));
+        }
+        let at = revision_phrase("at", &argument);
+        return Some(format!("read {keys}{at} as {list}"));
+    }
+
+    // All other operations are updates, which answer with their revision.
     let did = match (&call.f, &argument) {
-        (Function::Watch, from) => {
-            return Some(format!(
-                "watched {keys}{} and received {}",
-                at("from", from),
-                list()
-            ));
-        }
-        (Function::Read, past) => {
-            return Some(format!("read {keys}{} as {}", at("at", past), list()));
-        }
         (Function::Remove, _) if whole == Value::Bool(false) => {
             format!("found no {keys} to remove")
         }
         (Function::Remove, _) => format!("removed {keys}"),
         (Function::Batch, Value::Map(changes)) => {
-            format!(
-                "made {}",
-                Vec::from_iter(changes.iter().map(named)).join(" and ")
-            )
+            let changes: Vec<String> = changes.iter().map(named).collect();
+            format!("made {}", changes.join(" and "))
         }
         (_, value) => format!("wrote {keys}={}", short(value)),
     };
-    Some(did + &at("at", &whole))
+    Some(did + &revision_phrase("at", &whole))
+}
+
+/// Words such as " at revision 3", or none if the value is no revision.
+fn revision_phrase(preposition: &str, revision: &Value) -> String {
+    match revision {
+        Value::Int(revision) => format!(" {preposition} revision {revision}"),
+        _ => String::new(),
+    }
 }

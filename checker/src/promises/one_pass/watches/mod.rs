@@ -62,28 +62,37 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     ];
     inspection.census.begin("changes", &names);
     shapes::check(inspection.history)?;
+
+    // Find the changes of each revision: first from the updates, and then from watches and reads.
     let progress = progress::RevisionProgress::of(inspection);
     let mut store = StoreChanges::acknowledged(&progress, inspection)?;
     let mut watches = readers::follow(&mut store, inspection)?;
     store.explain(&progress, inspection)?;
+
+    // Each watch must have delivered all changes of its keys.
     let keys = keys::KeyOrder::of(&store.all);
     inspection.keys = keys.names.len();
     coverage::number_keys(inspection.history, &keys, &mut watches);
     coverage::find_gaps(&store.all, &keys, &watches, inspection)?;
     let awaited = coverage::awaited(&store.all, &keys, &watches, inspection);
+
+    // Each read and each removal must fit the state that the changes give the store.
     let unseen = unseen::UnseenChanges::of(&store, &keys, &watches, &progress);
     states::replay(&unseen, inspection)?;
-    let lack = match (inspection.census.number(DELIVERED), awaited) {
-        _ if inspection.census.number(ACKNOWLEDGED) == 0 => {
-            "no update was acknowledged with its revision".to_owned()
-        }
-        (0, _) => "no watch delivered an event".to_owned(),
-        (_, None) => return Ok(()),
-        (_, Some(revision)) => format!(
+
+    // A history that has tested nothing does not pass.
+    let lack = if inspection.census.number(ACKNOWLEDGED) == 0 {
+        "no update was acknowledged with its revision".to_owned()
+    } else if inspection.census.number(DELIVERED) == 0 {
+        "no watch delivered an event".to_owned()
+    } else if let Some(revision) = awaited {
+        format!(
             "no watch came as far as the acknowledged revision {revision}, whose events may be \
              lost or still on their way. End the test with a quiet time, and then watch every key \
              to its last change"
-        ),
+        )
+    } else {
+        return Ok(());
     };
     Err(Reason::Untested(lack))
 }

@@ -48,51 +48,56 @@ fn found_revision(history: &CompactHistory, op: u32) -> Option<i64> {
     Some(own_revision(history, op)? - i64::from(row(history, op).action != Action::Read))
 }
 
+/// The highest revision that an operation's answer shows to exist.
+fn shown_revision(history: &CompactHistory, op: u32) -> Option<i64> {
+    let operation = row(history, op);
+    if !is_reader(operation) {
+        return own_revision(history, op);
+    }
+    if operation.action == Action::Read {
+        return read_revision(history, op);
+    }
+
+    // A bookmark promises that no more events come, and not that its revision exists.
+    let answer = answer_of(history, op);
+    listed(&answer)
+        .filter(|notice| notice.event.is_some())
+        .map(|notice| notice.revision)
+        .max()
+}
+
 impl RevisionProgress {
     /// Accuses the updates and reads whose revision was past when they were invoked.
     pub(super) fn of(inspection: &mut Inspection<'_>) -> Self {
         let history = inspection.history;
-        let mut shown = operations(history).filter_map(|(op, operation)| {
-            // A bookmark promises that no more events come, and not that its revision exists.
-            let shown = || {
-                if !is_reader(operation) {
-                    return None;
-                }
-                let answer = answer_of(history, op);
-                listed(&answer)
-                    .filter_map(|notice| notice.event.and(Some(notice.revision)))
-                    .max()
-            };
-            let revision = match operation.action {
-                Action::Read if is_reader(operation) => read_revision(history, op),
-                _ => own_revision(history, op).or_else(shown),
-            };
-            Some(NumberedOp::new(revision?, op))
-        });
+        let mut shown = operations(history)
+            .filter_map(|(op, _)| Some(NumberedOp::new(shown_revision(history, op)?, op)));
         let progress = RevisionProgress(HighestBefore::of(history, &mut shown));
+
         for (op, operation) in operations(history) {
             let Some(before) = found_revision(history, op) else {
                 continue;
             };
+            let Some(past) = progress.past(history, op, before) else {
+                continue;
+            };
+
+            // An update makes the revision after the one that it found.
             let revision = before + i64::from(operation.action != Action::Read);
-            if let Some(NumberedOp {
-                number: reached,
-                op: earlier,
-            }) = progress.past(history, op, before)
-            {
-                inspection.census.count(UNTIMELY, &|| Some(revision.into()));
-                inspection.accuse(WatchRule::RealTime as u8, &|| {
-                    let excerpt = excerpt(history, &[earlier, op], &[reached], None);
-                    let late = deed(history, &excerpt, op);
-                    let when = excerpt.began(op);
-                    let early = deed(history, &excerpt, earlier);
-                    let returned = excerpt.returned(earlier);
-                    excerpt.into_counterexample(format!(
-                        "{late} revision {revision} with a call at {when}, but before that {early} \
-                         revision {reached} {returned}"
-                    ))
-                });
-            }
+            let reached = past.number;
+            let earlier = past.op;
+            inspection.census.count(UNTIMELY, &|| Some(revision.into()));
+            inspection.accuse(WatchRule::RealTime as u8, &|| {
+                let excerpt = excerpt(history, &[earlier, op], &[reached], None);
+                let late = deed(history, &excerpt, op);
+                let when = excerpt.began(op);
+                let early = deed(history, &excerpt, earlier);
+                let returned = excerpt.returned(earlier);
+                excerpt.into_counterexample(format!(
+                    "{late} revision {revision} with a call at {when}, but before that {early} \
+                     revision {reached} {returned}"
+                ))
+            });
         }
         progress
     }
@@ -123,28 +128,32 @@ impl RevisionProgress {
         placed: &FxHashMap<u32, i64>,
     ) -> Vec<(u32, RevisionBounds)> {
         let false_id = history.values().find(&Value::Bool(false));
-        let removes = operations(history).filter(|(_, row)| {
-            (row.action, row.fate, Some(row.answer)) == (Action::Remove, Fate::Completed, false_id)
+        let mut removes = operations(history)
+            .filter(|(_, row)| {
+                (row.action, row.fate, Some(row.answer))
+                    == (Action::Remove, Fate::Completed, false_id)
+            })
+            .peekable();
+        if removes.peek().is_none() {
+            return Vec::new();
+        }
+
+        // An update found the store at most at the revision before its own.
+        let mut found = operations(history).filter_map(|(op, _)| {
+            let revision = match found_revision(history, op) {
+                Some(revision) => revision,
+                None => placed.get(&op)? - 1,
+            };
+            Some(NumberedOp::new(revision, op))
         });
-        let found = |op| {
-            let shown = || Some(placed.get(&op)? - 1);
-            Some(NumberedOp::new(
-                found_revision(history, op).or_else(shown)?,
-                op,
-            ))
-        };
-        let mut later = None;
-        let bounded = removes.map(|(op, _)| {
-            let later = later.get_or_insert_with(|| {
-                LowestAfter::of(
-                    history,
-                    &mut operations(history).filter_map(|(op, _)| found(op)),
-                )
-            });
-            let past = self.0.before(history, op);
-            let next = later.after(history, op);
-            (op, RevisionBounds { past, next })
-        });
-        bounded.collect()
+        let later = LowestAfter::of(history, &mut found);
+
+        removes
+            .map(|(op, _)| {
+                let past = self.0.before(history, op);
+                let next = later.after(history, op);
+                (op, RevisionBounds { past, next })
+            })
+            .collect()
     }
 }

@@ -30,26 +30,34 @@ pub(super) fn follow(
         } else {
             None
         };
+
         let mut before = None;
         let mut events = 0;
         let mut last = -1;
         for notice in listed(&answer) {
-            let take = |change| store.take(notice.revision, change, op, is_watch, inspection);
-            let is_repeated = notice.change().is_some_and(take);
-            let fault = match notice.event {
-                Some((key, _)) if !keys.contains(key) => {
-                    Some((UNWANTED, "it had asked for other keys".to_owned()))
-                }
-                Some(_) if let Some(from) = from.filter(|from| notice.revision < *from) => {
-                    Some((UNWANTED, format!("its watch began at revision {from}")))
-                }
-                _ if is_repeated => Some((DISORDERED, "it had that event already".to_owned())),
-                _ if is_watch => before.and_then(|before| disorder(before, notice)),
-                _ => None,
+            let is_repeated = match notice.change() {
+                Some(change) => store.take(notice.revision, change, op, is_watch, inspection),
+                None => false,
+            };
+
+            let fault = if notice.key().is_some_and(|key| !keys.contains(key)) {
+                Some((UNWANTED, "it had asked for other keys".to_owned()))
+            } else if notice.event.is_some()
+                && let Some(from) = from
+                && notice.revision < from
+            {
+                Some((UNWANTED, format!("its watch began at revision {from}")))
+            } else if is_repeated {
+                Some((DISORDERED, "it had that event already".to_owned()))
+            } else if is_watch && let Some(before) = before {
+                disorder(before, notice)
+            } else {
+                None
             };
             if let Some((name, why)) = fault {
                 misplaced(op, before.unwrap_or(notice), notice, name, &why, inspection);
             }
+
             if is_watch && notice.event.is_some() {
                 inspection.census.count(DELIVERED, &|| None);
                 events += 1;
@@ -57,20 +65,23 @@ pub(super) fn follow(
             before = Some(notice);
             last = last.max(notice.revision);
         }
+
         // A watch that names no revision begins at its first event, or after its first bookmark.
-        let begin = |notice: Notice<'_>| notice.revision + i64::from(notice.event.is_none());
-        let mut first = from.or_else(|| listed(&answer).next().map(begin));
+        let mut first = from.or_else(|| {
+            let notice = listed(&answer).next()?;
+            Some(notice.revision + i64::from(notice.event.is_none()))
+        });
         if let Some(oldest) = compacted(&answer) {
             inspection.census.count(COMPACTED, &|| None);
             first = None;
             last = oldest - 1;
         }
-        let first = first.unwrap_or(i64::MAX);
+
         if is_watch {
             watches.push(WatchSpan {
                 op,
                 events,
-                first,
+                first: first.unwrap_or(i64::MAX),
                 last,
                 keys: 0..0,
             });

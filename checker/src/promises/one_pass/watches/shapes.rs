@@ -177,6 +177,7 @@ pub(super) fn check(history: &CompactHistory) -> Result<(), Reason> {
         let answer = answer_of(history, op);
         let is_list =
             || matches!(answer, Value::List(_)) && listed(&answer).count() == items(&answer).len();
+
         let problem = match operation.action {
             Action::Watch | Action::Read if KeyRange::of(history, op).is_none() => {
                 "the `key` of a watch or a read is a prefix, or a pair [start, end] of strings"
@@ -201,6 +202,7 @@ pub(super) fn check(history: &CompactHistory) -> Result<(), Reason> {
             }
             _ => continue,
         };
+
         let line = history.operation(op as usize).call.line;
         return Err(Reason::NotUnderstood(format!("line {line}: {problem}")));
     }

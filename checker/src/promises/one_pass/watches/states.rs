@@ -80,14 +80,19 @@ pub(super) fn replay<'a>(
         reads: Vec::new(),
         assumed: FxHashMap::default(),
     };
+
+    // Sort the answers by the revision of the state that they show.
     let removes = replay.removes_of_absent_keys(inspection)?;
-    let reads = operations(history).filter(|(_, row)| row.action == Action::Read && is_reader(row));
-    let reads = reads.filter_map(|(op, _)| Some(NumberedOp::new(read_revision(history, op)?, op)));
+    let reads = operations(history)
+        .filter(|(_, row)| row.action == Action::Read && is_reader(row))
+        .filter_map(|(op, _)| Some(NumberedOp::new(read_revision(history, op)?, op)));
     let of_removes = removes
         .values()
         .map(|need| NumberedOp::new(need.deadline, need.op));
-    let mut answers = Vec::from_iter(reads.chain(of_removes));
+    let mut answers: Vec<_> = reads.chain(of_removes).collect();
     answers.sort_unstable();
+
+    // Before each answer, bring the state up to its revision.
     let mut changes = (0..).zip(replay.changes).peekable();
     for NumberedOp {
         number: revision,
@@ -99,8 +104,10 @@ pub(super) fn replay<'a>(
             replay.apply(place, change, inspection);
         }
         inspection.check_stop()?;
+
         match removes.get(&op) {
             None => replay.check_read(revision, op, inspection),
+            // The remove found nothing, so an unseen removal must have come before it.
             Some(&need) if replay.present.contains(&need.kind.key) => {
                 let after = replay.states[need.kind.key as usize];
                 replay.assume(NeededChange { after, ..need }, inspection);
@@ -108,6 +115,8 @@ pub(super) fn replay<'a>(
             Some(_) => {}
         }
     }
+
+    // The changes after the last answer may still remove absent keys.
     for (place, change) in changes {
         inspection.check_stop()?;
         replay.apply(place, change, inspection);
@@ -159,14 +168,8 @@ impl StoreReplay<'_> {
             removes: revised.is_removal(),
         };
         let is_acknowledged = revised.is_acknowledged(history);
-        // A write of null looks like a removal, and needs no key to exist.
-        let is_write = |op: u32| row(history, op).action == Action::Write;
-        let may_be_null_write = || {
-            let makers = || self.unseen.store.makers(&revised.change).iter();
-            is_write(revised.shown_by)
-                || (!is_acknowledged && makers().any(|maker| is_write(maker.op)))
-        };
-        if kind.removes && !self.present.contains(&key) && !may_be_null_write() {
+
+        if kind.removes && !self.present.contains(&key) && !self.may_write_null(revised) {
             // The removal of an absent key needs an unseen write before it.
             let need = self.need(
                 ChangeKind::write(key),
@@ -175,9 +178,10 @@ impl StoreReplay<'_> {
             );
             self.assume(need, inspection);
         }
-        let used = self.states[key as usize].used[usize::from(kind.removes)];
+
         // This change needs an update of unknown revision. If the replay already spent that update
         // to explain an earlier answer, report that answer.
+        let used = self.states[key as usize].used[usize::from(kind.removes)];
         if !is_acknowledged
             && let Some(&need) = self.assumed.get(&kind).and_then(|needs| needs.last())
             && self
@@ -188,15 +192,27 @@ impl StoreReplay<'_> {
         {
             self.accuse(need, inspection);
         }
+
         let state = &mut self.states[key as usize];
         state.last = Some(place);
         state.confirmed = None;
         state.used[usize::from(kind.removes)] += u32::from(!is_acknowledged);
         if kind.removes {
-            self.present.remove(&key)
+            self.present.remove(&key);
         } else {
-            self.present.insert(key)
-        };
+            self.present.insert(key);
+        }
+    }
+
+    /// Whether a removal may be a write of null, which looks the same and needs no key to exist.
+    fn may_write_null(&self, revised: &Revised) -> bool {
+        let history = self.unseen.history;
+        let is_write = |op: u32| row(history, op).action == Action::Write;
+        if revised.is_acknowledged(history) {
+            return is_write(revised.shown_by);
+        }
+        let makers = self.unseen.store.makers(&revised.change);
+        makers.iter().any(|maker| is_write(maker.op))
     }
 
     /// Assumes that the next open update made a needed change, and returns true. If it cannot have,
@@ -230,6 +246,8 @@ impl StoreReplay<'_> {
         let history = inspection.history;
         let keys = self.unseen.keys;
         let answer = answer_of(history, op);
+
+        // Each entry must be the last change of its key, be no removal, and be listed once.
         let mut found = FxHashSet::default();
         for notice in listed(&answer) {
             let Some((name, value)) = notice.event else {
@@ -239,8 +257,8 @@ impl StoreReplay<'_> {
             let state = key.map(|key| self.states[key as usize]).unwrap_or_default();
             let last = self.change(state);
             let is_last = last.is_some_and(|last| last.revision == notice.revision);
-            let is_right = |key: &u32| is_last && *value != Value::Null && !found.contains(key);
-            let Some(key) = key.filter(is_right) else {
+            let is_current = is_last && *value != Value::Null;
+            let Some(key) = key.filter(|key| is_current && !found.contains(key)) else {
                 inspection.census.count(MISREAD, &|| Some(Value::str(name)));
                 inspection.accuse(WatchRule::Read as u8, &|| {
                     self.wrong_entry(revision, op, name, notice, last)
@@ -249,28 +267,32 @@ impl StoreReplay<'_> {
             };
             found.insert(key);
             self.states[key as usize].confirmed = Some(op);
+
             // If the key was assumed to be removed, this read refutes that.
             let removals = self.assumed.get(&ChangeKind::removal(key));
             if let Some(&need) = removals.and_then(|needs| needs.last())
                 && self.present.insert(key)
             {
                 let after = self.states[key as usize];
-                return self.accuse(NeededChange { after, ..need }, inspection);
+                self.accuse(NeededChange { after, ..need }, inspection);
+                return;
             }
         }
+
         let range = keys.within(&KeyRange::of(history, op).expect("the shapes were checked"));
         let mut from = range.start;
         self.reads.push((op, range.clone()));
+
         // Each key that exists and is not listed needs an unseen removal.
         while let Some(&key) = self
             .present
             .range(from..range.end)
             .find(|key| !found.contains(key))
-            && self.assume(
-                self.need(ChangeKind::removal(key), revision, op),
-                inspection,
-            )
         {
+            let need = self.need(ChangeKind::removal(key), revision, op);
+            if !self.assume(need, inspection) {
+                break;
+            }
             from = key + 1;
         }
     }
@@ -293,8 +315,11 @@ impl StoreReplay<'_> {
         if bounded.is_empty() {
             return Ok(needs);
         }
-        let mut by_key = Vec::from_iter(0..narrow(self.changes.len()));
+
+        // The indices of the changes, by key and then by revision.
+        let mut by_key: Vec<u32> = (0..narrow(self.changes.len())).collect();
         by_key.order_by(|&at: &u32| keys.of_change[at as usize]);
+
         for (op, bounds) in bounded {
             inspection.check_stop()?;
             let Some(Value::Str(name)) = key(history, op) else {
@@ -303,9 +328,13 @@ impl StoreReplay<'_> {
             let Some(key) = keys.number(&name) else {
                 continue;
             };
+
+            // Find the key's last change before the call, and its changes during the call.
             let end = |revision: i64| {
-                let place = |at: usize| (keys.of_change[at], self.changes[at].revision);
-                by_key.partition_point(|&at| place(at as usize) <= (key, revision))
+                by_key.partition_point(|&at| {
+                    let at = at as usize;
+                    (keys.of_change[at], self.changes[at].revision) <= (key, revision)
+                })
             };
             let [from, until] = bounds.revisions().map(end);
             let last = by_key[end(-1)..from].last().copied();
@@ -313,20 +342,26 @@ impl StoreReplay<'_> {
                 last,
                 ..KeyState::default()
             };
-            let in_time =
-                |makers: &[OpenUpdate]| makers.iter().any(|maker| !history.precedes(op, maker.op));
-            let removes = |change: &Revised| {
-                change.is_removal()
-                    && (change.is_acknowledged(history)
-                        || in_time(self.unseen.store.makers(&change.change)))
-            };
-            let mut meanwhile = by_key[from..until.max(from)]
-                .iter()
-                .map(|&at| &self.changes[at as usize]);
-            if self.change(after).is_none_or(|change| change.is_removal()) || meanwhile.any(removes)
-            {
+
+            // The answer is right if the key was absent before the call, or removed during it.
+            if self.change(after).is_none_or(Revised::is_removal) {
                 continue;
             }
+            let in_time =
+                |makers: &[OpenUpdate]| makers.iter().any(|maker| !history.precedes(op, maker.op));
+            let is_removed_meanwhile = by_key[from..until.max(from)]
+                .iter()
+                .map(|&at| &self.changes[at as usize])
+                .filter(|change| change.is_removal())
+                .any(|change| {
+                    change.is_acknowledged(history)
+                        || in_time(self.unseen.store.makers(&change.change))
+                });
+            if is_removed_meanwhile {
+                continue;
+            }
+
+            // Only a removal that no operation shows can explain the answer.
             let kind = ChangeKind::removal(key);
             let [_, deadline] = bounds.revisions();
             let need = NeededChange {
@@ -396,6 +431,9 @@ impl StoreReplay<'_> {
         let history = self.unseen.history;
         let revision = need.deadline;
         let op = need.op;
+
+        // If a revision was free for the change, the evidence must show that no update was left to
+        // make it.
         let mut kept = KeptChanges::default();
         if self.keep_evidence(need, &mut kept) {
             self.unseen.keep_makers(need.kind, &mut kept);
@@ -405,42 +443,28 @@ impl StoreReplay<'_> {
         }
         let last = self.change(need.after);
         let is_own_witness = last.is_some_and(|change| change.shown_by == op);
-        let KeptChanges {
-            operations,
-            revisions,
-        } = kept;
-        let excerpt = excerpt(
-            history,
-            &operations,
-            &revisions,
-            Some(AccusedKey {
-                key,
-                is_own_witness,
-            }),
-        );
+        let accused = AccusedKey {
+            key,
+            is_own_witness,
+        };
+        let excerpt = excerpt(history, &kept.operations, &kept.revisions, Some(accused));
+
         let process = excerpt.process(op);
         let when = excerpt.began(op);
-        let (claim, update) = match row(history, op).action {
-            _ if !need.kind.removes => {
-                let did = deed(history, &excerpt, op);
-                let when = excerpt.returned(op);
-                (
-                    format!(
-                        "{did} revision {} with the removal of {key} {when}",
-                        revision + 1
-                    ),
-                    "write",
-                )
-            }
-            Action::Read => (
-                format!("{process} read revision {revision} at {when} and found no {key}"),
-                "removal",
-            ),
-            _ => (
-                format!("{process} found no {key} to remove at {when}"),
-                "removal",
-            ),
+        let claim = if !need.kind.removes {
+            // Only the removal of an absent key needs an unseen write.
+            let did = deed(history, &excerpt, op);
+            let when = excerpt.returned(op);
+            format!(
+                "{did} revision {} with the removal of {key} {when}",
+                revision + 1
+            )
+        } else if row(history, op).action == Action::Read {
+            format!("{process} read revision {revision} at {when} and found no {key}")
+        } else {
+            format!("{process} found no {key} to remove at {when}")
         };
+
         let why = match (need.bounds.past, last) {
             (Some(_), Some(last)) => format!(
                 "{} at revision {} was its last change before that call",
@@ -451,6 +475,12 @@ impl StoreReplay<'_> {
                 "an earlier answer had found it absent".to_owned()
             }
             _ => last_change(last),
+        };
+
+        let update = if need.kind.removes {
+            "removal"
+        } else {
+            "write"
         };
         let others = match self.unseen.makers(need.kind) {
             [] => String::new(),
@@ -467,21 +497,19 @@ impl StoreReplay<'_> {
         entry: Notice<'_>,
         last: Option<&Revised>,
     ) -> Counterexample {
+        // Show the read together with the key's last change.
         let (revisions, mut shown): (Vec<i64>, Vec<u32>) = last
             .iter()
             .map(|change| (change.revision, change.shown_by))
             .unzip();
         let is_own_witness = shown.contains(&op);
         shown.push(op);
-        let excerpt = excerpt(
-            self.unseen.history,
-            &shown,
-            &revisions,
-            Some(AccusedKey {
-                key,
-                is_own_witness,
-            }),
-        );
+        let accused = AccusedKey {
+            key,
+            is_own_witness,
+        };
+        let excerpt = excerpt(self.unseen.history, &shown, &revisions, Some(accused));
+
         let why = match last.filter(|last| last.revision == entry.revision) {
             Some(last) if last.is_removal() => {
                 "that revision removed it, and a read lists only the keys that exist".to_owned()
@@ -489,6 +517,7 @@ impl StoreReplay<'_> {
             Some(_) => "it had listed that key already".to_owned(),
             None => last_change(last),
         };
+
         let process = excerpt.process(op);
         let when = excerpt.began(op);
         excerpt.into_counterexample(format!(

@@ -135,9 +135,12 @@ impl<'a> UnseenChanges<'a> {
     ) -> bool {
         let index = self.index.get_or_init(|| WatchIndex::of(self.watches));
         let taken = self.taken();
+
+        // Go down from the highest revision, and skip each stretch that is ruled out.
         let (least, mut revision) = revisions.into_inner();
         while revision >= least {
             if let Some(watch) = index.covering(key, revision) {
+                // This watch would have delivered the change.
                 if let Some(kept) = &mut kept {
                     kept.operations.push(watch.op);
                     kept.revisions
@@ -145,10 +148,12 @@ impl<'a> UnseenChanges<'a> {
                 }
                 revision = watch.first - 1;
             } else if let Ok(end) = taken.binary_search_by_key(&revision, |full| full.number) {
+                // Other updates have made this run of revisions.
                 let run = &taken[run_start(taken, end)..=end];
                 if let Some(kept) = &mut kept {
-                    let needed = run.iter().rev().take_while(|full| full.number >= least);
-                    needed.for_each(|full| kept.keep(*full));
+                    for full in run.iter().rev().take_while(|full| full.number >= least) {
+                        kept.keep(*full);
+                    }
                 }
                 revision = run[0].number - 1;
             } else {
