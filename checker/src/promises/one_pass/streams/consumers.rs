@@ -57,12 +57,15 @@ pub(super) fn follow(
     let mut consumers: FxHashMap<u64, Consumer> = FxHashMap::default();
     // For each client and stream: the least offset of its last acknowledged send.
     let mut last_sends: FxHashMap<(u64, Option<u32>), NumberedOp> = FxHashMap::default();
+
     for (op, operation) in operations(history) {
         inspection.check_stop()?;
         let client = history.client(op);
         let stream = streams.of_operation(op);
+
         match operation.action {
             Action::Send => {
+                // A client's send may not stand below its last acknowledged one.
                 let offsets = streams.offsets(op);
                 let earlier = match offsets {
                     Some([least, _]) if operation.fate != Fate::Unknown => {
@@ -70,10 +73,12 @@ pub(super) fn follow(
                     }
                     _ => last_sends.get(&(client, stream)).copied(),
                 };
+
                 let most = streams
                     .lowest_of_retries(op)
                     .or(offsets.map(|[_, most]| most));
-                if let Some((earlier, most)) = earlier.zip(most)
+                if let Some(earlier) = earlier
+                    && let Some(most) = most
                     && earlier.number > most
                 {
                     inspection.census.count(BACKWARDS, &|| None);
@@ -83,12 +88,14 @@ pub(super) fn follow(
                     });
                 }
             }
-            Action::CommitOffset
-                if let Some((stream, at)) =
-                    stream.zip(history.values().integer(operation.argument)) =>
-            {
-                let chosen = &mut progress[stream as usize].chosen;
-                chosen.push(history, NumberedOp::new(at.saturating_add(1), op));
+            Action::CommitOffset => {
+                // Consumers may resume right after a committed offset.
+                if let Some(stream) = stream
+                    && let Some(at) = history.values().integer(operation.argument)
+                {
+                    let chosen = &mut progress[stream as usize].chosen;
+                    chosen.push(history, NumberedOp::new(at.saturating_add(1), op));
+                }
             }
             Action::Poll => {
                 let consumer = consumers.entry(client).or_default();
@@ -145,18 +152,24 @@ impl Consumer {
         if operation.fate == Fate::Unknown {
             return;
         }
+
+        // A poll that asks for an offset and names no stream moves the consumer in all streams.
         if asked.is_some() && named.is_none() {
             self.cursors = FxHashMap::default();
             self.beginning = None;
         }
+
         for (name, pairs) in batches(history, op).unwrap_or_default() {
             let stream = streams
                 .number(&name)
                 .expect("every polled stream has a number");
             let progress = &mut progress[stream as usize];
+
+            // Under a subscription, the system may have moved the consumer since its last poll.
             let place = self.cursors.entry(stream).or_insert(self.beginning);
             let known = if self.is_subscribed { None } else { *place };
             let mut cursor = asked.map(|next| Cursor { next, after: None }).or(known);
+
             let mut highest = None;
             for (offset, _) in items(&pairs).iter().filter_map(message) {
                 let is_first = highest.is_none() && asked.is_none();
@@ -167,17 +180,25 @@ impl Consumer {
                 let Some(before) = before.filter(|before| before.next != offset) else {
                     continue;
                 };
+
+                // Offsets may have gaps, so a jump forwards is wrong only if it passes a message.
                 let skipped = streams.first_between(Address::new(stream, before.next), offset);
                 if (skipped.is_none() && offset > before.next)
                     || (is_first && self.moves.explain(stream, before.next, offset))
                 {
                     continue;
                 }
+
                 progress.skipped.extend(skipped.map(|from| from..offset));
-                let name = skipped.map_or(BACKWARDS, |_| SKIPPED);
+                let name = if skipped.is_some() {
+                    SKIPPED
+                } else {
+                    BACKWARDS
+                };
                 inspection.census.count(name, &|| None);
                 inspection.accuse(rank, &|| jump(streams, op, before, stream, offset, skipped));
             }
+
             *place = cursor.filter(|cursor| cursor.after.is_some());
             if let Some(highest) = highest
                 && asked.is_none()
@@ -200,13 +221,19 @@ fn jump(
     offset: i64,
     skipped: Option<i64>,
 ) -> Counterexample {
+    // Show the poll, the operation that set its cursor, and one that shows the skipped message.
     let here = [offset];
     let last = [cursor.next.saturating_sub(1)];
     let proof = skipped.map(|at| (streams.stored[&Address::new(stream, at)].shown_by, [at]));
     let mut shown: Vec<Shown<'_>> = vec![(poll, &here)];
-    shown.extend(cursor.after.map(|op| (op, &last[..])));
-    shown.extend(proof.as_ref().map(|(op, offsets)| (*op, &offsets[..])));
+    if let Some(op) = cursor.after {
+        shown.push((op, &last));
+    }
+    if let Some((op, offsets)) = &proof {
+        shown.push((*op, offsets));
+    }
     let excerpt = streams.excerpt(stream, &shown, cursor.after.is_none().then_some(poll));
+
     let from = match cursor.after {
         Some(op) if row(streams.history, op).action == Action::Assign => {
             "after it had gone back to the beginning".to_owned()
@@ -225,6 +252,7 @@ fn jump(
         }
         None => "the poll went backwards".to_owned(),
     };
+
     let process = excerpt.process(poll);
     let stream = streams.called(stream);
     let when = excerpt.began(poll);
@@ -238,28 +266,25 @@ fn sent_backwards(
     earlier: NumberedOp,
     later: NumberedOp,
 ) -> Counterexample {
-    let NumberedOp {
-        number: higher,
-        op: earlier,
-    } = earlier;
-    let NumberedOp {
-        number: lower,
-        op: later,
-    } = later;
     let stream = streams
-        .of_operation(later)
+        .of_operation(later.op)
         .expect("every send has a stream");
-    let mut shown = [earlier, later]
-        .map(|send| streams.sightings(send))
-        .concat();
-    shown.extend([(earlier, &[][..]), (later, &[])]);
+
+    // If a send reported no offset, only polls show where it stands.
+    let mut shown = streams.sightings(earlier.op);
+    shown.extend(streams.sightings(later.op));
+    shown.push((earlier.op, &[]));
+    shown.push((later.op, &[]));
     let excerpt = streams.excerpt(stream, &shown, None);
+
+    let higher = earlier.number;
+    let lower = later.number;
     let headline = format!(
         "{}'s send to {} at {} got offset {lower}, but its earlier send had got offset {higher} {}",
-        excerpt.process(later),
+        excerpt.process(later.op),
         streams.called(stream),
-        excerpt.began(later),
-        excerpt.returned(earlier)
+        excerpt.began(later.op),
+        excerpt.returned(earlier.op)
     );
     excerpt.into_counterexample(headline)
 }

@@ -85,6 +85,9 @@ impl<'a> StreamContents<'a> {
             stored: BTreeMap::new(),
             failures: OnceCell::new(),
         };
+
+        // All sends go first, since a poll may return the message of a send that was invoked after
+        // it.
         for (op, operation) in operations(history) {
             inspection.check_stop()?;
             let names_stream = operation.action == Action::Send || operation.key != ValueId::ABSENT;
@@ -96,12 +99,14 @@ impl<'a> StreamContents<'a> {
                 streams.take_send(op, inspection);
             }
         }
+
         for (op, operation) in operations(history) {
             inspection.check_stop()?;
             if operation.action == Action::Poll && operation.fate.happened() {
                 streams.take_poll(op, inspection)?;
             }
         }
+
         for open in streams.open.values_mut() {
             open.copies.sort_unstable();
         }
@@ -259,6 +264,9 @@ impl<'a> StreamContents<'a> {
             shown_by: op,
             polled_by: Some(op),
         };
+
+        // The message is explained if it is known to stand here, or if a send without an offset is
+        // left to have put it here.
         let (shown_by, is_free) = match self.stored.get_mut(&at) {
             Some(there) if there.message == message => {
                 let earlier = there
@@ -276,7 +284,10 @@ impl<'a> StreamContents<'a> {
             }
             there => (None, there.is_none()),
         };
+
         let example = || Some(value.clone());
+
+        // Even then, its send must have been invoked before the poll returned.
         if let Some(shown_by) = shown_by {
             let is_early = match row(history, shown_by).action {
                 Action::Send => history.precedes(op, shown_by),
@@ -293,6 +304,9 @@ impl<'a> StreamContents<'a> {
             }
             return;
         }
+
+        // No send is left for this copy. The fate of the message's sends tells which rule it
+        // breaks.
         match self.has_failed(at.stream, message) {
             Some(false) if is_free => {
                 self.stored.insert(at, stored);
@@ -303,7 +317,7 @@ impl<'a> StreamContents<'a> {
             }
             Some(false) => self.conflict(at, op, message, inspection),
             sent => {
-                let name = sent.map_or(NEVER_SENT, |_| ABORTED);
+                let name = if sent.is_some() { ABORTED } else { NEVER_SENT };
                 inspection.census.count(name, &example);
                 inspection.accuse(StreamRule::Sent as u8, &|| {
                     self.unsent(op, at, value, sent.is_some())
@@ -370,29 +384,34 @@ impl<'a> StreamContents<'a> {
     ) -> Excerpt {
         let history = self.history;
         let name = &self.names[stream as usize];
+
+        // Cut each poll's answer down to the shown offsets of this stream.
         let mut answers = Vec::new();
         let mut messages = Vec::new();
-        for &(poll, _) in shown
-            .iter()
-            .filter(|&&(op, _)| row(history, op).action == Action::Poll)
-        {
-            let is_kept = |at: i64| {
-                shown
-                    .iter()
-                    .any(|&(op, offsets)| op == poll && offsets.contains(&at))
-            };
+        for &(poll, _) in shown {
+            if row(history, poll).action != Action::Poll {
+                continue;
+            }
             let all = batches(history, poll).unwrap_or_default();
             let pairs = all
                 .iter()
                 .filter(|(polled, _)| polled == name)
                 .flat_map(|(_, pairs)| items(pairs));
-            let pairs =
-                pairs.filter(|pair| message(pair).is_some_and(|(offset, _)| is_kept(offset)));
-            let pairs = Value::list(pairs.cloned());
-            let kept = items(&pairs).iter().filter_map(message);
-            messages.extend(kept.filter_map(|(_, value)| history.values().find(value)));
-            answers.push((poll, pairs));
+            let mut kept = Vec::new();
+            for pair in pairs {
+                if let Some((offset, value)) = message(pair)
+                    && shown
+                        .iter()
+                        .any(|&(op, offsets)| op == poll && offsets.contains(&offset))
+                {
+                    kept.push(pair.clone());
+                    messages.extend(history.values().find(value));
+                }
+            }
+            answers.push((poll, Value::list(kept)));
         }
+
+        // Without their sends, those messages would seem never to have been sent.
         let sends = operations(history).filter(|(op, operation)| {
             operation.action == Action::Send
                 && messages.contains(&operation.argument)
@@ -406,7 +425,9 @@ impl<'a> StreamContents<'a> {
             let is_assign = words.recorded(op).input.f == Function::Assign;
             is_assign.then(|| "went back to the beginning of its streams".to_owned())
         };
+
         for (poll, pairs) in answers {
+            // A poll without a key answers with a map from streams to messages.
             let told = match key(history, poll) {
                 None if &**name != "null" => Value::Map(Arc::from([(Arc::clone(name), pairs)])),
                 _ => pairs,

@@ -1,6 +1,7 @@
 //! The final contents of the streams: lost messages and commits.
 
 use rustc_hash::FxHashMap;
+use testimony_core::CompactHistory;
 use testimony_core::compact::{Action, Fate, ValueId};
 
 use super::consumers::PollProgress;
@@ -53,27 +54,29 @@ pub(super) fn find_losses(
     // Sends without an offset cannot be told apart, so those of one message take its copies in
     // turn.
     let mut turns: FxHashMap<(u32, ValueId), usize> = FxHashMap::default();
+
     for (send, operation) in operations(history).filter(|(_, row)| row.action == Action::Send) {
         inspection.check_stop()?;
         let (Some(stream), Fate::Completed) = (streams.of_operation(send), operation.fate) else {
             continue;
         };
+
+        // Find the least offset that the message can have, and whether a poll returned it.
         let offset = history.values().integer(operation.answer);
-        let (least, is_polled) = match (offset, streams.open_sends(send)) {
-            (Some(at), _) => (
-                Some(at),
-                streams.stored[&Address::new(stream, at)]
-                    .polled_by
-                    .is_some(),
-            ),
-            (None, open) => {
-                let open = open.expect("a send without an offset is open");
-                let turn = turns.entry((stream, operation.argument)).or_default();
-                let copy = open.copies.iter().nth_back(open.unknown + *turn);
-                *turn += 1;
-                (copy.copied(), *turn <= open.copies.len())
-            }
+        let (least, is_polled) = if let Some(at) = offset {
+            let stored = streams.stored[&Address::new(stream, at)];
+            (Some(at), stored.polled_by.is_some())
+        } else {
+            let open = streams
+                .open_sends(send)
+                .expect("a send without an offset is open");
+            let turn = turns.entry((stream, operation.argument)).or_default();
+            let copy = open.copies.iter().nth_back(open.unknown + *turn);
+            *turn += 1;
+            (copy.copied(), *turn <= open.copies.len())
         };
+
+        // The message is lost if a final poll found that the stream ends before it.
         let example = || Some(history.values().get(operation.argument));
         if let Some(end) = ends[stream as usize].filter(|end| end.number <= least.unwrap_or(0)) {
             let rank = StreamRule::Kept as u8;
@@ -87,6 +90,8 @@ pub(super) fn find_losses(
             inspection.census.count(NEVER_POLLED, &example);
         }
     }
+
+    // The messages that no poll returned are lost if the consumers came past them.
     let unknown = unknown_polls(streams);
     for ((stream, sends), progress) in (0..).zip(unpolled).zip(progress) {
         inspection.check_stop()?;
@@ -130,6 +135,8 @@ fn judge_unpolled(
 ) {
     let history = streams.history;
     sends.sort_unstable();
+
+    // Keep only the polls that came further than all which returned before them.
     let PollProgress {
         consumed,
         chosen,
@@ -137,9 +144,11 @@ fn judge_unpolled(
     } = progress;
     consumed.order_by(|poll| row(history, poll.op).returned);
     consumed.dedup_by(|later, kept| later.number <= kept.number);
+
     skipped.sort_unstable_by_key(|skip| skip.start);
     let mut skipped = skipped.iter().peekable();
     let mut skipped_until = 0;
+
     // Each poll of unknown outcome can explain one run of missing messages. `used` counts those
     // polls, and `excused` is the completed poll that followed the last such run.
     let mut used = 0;
@@ -152,39 +161,48 @@ fn judge_unpolled(
         while let Some(skip) = skipped.next_if(|skip| skip.start <= offset) {
             skipped_until = skip.end.max(skipped_until);
         }
-        let passed = consumed.get(consumed.partition_point(|poll| poll.number <= offset));
-        let had_to_see_it = |poll: &&NumberedOp| {
-            let start = chosen.by_the_end_of(history, poll.op);
-            start.is_none_or(|start| start.number <= offset)
-        };
-        let in_time = |poll: u32, polls: &[u32]| {
-            let earlier = polls.partition_point(|&other| other < poll);
-            let wanted = (used + 1_usize).saturating_sub(earlier);
-            earlier
-                + in_time_for(history, poll, &polls[earlier..])
-                    .take(wanted)
-                    .count()
-        };
-        let name = match passed.filter(had_to_see_it) {
-            Some(&NumberedOp { op: poll, .. }) if excused == Some(poll) => EXCUSED,
-            Some(&NumberedOp { op: poll, .. })
-                if in_time(poll, unknown[0]) + in_time(poll, unknown[1]) > used =>
-            {
+
+        // The first poll to pass the message had to see it, unless a client chose a later start.
+        let passed = consumed
+            .get(consumed.partition_point(|poll| poll.number <= offset))
+            .filter(|poll| {
+                let start = chosen.by_the_end_of(history, poll.op);
+                start.is_none_or(|start| start.number <= offset)
+            });
+        let name = match passed {
+            None => NEVER_POLLED,
+            Some(poll) if excused == Some(poll.op) => EXCUSED,
+            Some(poll) if has_unused_poll(history, poll.op, unknown, used) => {
                 used += 1;
-                excused = Some(poll);
+                excused = Some(poll.op);
                 EXCUSED
             }
-            Some(&passed) => {
+            Some(&poll) => {
                 let rank = StreamRule::Kept as u8;
-                inspection.accuse(rank, &|| passed_over(streams, stream, send, offset, passed));
+                inspection.accuse(rank, &|| passed_over(streams, stream, send, offset, poll));
                 LOST
             }
-            None => NEVER_POLLED,
         };
+
+        // A poll that skipped the message has been accused already.
         let name = if offset < skipped_until { LOST } else { name };
-        let example = || Some(history.values().get(row(history, send).argument));
-        inspection.census.count(name, &example);
+        let message = row(history, send).argument;
+        inspection
+            .census
+            .count(name, &|| Some(history.values().get(message)));
     }
+}
+
+/// Whether more than `used` of the `unknown` polls can have taken effect before `poll` returned.
+fn has_unused_poll(history: &CompactHistory, poll: u32, unknown: [&[u32]; 2], used: usize) -> bool {
+    let mut in_time = 0;
+    for polls in unknown {
+        let earlier = polls.partition_point(|&other| other < poll);
+        let wanted = (used + 1).saturating_sub(earlier);
+        let overlapping = in_time_for(history, poll, &polls[earlier..]);
+        in_time += earlier + overlapping.take(wanted).count();
+    }
+    in_time > used
 }
 
 /// The message of an acknowledged send in words, such as "5 at offset 3".
@@ -253,25 +271,29 @@ fn passed_over(
 pub(super) fn check_commits(streams: &StreamContents<'_>, inspection: &mut Inspection<'_>) {
     let history = streams.history;
     let values = streams.history.values();
+
     let mut commits = vec![HighestInvoked::default(); streams.names.len()];
-    for (op, operation) in operations(history).filter(|(_, row)| row.action == Action::CommitOffset)
-    {
-        if let Some((stream, offset)) = streams
-            .of_operation(op)
-            .zip(values.integer(operation.argument))
+    for (op, operation) in operations(history) {
+        if operation.action == Action::CommitOffset
+            && let Some(stream) = streams.of_operation(op)
+            && let Some(offset) = values.integer(operation.argument)
         {
             commits[stream as usize].push(history, NumberedOp::new(offset, op));
         }
     }
-    for (op, operation) in
-        operations(history).filter(|(_, row)| row.action == Action::CommittedOffset)
-    {
-        let Some((stream, told)) = streams
-            .of_operation(op)
-            .zip(values.integer(operation.answer))
-        else {
+
+    for (op, operation) in operations(history) {
+        if operation.action != Action::CommittedOffset {
+            continue;
+        }
+        let Some(stream) = streams.of_operation(op) else {
             continue;
         };
+        let Some(told) = values.integer(operation.answer) else {
+            continue;
+        };
+
+        // No message may stand between the highest commit so far and the offset that was told.
         let highest = commits[stream as usize].by_the_end_of(history, op);
         let uncovered = highest.map_or(0, |commit| commit.number.saturating_add(1));
         if let Some(offset) = streams.first_between(Address::new(stream, uncovered), told) {
