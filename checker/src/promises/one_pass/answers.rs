@@ -24,6 +24,8 @@ fn require_an_answer(inspection: &Inspection<'_>) -> Result<(), Reason> {
 pub(super) fn inspect_ids(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     let history = inspection.history;
     inspection.census.begin("ids", &[ANSWERED, REPEATED]);
+
+    // By key and id: the first operation that was given it.
     let mut given: FxHashMap<(ValueId, ValueId), u32> = FxHashMap::default();
     for (op, row) in (0..)
         .zip(history.rows())
@@ -38,6 +40,7 @@ pub(super) fn inspect_ids(inspection: &mut Inspection<'_>) -> Result<(), Reason>
                 continue;
             }
         };
+
         let id = answer(history, op);
         inspection.census.count(REPEATED, &|| Some(id.clone()));
         inspection.accuse(0, &|| {
@@ -53,6 +56,7 @@ pub(super) fn inspect_ids(inspection: &mut Inspection<'_>) -> Result<(), Reason>
             excerpt.into_counterexample(headline)
         });
     }
+
     require_an_answer(inspection)
 }
 

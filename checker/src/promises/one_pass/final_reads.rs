@@ -105,25 +105,36 @@ impl FinalStretch {
         let late = updates.later_reads(history);
         let advice = "End the test with a quiet time, and then read every key at every node";
         let none = || format!("no read completed after the last update. {advice}");
-        late.first().ok_or_else(none)?;
+        if late.is_empty() {
+            return Err(none());
+        }
+
+        // An index that the caller names overrides the quiet time.
         let (from, calm) = match circumstances.final_from {
             Some(index) => {
-                let first = late.iter().find(|&&op| history.index(op as usize) >= index);
-                let first = *first.ok_or_else(none)?;
+                let first = *late
+                    .iter()
+                    .find(|&&op| history.index(op as usize) >= index)
+                    .ok_or_else(none)?;
                 (first, row(history, first).called)
             }
             None => {
-                let is_marked = |op: &u32| {
-                    let index = history.index(*op as usize);
-                    circumstances.marked.binary_search(&index).is_ok()
+                let marked: Vec<u32> = late
+                    .iter()
+                    .copied()
+                    .filter(|&op| {
+                        let index = history.index(op as usize);
+                        circumstances.marked.binary_search(&index).is_ok()
+                    })
+                    .collect();
+
+                // If no read came late enough, one that is marked as final is taken at its word.
+                let from = match after_quiet_time(inspection, &late, &marked) {
+                    Ok(from) => from,
+                    Err(why) => *marked.first().ok_or(why)?,
                 };
-                let marked = Vec::from_iter(late.iter().copied().filter(is_marked));
-                let timed = after_quiet_time(inspection, &late, &marked);
-                let from = timed.or_else(|why| marked.first().copied().ok_or(why))?;
-                (
-                    from,
-                    updates.end.unwrap_or(0).min(row(history, from).called),
-                )
+                let calm = updates.end.unwrap_or(0).min(row(history, from).called);
+                (from, calm)
             }
         };
         let stretch = FinalStretch {
@@ -131,8 +142,11 @@ impl FinalStretch {
             updates,
             calm,
         };
-        let reads = (0..).zip(history.rows()).skip(from as usize);
-        let reads = reads.filter(|&(op, row)| is_read(row) && stretch.has(history, op));
+
+        let reads = (0..)
+            .zip(history.rows())
+            .skip(from as usize)
+            .filter(|&(op, row)| is_read(row) && stretch.has(history, op));
         let answered = reads.clone().filter(|(_, row)| row.fate.happened()).count() as u64;
         inspection.census.final_reads = Some((answered, reads.count() as u64 - answered));
         inspection.census.final_from = Some(history.index(from as usize));
@@ -160,12 +174,16 @@ fn after_quiet_time(
                 .to_owned(),
         );
     }
+
     let named = inspection.promise.quiet_time();
     let called = |op: u32| call_time(history, op as usize);
+
     // Measure the wait up to the last read of a whole object. A `contains` counts only if there is
     // no such read.
-    let is_whole = |op: &&u32| row(history, **op).action != Action::Contains;
-    let last = late.iter().rfind(is_whole).or(late.last());
+    let last = late
+        .iter()
+        .rfind(|&&op| row(history, op).action != Action::Contains)
+        .or(late.last());
     let Some(last) = last.and_then(|&op| called(op)) else {
         return match named {
             Some(Duration::ZERO) => Ok(late[0]),
@@ -176,30 +194,37 @@ fn after_quiet_time(
             ),
         };
     };
+
     // If the promise demands no wait, ignore the updates' times: the reads in `late` already follow
     // every update.
-    let updates =
-        operations(history).filter(|(_, row)| is_update(row) && named != Some(Duration::ZERO));
-    let ends = updates.filter_map(|(op, _)| return_time(history, op as usize).or(called(op)));
+    let ends = operations(history)
+        .filter(|(_, row)| is_update(row) && named != Some(Duration::ZERO))
+        .filter_map(|(op, _)| return_time(history, op as usize).or(called(op)));
     let healed_at = Some(circumstances.healed_at).filter(|time| *time > 0);
     let slack = circumstances.clock_error.saturating_mul(2);
-    let calm = ends.chain(healed_at).max();
-    let calm = calm.map_or(0, |time| time.saturating_add(slack));
+    let calm = ends
+        .chain(healed_at)
+        .max()
+        .map_or(0, |time| time.saturating_add(slack));
     let longest = last.saturating_sub(calm);
     let named = named.map(|quiet| u64::try_from(quiet.as_nanos()).unwrap_or(u64::MAX));
-    let first = |reads: &[u32], quiet: u64| {
-        let is_final = |op: &u32| called(*op) >= Some(calm.saturating_add(quiet));
-        reads.iter().copied().find(is_final)
-    };
+
     // Unless the promise names a wait, the final reads are those in the second half of the time
     // after the last update or heal, and no earlier than `QUIET_MIN` into it.
     let quiet = named.unwrap_or((longest / 2).max(QUIET_MIN));
-    let both = [
-        first(late, quiet),
-        first(marked, named.unwrap_or(QUIET_MIN)),
-    ];
-    both.into_iter().flatten().min().ok_or_else(|| {
-        let [longest, quiet] = [longest, quiet].map(|nanos| nanos / 1_000_000);
+    let first_after = |reads: &[u32], wait: u64| {
+        reads
+            .iter()
+            .copied()
+            .find(|&op| called(op) >= Some(calm.saturating_add(wait)))
+    };
+    let first_late = first_after(late, quiet);
+    let first_marked = first_after(marked, named.unwrap_or(QUIET_MIN));
+
+    let first = first_late.into_iter().chain(first_marked).min();
+    first.ok_or_else(|| {
+        let longest = longest / 1_000_000;
+        let quiet = quiet / 1_000_000;
         format!(
             "no read is final: the last one was invoked {longest} ms after the last update or \
              heal, and the quiet time is {quiet} ms. Wait longer before the last reads, or name a \

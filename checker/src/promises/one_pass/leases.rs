@@ -81,8 +81,10 @@ impl LeasedLock {
     /// process had an unknown outcome before.
     fn of(history: &CompactHistory, operations: &[u32], lease: u64, slack: u64) -> Option<Self> {
         let mut lock = LeasedLock::default();
+        // By client: the index of its present hold.
         let mut held = FxHashMap::default();
         let mut unsure = FxHashSet::default();
+
         for &op in operations {
             let operation = row(history, op);
             let client = history.client(op);
@@ -97,12 +99,15 @@ impl LeasedLock {
                 latest,
             };
             let expiry = called.saturating_add(lease);
+
+            // After an unknown outcome, a client's releases cannot be paired with its acquires.
             if unsure.contains(&client) {
                 return None;
             }
             if operation.fate == Fate::Unknown {
                 unsure.insert(client);
             }
+
             match (operation.action, operation.fate, answer(history, op)) {
                 (Action::Acquire, Fate::Unknown, _) => lock.unknown_acquires.push(called),
                 (Action::Acquire, _, Value::Bool(false)) => lock.refusals.push(span),
@@ -132,24 +137,29 @@ impl LeasedLock {
 
     /// Whether the holds fit one after another with rising tokens, and every refusal meets a hold.
     fn has_order(mut self, lease: u64) -> bool {
+        // Guess the order of the holds: by their tokens, or else by when they were granted.
         if self.holds.iter().all(|hold| hold.token.is_some()) {
             self.holds.order_by_key(|hold| hold.token);
         } else {
             self.holds.order_by(|hold| hold.granted.latest);
         }
         let tokens = self.holds.iter().filter_map(|hold| hold.token);
+        if !tokens.is_sorted_by(|a, b| a < b) {
+            return false;
+        }
+
+        // Each hold starts as early as its call and the hold before it allow.
         let mut starts = Vec::new();
         let mut free_from = 0;
         for hold in &self.holds {
             let start = hold.granted.earliest.max(free_from);
-            free_from = hold.ended.earliest.max(start);
-            if start <= hold.granted.latest {
-                starts.push(start);
+            if start > hold.granted.latest {
+                return false;
             }
+            starts.push(start);
+            free_from = hold.ended.earliest.max(start);
         }
-        if starts.len() < self.holds.len() || !tokens.is_sorted_by(|a, b| a < b) {
-            return false;
-        }
+
         // Before each hold, and after the last: the first return of a refusal that met no hold.
         let mut unmet = vec![None; starts.len() + 1];
         for refusal in self.refusals {
@@ -164,18 +174,22 @@ impl LeasedLock {
                     Some(unmet[next].map_or(returned, |earliest: u64| earliest.min(returned)));
             }
         }
+
         // If an acquire was refused between two known holds, an acquire of unknown outcome must
         // have held the lock, with a lease that expires before the next hold.
         let mut unknown_acquires = self.unknown_acquires.into_iter();
-        let mut gaps = unmet
-            .into_iter()
-            .enumerate()
-            .filter_map(|(next, returned)| Some((next, returned?)));
-        gaps.all(|(next, returned)| {
-            unknown_acquires.next().is_some_and(|called| {
-                let expiry = called.saturating_add(lease);
-                called <= returned && starts.get(next).is_none_or(|start| expiry <= *start)
-            })
-        })
+        for (next, returned) in unmet.into_iter().enumerate() {
+            let Some(returned) = returned else {
+                continue;
+            };
+            let Some(called) = unknown_acquires.next() else {
+                return false;
+            };
+            let expiry = called.saturating_add(lease);
+            if called > returned || starts.get(next).is_some_and(|&start| start < expiry) {
+                return false;
+            }
+        }
+        true
     }
 }

@@ -98,12 +98,14 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         let why = "only a lease can be renewed: promise \"lease 10s\"";
         return Err(Reason::NotCovered(why.to_owned()));
     }
+
     let names = [GRANTED, TOO_MANY, REFUSED, EXCUSED];
     inspection.census.begin("acquires", &names);
     let permits = match inspection.promise {
         Promise::Semaphore(permits) => permits as usize,
         _ => 1,
     };
+
     for operations in inspection.operations_by_key() {
         inspection.check_stop()?;
         let mut lock = LockHolds {
@@ -118,10 +120,11 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         lock.count_holders(permits, inspection)?;
         lock.explain_refusals(permits, inspection)?;
     }
-    match inspection.census.number(GRANTED) {
-        0 => Err(Reason::Untested("no acquire was granted".to_owned())),
-        _ => Ok(()),
+
+    if inspection.census.number(GRANTED) == 0 {
+        return Err(Reason::Untested("no acquire was granted".to_owned()));
     }
+    Ok(())
 }
 
 /// The beginnings and ends of some spans, in order. A brief hold ends before it begins.
@@ -159,14 +162,17 @@ impl LockHolds<'_> {
         let history = self.history;
         let false_id = history.values().find(&Value::Bool(false));
         let mut holders: FxHashMap<u64, HolderState> = FxHashMap::default();
+
         for &op in self.operations {
             let operation = row(history, op);
             let holder = holders.entry(history.client(op)).or_default();
             if holder.possible.is_empty() && holder.unknown_releases == 0 {
                 holder.first = op;
             }
+
+            let is_refused = Some(operation.answer) == false_id;
             match (operation.action, operation.fate) {
-                (Action::Acquire, _) if Some(operation.answer) == false_id => {
+                (Action::Acquire, _) if is_refused => {
                     let mut own = PermitCounts::default();
                     if !self.is_reentrant {
                         own.possible = holder.possible.len().cast_signed();
@@ -186,19 +192,15 @@ impl LockHolds<'_> {
                         self.hold_briefly(holder, op, op);
                     }
                 }
+                // All other operations are releases.
                 (_, Fate::Unknown) => holder.unknown_releases += 1,
-                _ if Some(operation.answer) == false_id => {}
-                _ if holder.possible.is_empty() => {
-                    inspection.accuse(1, &|| self.stray_release(holder.first, op));
-                }
                 _ => {
-                    if holder.granted == 0 {
-                        self.hold_briefly(holder, holder.possible[0], op);
+                    if !is_refused {
+                        self.release(holder, op, inspection);
                     }
-                    holder.granted = holder.granted.saturating_sub(1);
-                    self.end_possible(holder, Some(op));
                 }
             }
+
             // A release of unknown outcome may still free a permit that is granted later.
             let least = holder.granted.saturating_sub(holder.unknown_releases);
             if least > holder.certain.len() {
@@ -207,12 +209,32 @@ impl LockHolds<'_> {
                 self.end_certain(holder, Some(op));
             }
         }
+
+        // A permit that was never released is held for ever.
         let mut holders: Vec<HolderState> = holders.into_values().collect();
         holders.sort_unstable_by_key(|holder| holder.first);
         for holder in &mut holders {
-            (0..holder.certain.len()).for_each(|_| self.end_certain(holder, None));
-            (0..holder.possible.len()).for_each(|_| self.end_possible(holder, None));
+            while !holder.certain.is_empty() {
+                self.end_certain(holder, None);
+            }
+            while !holder.possible.is_empty() {
+                self.end_possible(holder, None);
+            }
         }
+    }
+
+    /// Notes a successful release, and accuses it if its process can have held nothing.
+    fn release(&mut self, holder: &mut HolderState, op: u32, inspection: &mut Inspection<'_>) {
+        let Some(&acquire) = holder.possible.first() else {
+            inspection.accuse(1, &|| self.stray_release(holder.first, op));
+            return;
+        };
+
+        if holder.granted == 0 {
+            self.hold_briefly(holder, acquire, op);
+        }
+        holder.granted = holder.granted.saturating_sub(1);
+        self.end_possible(holder, Some(op));
     }
 
     /// Notes a hold at some moment between the call of an acquire and the return of its `proof`.
@@ -275,32 +297,39 @@ impl LockHolds<'_> {
     fn count_holders(&self, permits: usize, inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         let client = |span: &HeldSpan| self.history.client(span.acquire);
         let mut held: FxHashSet<usize> = FxHashSet::default();
-        for SpanBoundary {
-            is_end, span: at, ..
-        } in edges(&self.certain)
-        {
+
+        for edge in edges(&self.certain) {
             inspection.check_stop()?;
-            let new = self.certain[at];
+            let new = self.certain[edge.span];
             let is_brief = new.until < new.from;
+
             // A hold whose exact moment is unknown (`is_brief`) conflicts only with other
             // processes' holds that last through all its possible moments.
-            let meets = |span: &HeldSpan| {
-                client(span) != client(&new) && (!is_brief || span.until > new.from)
+            let others = || {
+                held.iter().map(|&at| self.certain[at]).filter(|span| {
+                    client(span) != client(&new) && (!is_brief || span.until > new.from)
+                })
             };
-            let others = || held.iter().map(|&at| self.certain[at]).filter(meets);
             let is_excess = if is_brief {
                 held.len() + new.depth > permits && others().count() + new.depth > permits
             } else {
                 held.len() >= permits
             };
-            if is_end == is_brief && is_excess {
+
+            // Each hold is judged at its first boundary, which for a brief one is its end.
+            let is_first_boundary = edge.is_end == is_brief;
+            if is_first_boundary && is_excess {
                 inspection.census.count(TOO_MANY, &|| None);
                 inspection.accuse(0, &|| self.too_many(new, others().collect(), permits));
             }
-            match (is_brief, is_end) {
-                (true, _) => {}
-                (false, true) => drop(held.remove(&at)),
-                (false, false) => drop(held.insert(at)),
+
+            if is_brief {
+                continue;
+            }
+            if edge.is_end {
+                held.remove(&edge.span);
+            } else {
+                held.insert(edge.span);
             }
         }
         Ok(())
@@ -315,61 +344,71 @@ impl LockHolds<'_> {
     ) -> Result<(), Reason> {
         let history = self.history;
         let edges = edges(&self.possible);
-        // The client of a boundary, and how the boundary changes the held permits.
-        let change = |edge: &SpanBoundary| {
-            let acquire = self.possible[edge.span].acquire;
-            let sign = if edge.is_end { -1 } else { 1 };
-            let is_granted = row(history, acquire).fate != Fate::Unknown;
-            let by = PermitCounts {
-                possible: sign,
-                granted: sign * isize::from(is_granted),
-            };
-            (history.client(acquire), by)
-        };
         let mut all = PermitCounts::default();
         let mut by_client = FxHashMap::<u64, PermitCounts>::default();
         let mut past = 0;
+
         for &RefusedAcquire { op, own } in &self.refusals {
             inspection.check_stop()?;
             let refusal = row(history, op);
             let client = history.client(op);
+
+            // Sweep on to the call of the refused acquire.
             while let Some(edge) = edges
                 .get(past)
                 .filter(|edge| edge.position < refusal.called)
             {
-                let (holder, by) = change(edge);
+                let (holder, by) = self.change_at(edge);
                 all.add(by);
                 by_client.entry(holder).or_default().add(by);
                 past += 1;
             }
-            let by_position = by_client.get(&client).copied().unwrap_or_default();
+
             // The client's own permits count by the order of its calls, and not by their positions.
+            let by_position = by_client.get(&client).copied().unwrap_or_default();
             let mut held = PermitCounts {
                 possible: all.possible - by_position.possible + own.possible,
                 granted: all.granted - by_position.granted + own.granted,
             };
+
+            // Follow the other clients' holds until the refusal returns.
             let is_full = |held: isize| held.cast_unsigned() >= permits;
             let mut may_be_full = is_full(held.possible);
             let mut is_full_by_grants = is_full(held.granted);
-            let meanwhile = edges[past..]
-                .iter()
-                .take_while(|edge| edge.position <= refusal.returned);
-            let mut meanwhile = meanwhile
-                .map(change)
-                .filter(|&(holder, _)| holder != client);
-            while !is_full_by_grants && let Some((_, by)) = meanwhile.next() {
+            for edge in &edges[past..] {
+                if is_full_by_grants || edge.position > refusal.returned {
+                    break;
+                }
+                let (holder, by) = self.change_at(edge);
+                if holder == client {
+                    continue;
+                }
                 held.add(by);
                 may_be_full |= is_full(held.possible);
                 is_full_by_grants |= is_full(held.granted);
             }
+
             inspection.census.count(REFUSED, &|| None);
             if !may_be_full {
                 inspection.accuse(2, &|| self.needless_refusal(op));
             } else if !is_full_by_grants {
+                // Only acquires of unknown outcome explain the refusal.
                 inspection.census.count(EXCUSED, &|| None);
             }
         }
         Ok(())
+    }
+
+    /// The client at a boundary of a possible hold, and how the boundary changes the held permits.
+    fn change_at(&self, edge: &SpanBoundary) -> (u64, PermitCounts) {
+        let acquire = self.possible[edge.span].acquire;
+        let sign = if edge.is_end { -1 } else { 1 };
+        let is_granted = row(self.history, acquire).fate != Fate::Unknown;
+        let by = PermitCounts {
+            possible: sign,
+            granted: if is_granted { sign } else { 0 },
+        };
+        (self.history.client(acquire), by)
     }
 
     /// An excerpt of `op` and of some `spans`, each given by the first and the last operation of
@@ -393,26 +432,33 @@ impl LockHolds<'_> {
 
     fn too_many(&self, new: HeldSpan, mut others: Vec<HeldSpan>, permits: usize) -> Counterexample {
         others.sort_unstable_by_key(|span| span.acquire);
-        let spans = others
+        let spans: Vec<_> = others
             .iter()
             .chain([&new])
-            .map(|span| (span.first, span.last));
-        let excerpt = self.excerpt(&spans.collect::<Vec<_>>(), new.acquire);
-        let holders = others.iter().chain(std::iter::repeat(&new));
-        let names = Vec::from_iter(
-            holders
-                .take(permits.min(5))
-                .map(|at| excerpt.process(at.acquire)),
-        );
-        let what = match permits {
-            _ if self.is_reentrant => format!("{} still held it", names[0]),
-            1 => format!("{} still held its only permit", names[0]),
-            all @ ..=5 => format!(
-                "all its {all} permits were still held, by {}",
+            .map(|span| (span.first, span.last))
+            .collect();
+        let excerpt = self.excerpt(&spans, new.acquire);
+
+        // The accused process itself holds the permits that the others do not.
+        let names: Vec<_> = others
+            .iter()
+            .chain(std::iter::repeat(&new))
+            .take(permits.min(5))
+            .map(|span| excerpt.process(span.acquire))
+            .collect();
+        let what = if self.is_reentrant {
+            format!("{} still held it", names[0])
+        } else if permits == 1 {
+            format!("{} still held its only permit", names[0])
+        } else if permits <= 5 {
+            format!(
+                "all its {permits} permits were still held, by {}",
                 names.join(", ")
-            ),
-            all => format!("all its {all} permits were still held"),
+            )
+        } else {
+            format!("all its {permits} permits were still held")
         };
+
         let process = excerpt.process(new.acquire);
         let lock = excerpt.object(new.acquire);
         let deed = match row(self.history, new.acquire).action {

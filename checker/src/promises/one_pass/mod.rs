@@ -52,14 +52,18 @@ pub fn judge(
 ) -> (Judgement, Census) {
     let mut inspection = Inspection::of(history, promise, circumstances);
     let decided = inspect(&mut inspection);
+
+    // A violation stands even if the inspection could not finish.
     let verdict = match (inspection.breach.take(), decided) {
         (Some((_, mut found)), _) => {
+            // If the excerpt has left out too much, the whole history takes its place.
             if !stands_alone(&found, &inspection) {
-                let all = Vec::from_iter(operations(history).map(|(op, _)| op));
+                let all: Vec<u32> = operations(history).map(|(op, _)| op).collect();
                 found.operations = excerpt::by_client(history, &all);
                 found.key = None;
                 found.notes.clear();
             }
+
             let key = found
                 .key
                 .as_ref()
@@ -73,6 +77,7 @@ pub fn judge(
         (None, Err(reason)) => Verdict::Undecided(Exhausted::because(reason)),
         (None, Ok(())) => Verdict::Linearizable(Witness::default()),
     };
+
     let judgement = Judgement {
         verdict,
         operations: history.len(),

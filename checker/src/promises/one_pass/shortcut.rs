@@ -37,48 +37,48 @@ pub fn shortcut(
     budget: &Budget,
 ) -> Option<Shortcut> {
     let promise = promise.fitting(history.model()).ok()?;
+    if !matches!(promise, Promise::Lease(_)) && !promise.is_of_delivery() {
+        return None;
+    }
+
     let initial = circumstances.initial;
-    let budget = Some(budget);
-    let mut inspection = Inspection::of(
-        history,
-        promise,
-        Circumstances {
-            budget,
-            ..circumstances
-        },
-    );
+    let circumstances = Circumstances {
+        budget: Some(budget),
+        ..circumstances
+    };
+    let mut inspection = Inspection::of(history, promise, circumstances);
+
+    // The verdict stays `None` if the promise is kept.
     let mut verdict = None;
     let mut others = Vec::new();
     let mut undelivered = None;
-    match promise {
-        _ if !matches!(promise, Promise::Lease(_)) && !promise.is_of_delivery() => return None,
-        _ if let Err(reason) = inspection.reserve(history.len(), BYTES_PER_OPERATION) => {
-            verdict = Some(Verdict::Undecided(Exhausted::because(reason)));
+    if let Err(reason) = inspection.reserve(history.len(), BYTES_PER_OPERATION) {
+        verdict = Some(Verdict::Undecided(Exhausted::because(reason)));
+    } else if let Promise::Lease(lease) = promise {
+        // This tries only one order of the holds. If that fails, the search has to decide.
+        if !leases::are_kept(&mut inspection, lease) {
+            return None;
         }
-        Promise::Lease(lease) => {
-            if !leases::are_kept(&mut inspection, lease) {
-                return None;
-            }
+    } else {
+        let keys = inspection.operations_by_key();
+        let decide = |promise| delivery::decide_keys(history, initial, promise, &keys);
+        if promise == Promise::AtLeastOnceAcked {
+            let standing = match decide(Promise::AtLeastOnce) {
+                Ok(()) => Standing::Holds,
+                Err(Failure::Broken(_)) => Standing::Broken,
+                Err(Failure::Undecided(_)) => Standing::Undecided,
+            };
+            others.push((Promise::AtLeastOnce, standing));
         }
-        _ => {
-            let keys = inspection.operations_by_key();
-            let decide = |promise| delivery::decide_keys(history, initial, promise, &keys);
-            if promise == Promise::AtLeastOnceAcked {
-                let standing = match decide(Promise::AtLeastOnce) {
-                    Ok(()) => Standing::Holds,
-                    Err(Failure::Broken(_)) => Standing::Broken,
-                    Err(Failure::Undecided(_)) => Standing::Undecided,
-                };
-                others.push((Promise::AtLeastOnce, standing));
-            }
-            undelivered = delivery::count(history, initial, promise, &keys);
-            verdict = decide(promise)
-                .err()
-                .map(|failure| failed(failure, &inspection));
+        undelivered = delivery::count(history, initial, promise, &keys);
+        if let Err(failure) = decide(promise) {
+            verdict = Some(failed(failure, &inspection));
         }
     }
+
     let (standing, witness) = linearize(&inspection);
     others.insert(0, (Promise::Linearizable, standing));
+
     let judgement = Judgement {
         verdict: verdict.unwrap_or(Verdict::Linearizable(witness)),
         operations: history.len(),
@@ -121,6 +121,7 @@ fn failed(failure: Failure, inspection: &Inspection<'_>) -> Verdict {
 /// How linearizability stands after a brief attempt, and its witness if each key has one.
 fn linearize(inspection: &Inspection<'_>) -> (Standing, Witness) {
     let history = inspection.history;
+
     // The mutex model has no renewals, so a history with a lease renewal cannot be linearized.
     let is_plain = operations(history).all(|(_, row)| row.action != Action::Renew);
     let is_allowed = inspection
@@ -132,6 +133,7 @@ fn linearize(inspection: &Inspection<'_>) -> (Standing, Witness) {
     let Some(budget) = inspection.circumstances.budget else {
         return (Standing::Undecided, Witness::default());
     };
+
     let brief = Budget {
         steps: budget.steps.min(BRIEF_STEPS * history.len() as u64),
         ..budget.clone()
@@ -140,6 +142,7 @@ fn linearize(inspection: &Inspection<'_>) -> (Standing, Witness) {
     if decision.is_illegal() {
         return (Standing::Broken, Witness::default());
     }
+
     match decision.conclude().verdict {
         // The orders of the keys may not merge into one that keeps each client's calls in order.
         Verdict::Linearizable(witness) if inspection.keys > 1 && !history.links().is_empty() => {

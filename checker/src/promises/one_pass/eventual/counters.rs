@@ -116,6 +116,8 @@ struct CounterSight {
 /// The answers of all reads, and of the additions that return a value, each with its bounds.
 fn sights(of_key: &KeyHistory<'_>, initial: i128) -> Vec<CounterSight> {
     let history = of_key.history;
+
+    // Sum up the additions, and also each client's own if positions do not show their order.
     let mut all = RunningSums::new();
     let mut own = FxHashMap::default();
     for &op in &of_key.updates {
@@ -125,26 +127,31 @@ fn sights(of_key: &KeyHistory<'_>, initial: i128) -> Vec<CounterSight> {
             sums.or_insert_with(RunningSums::new).push(history, op);
         }
     }
-    let sight = |&op: &u32| {
+
+    let mut sights = Vec::new();
+    for &op in of_key.reads.iter().chain(&of_key.updates) {
         let answered = row(history, op);
-        let value = history.values().integer(answered.answer)?.into();
-        let [least, most] = [0, 1].map(|side| {
-            // With equal times, the client's own later additions only seem to overlap this call.
-            let later = own.get(&history.client(op)).map_or(0, |own| {
-                own.until(history, answered.returned)[side]
-                    - own.until(history, answered.called)[side]
-            });
-            initial + all.until(history, answered.returned)[side] - later
-        });
-        Some(CounterSight {
+        let Some(value) = history.values().integer(answered.answer) else {
+            continue;
+        };
+        let [mut down, mut up] = all.until(history, answered.returned);
+
+        // With equal times, the client's own later additions only seem to overlap this call.
+        if let Some(own) = own.get(&history.client(op)) {
+            let [down_at_call, up_at_call] = own.until(history, answered.called);
+            let [down_at_return, up_at_return] = own.until(history, answered.returned);
+            down -= down_at_return - down_at_call;
+            up -= up_at_return - up_at_call;
+        }
+
+        sights.push(CounterSight {
             op,
-            value,
-            least,
-            most,
-        })
-    };
-    let answers = of_key.reads.iter().chain(&of_key.updates);
-    answers.filter_map(sight).collect()
+            value: value.into(),
+            least: initial + down,
+            most: initial + up,
+        });
+    }
+    sights
 }
 
 pub(super) fn inspect(
@@ -152,19 +159,21 @@ pub(super) fn inspect(
     inspection: &mut Inspection<'_>,
 ) -> Result<(), String> {
     let history = of_key.history;
-    let initial = inspection
-        .circumstances
-        .initial
-        .filter(|initial| **initial != Value::Null);
-    let initial = i128::from(initial.map_or(Ok(0), integer)?);
+    let initial = match inspection.circumstances.initial {
+        None | Some(Value::Null) => 0,
+        Some(initial) => i128::from(integer(initial)?),
+    };
     let added: i128 = of_key.acknowledged().map(|op| amount(history, op)).sum();
     let unknown: Vec<i128> = of_key.unknown().map(|op| amount(history, op)).collect();
     let ends = CounterEnds::of(initial + added, &unknown);
     let finals = &of_key.finals;
+
+    // If even the first answer is out of reach, the counter may have had another initial value.
     let sights = sights(of_key, initial);
     let is_impossible = |sight: &&CounterSight| !(sight.least..=sight.most).contains(&sight.value);
     let starts_elsewhere = sights.first().as_ref().is_some_and(is_impossible);
-    let differs = |op: &u32| seen(history, *op) != seen(history, finals[0]);
+
+    // Each final read must be the sum of the acknowledged additions and of some unknown ones.
     if let Some(&read) = finals.iter().find(|&&op| !ends.allow(seen(history, op))) {
         let name = if seen(history, read) < ends.least {
             LOST
@@ -175,14 +184,25 @@ pub(super) fn inspect(
         if inspection.accuse(0, &|| wrong_sum(of_key, read, &ends)) {
             inspection.census.may_have_started_filled = starts_elsewhere;
         }
-    } else if let Some(&sight) = sights.iter().find(is_impossible) {
+        return Ok(());
+    }
+
+    // Each answer must be within reach of the additions that were invoked before it returned.
+    if let Some(&sight) = sights.iter().find(is_impossible) {
         inspection
             .census
             .count(NEVER_SENT, &|| key(history, sight.op));
         if inspection.accuse(1, &|| out_of_reach(of_key, sight)) {
             inspection.census.may_have_started_filled = starts_elsewhere;
         }
-    } else if finals.iter().any(differs) {
+        return Ok(());
+    }
+
+    // The final reads may differ only by unknown additions that may have taken effect among them.
+    if finals
+        .iter()
+        .any(|&op| seen(history, op) != seen(history, finals[0]))
+    {
         let proofs = seen_in_time(of_key, &sights);
         let is_late = proofs.is_empty() || may_differ(of_key, ends.sure, &proofs);
         let name = if is_late { EXCUSED } else { DIVERGED };

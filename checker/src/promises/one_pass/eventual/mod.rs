@@ -85,61 +85,71 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
             inspection.census.begin("keys", &names);
         }
     }
+
+    // Some violations need no final reads, so a lack of them is reported only after the keys.
     let finals = match promise {
         Promise::SetFull => Ok(FinalStretch::none()),
         _ => FinalStretch::of(inspection),
     };
     let found = finals.clone().unwrap_or_else(|_| FinalStretch::none());
+
     let mut sets = sets::SetInspector::default();
     let mut unread = None;
     for operations in inspection.operations_by_key() {
         inspection.check_stop()?;
         let of_key = KeyHistory::of(history, operations, found);
+
         let acknowledged = of_key.acknowledged().next();
-        let missed = if of_key.finals.is_empty() {
-            acknowledged
-        } else {
-            None
-        };
-        unread = unread.or(missed);
+        if of_key.finals.is_empty() {
+            unread = unread.or(acknowledged);
+        }
         if contents != Contents::Set
             && let Some(op) = acknowledged
         {
             inspection.census.count("updated", &|| None);
-            if missed.is_some() {
+            if of_key.finals.is_empty() {
                 inspection.census.count(NEVER_READ, &|| key(history, op));
             }
         }
-        let inspected = match contents {
-            Contents::Set => sets.inspect(&of_key, inspection),
-            Contents::Number => counters::inspect(&of_key, inspection).map_err(Reason::NotCovered),
-            _ => {
-                registers::inspect(&of_key, inspection);
-                Ok(())
+
+        match contents {
+            Contents::Set => sets.inspect(&of_key, inspection)?,
+            Contents::Number => {
+                counters::inspect(&of_key, inspection).map_err(Reason::NotCovered)?;
             }
-        };
-        inspected?;
+            _ => registers::inspect(&of_key, inspection),
+        }
     }
     let is_any_stable = sets.stable > 0;
     inspection.census.spread = Spread::of(sets.latencies);
+
+    // A history that has tested nothing does not pass.
     finals.map_err(Reason::Untested)?;
     let census = &inspection.census;
-    let lack = match unread {
+    if promise == Promise::SetFull {
         // Jepsen's `set-full` ignores an element that no process added, but no correct set returns
         // one, so this is no pass.
-        _ if promise == Promise::SetFull && census.number(NEVER_SENT) > 0 => {
+        if census.number(NEVER_SENT) > 0 {
             let why = "a read has an element that no process added, which `set-full` does not \
                        judge. Promise \"eventual\", or give the first elements with --initial";
-            why.to_owned()
+            return Err(Reason::Untested(why.to_owned()));
         }
-        _ if promise == Promise::SetFull && is_any_stable => return Ok(()),
-        _ if promise == Promise::SetFull => "the last read shows no element".to_owned(),
-        Some(op) => format!(
+        if !is_any_stable {
+            let why = "the last read shows no element";
+            return Err(Reason::Untested(why.to_owned()));
+        }
+        return Ok(());
+    }
+
+    if let Some(op) = unread {
+        return Err(Reason::Untested(format!(
             "the key {} was updated, but has no final read. Read every key at the end",
             plain(&key(history, op).unwrap_or_default())
-        ),
-        None if census.number(ACKNOWLEDGED) + census.number("updated") > 0 => return Ok(()),
-        None => "no update was acknowledged, so the final reads test nothing".to_owned(),
-    };
-    Err(Reason::Untested(lack))
+        )));
+    }
+    if census.number(ACKNOWLEDGED) + census.number("updated") == 0 {
+        let why = "no update was acknowledged, so the final reads test nothing";
+        return Err(Reason::Untested(why.to_owned()));
+    }
+    Ok(())
 }

@@ -54,8 +54,10 @@ fn found(history: &CompactHistory, op: u32) -> Option<ValueId> {
 
 pub(super) fn inspect(of_key: &KeyHistory<'_>, inspection: &mut Inspection<'_>) {
     let history = of_key.history;
-    let initial = inspection.circumstances.initial.map(canonical);
-    let initial = history.values().find(&initial.unwrap_or_default());
+    let initial_value = inspection.circumstances.initial.map(canonical);
+    let initial = history.values().find(&initial_value.unwrap_or_default());
+
+    // For each value, gather its writes, and a read that showed it before the quiet time.
     let mut writers: FxHashMap<ValueId, ValueWriters> = FxHashMap::default();
     for op in of_key.unknown().chain(of_key.acknowledged()) {
         let of_value = writers.entry(written(history, op)).or_default();
@@ -74,44 +76,59 @@ pub(super) fn inspect(of_key: &KeyHistory<'_>, inspection: &mut Inspection<'_>) 
             of_value.sighting = Some(read);
         }
     }
-    let is_unwritten = |read: &&u32| !writers.contains_key(&seen(**read));
-    let is_invented = |&(op, value): &(u32, ValueId)| {
-        let writes_it = |other: u32| other != op && written(history, other) == value;
-        let has_cause = |of: &ValueWriters| of_key.has_cause(op, of.first, &writes_it);
-        Some(value) != initial && !writers.get(&value).is_some_and(has_cause)
-    };
-    let answers = of_key
+
+    // Each value that was found must be the initial one, or have a write that came in time.
+    for &read in of_key
         .reads
         .iter()
         .chain(&of_key.probes)
-        .chain(&of_key.updates);
-    let mut answers = answers.filter_map(|&op| Some((op, found(history, op)?)));
-    let finals = &of_key.finals;
-    let name = |read: u32| key(history, read);
-    let is_settled = |read: &u32| {
-        writers
-            .get(&seen(*read))
-            .is_none_or(|of_value| !of_value.may_be_late())
-    };
-    let mut settled = finals.iter().copied().filter(is_settled);
-    let first = settled.next();
-    let other = settled.find(|&read| Some(seen(read)) != first.map(seen));
-    if let Some((read, value)) = answers.find(is_invented) {
-        inspection.census.count(NEVER_SENT, &|| name(read));
+        .chain(&of_key.updates)
+    {
+        let Some(value) = found(history, read) else {
+            continue;
+        };
+        if Some(value) == initial {
+            continue;
+        }
         let write = writers.get(&value).map(|of_value| of_value.first);
+        if let Some(first) = write
+            && of_key.has_cause(read, first, &|other| {
+                other != read && written(history, other) == value
+            })
+        {
+            continue;
+        }
+
+        inspection.census.count(NEVER_SENT, &|| key(history, read));
         if inspection.accuse(0, &|| invented(history, read, value, write)) {
             let is_first = of_key.reads.first().is_none_or(|first| read <= *first);
             inspection.census.may_have_started_filled = is_first;
         }
-    } else if let Some((&read, write)) = finals
+        return;
+    }
+
+    // After an acknowledged write, no final read may still return the initial value.
+    let finals = &of_key.finals;
+    if let Some(&read) = finals
         .iter()
-        .find(is_unwritten)
-        .zip(of_key.acknowledged().last())
+        .find(|&&read| !writers.contains_key(&seen(read)))
+        && let Some(write) = of_key.acknowledged().last()
     {
-        inspection.census.count(LOST, &|| name(read));
+        inspection.census.count(LOST, &|| key(history, read));
         inspection.accuse(1, &|| forgotten(history, write, read));
-    } else if let Some((one, other)) = first.zip(other) {
-        inspection.census.count(DIVERGED, &|| name(one));
+        return;
+    }
+
+    // The final reads must agree, except in values that an unknown write may have made late.
+    let mut settled = finals.iter().copied().filter(|&read| {
+        writers
+            .get(&seen(read))
+            .is_none_or(|of_value| !of_value.may_be_late())
+    });
+    if let Some(one) = settled.next()
+        && let Some(other) = settled.find(|&read| seen(read) != seen(one))
+    {
+        inspection.census.count(DIVERGED, &|| key(history, one));
         let sources = [one, other]
             .into_iter()
             .filter_map(|read| writers.get(&seen(read)));
@@ -125,7 +142,9 @@ pub(super) fn inspect(of_key: &KeyHistory<'_>, inspection: &mut Inspection<'_>) 
         }
         inspection.accuse(2, &|| diverged(history, &shown, one, other));
     } else if finals.iter().any(|&read| seen(read) != seen(finals[0])) {
-        inspection.census.count(EXCUSED, &|| name(finals[0]));
+        inspection
+            .census
+            .count(EXCUSED, &|| key(history, finals[0]));
     }
 }
 

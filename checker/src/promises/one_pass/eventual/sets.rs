@@ -171,12 +171,16 @@ impl SetInspector {
         inspection: &mut Inspection<'_>,
     ) -> Result<(), Reason> {
         let history = of_key.history;
+
+        // All sets share these tables, so the first one makes them.
         if self.places.is_empty() {
             self.places = vec![NONE; history.values().len()];
             self.initial =
                 starting_elements(inspection.circumstances.initial).map_err(Reason::NotCovered)?;
             self.initial_places = self.initial.iter().cloned().zip(0..).collect();
         }
+
+        // Gather what became of each element. An initial one counts as added and acknowledged.
         let initial_fate = ElementFate {
             adds: 1,
             is_acknowledged: true,
@@ -193,6 +197,7 @@ impl SetInspector {
         }
         self.take_reads(of_key, inspection)?;
         self.take_probes(of_key);
+
         let own = if is_full {
             own_proofs(of_key)
         } else {
@@ -213,6 +218,8 @@ impl SetInspector {
                 self.measure(place, history, &mut inspection.census);
             }
         }
+
+        // Leave the table empty for the next set.
         for &op in &of_key.updates {
             self.places[row(history, op).argument.at()] = NONE;
         }
@@ -237,6 +244,7 @@ impl SetInspector {
     fn take_updates(&mut self, of_key: &KeyHistory<'_>) {
         let history = of_key.history;
         let yes: Option<ValueId> = history.values().find(&Value::Bool(true));
+
         for &op in &of_key.updates {
             let update = row(history, op);
             let known = self.place(history, &history.values().get(update.argument));
@@ -248,26 +256,33 @@ impl SetInspector {
                 });
                 self.elements.len() - 1
             });
+
             let element = &mut self.elements[place];
             match (update.action, update.fate) {
                 (Action::Add, Fate::Unknown) => element.has_unknown_add = true,
-                (Action::Add, _)
-                    if element.is_acknowledged
-                        && returned(history, element.update) < update.returned => {}
                 (Action::Add, _) => {
-                    element.update = op;
-                    element.is_acknowledged = true;
+                    // Of several acknowledged adds, keep the one that returned first.
+                    if !element.is_acknowledged
+                        || update.returned <= returned(history, element.update)
+                    {
+                        element.update = op;
+                        element.is_acknowledged = true;
+                    }
                 }
+                // All other updates are removes, which answer true if they found the element.
                 (_, Fate::Unknown) => element.has_unknown_remove = true,
-                _ if Some(update.answer) == yes => {
-                    element.removal = op;
+                _ => {
                     element.has_completed_remove = true;
+                    if Some(update.answer) == yes {
+                        element.removal = op;
+                    }
                 }
-                _ => element.has_completed_remove = true,
             }
-            let is_add = update.action == Action::Add;
-            element.adds = element.adds.saturating_add(is_add.into());
-            element.first_add = element.first_add.min(if is_add { op } else { NONE });
+
+            if update.action == Action::Add {
+                element.adds = element.adds.saturating_add(1);
+                element.first_add = element.first_add.min(op);
+            }
         }
     }
 
@@ -366,25 +381,29 @@ impl SetInspector {
     ) {
         let history = of_key.history;
         let is_full = inspection.promise == Promise::SetFull;
+
         // Elements of the first read may predate the history, so they are reported last.
-        let is_first = |op: u32| of_key.reads.first().is_none_or(|first| op <= *first);
-        let order = |(value, op): (Value, u32)| (is_first(op), op, value);
-        let mut invented =
-            Vec::from_iter(std::mem::take(&mut self.invented).into_iter().map(order));
+        let mut invented = Vec::new();
+        for (value, op) in std::mem::take(&mut self.invented) {
+            let is_first = of_key.reads.first().is_none_or(|first| op <= *first);
+            invented.push((is_first, op, value));
+        }
         invented.sort_unstable();
+
         let last = if is_full && !invented.is_empty() {
             of_key.reads.last()
         } else {
             None
         };
-        let in_last = last.map(|&last| answer(history, last)).unwrap_or_default();
-        let in_last = FxHashSet::from_iter(items(&in_last));
+        let last_answer = last.map(|&last| answer(history, last)).unwrap_or_default();
+        let in_last: FxHashSet<&Value> = items(&last_answer).iter().collect();
+
         for (is_first, op, value) in invented {
             inspection.census.count(NEVER_SENT, &|| Some(value.clone()));
             let rank = if is_first { 3 } else { 0 };
+            let proof = own.get(&value).copied().unwrap_or(op);
             if let Some(&last) = last
                 && !in_last.contains(&value)
-                && let Some(proof) = own.get(&value).copied().or(Some(op))
                 && history.precedes(proof, last)
             {
                 inspection.census.count(LOST, &|| Some(value.clone()));
@@ -411,6 +430,8 @@ impl SetInspector {
         if last.is_some_and(|last| element.absent != last) {
             return true;
         }
+
+        // The element is lost only if it was known to be in the set before the last read.
         let value = self.value(history, place);
         let proof = own.get(&value).copied().unwrap_or(element.proof(history));
         let is_initial = place < self.initial.len();
@@ -426,6 +447,7 @@ impl SetInspector {
             }
             _ => NEVER_READ,
         };
+
         inspection.census.count(name, &|| Some(value.clone()));
         false
     }
@@ -443,34 +465,43 @@ impl SetInspector {
         let [denial, affirmation] = self.probed.get(&place).copied().unwrap_or_default();
         let is_lacked = (element.present as usize) < of_key.finals.len() || denial.is_some();
         let is_owed = element.is_acknowledged && !element.may_be_removed();
-        let name = match element.present + u32::from(affirmation.is_some()) {
-            _ if element.adds == 0 => return false,
-            0 if !is_lacked => NEVER_READ,
-            1.. if element.removal != NONE && element.adds == 1 => {
-                inspection.accuse(1, &|| self.reappeared(place, of_key));
-                REAPPEARED
-            }
-            _ if !is_lacked => return !element.may_be_removed(),
-            _ if is_owed => {
-                inspection.accuse(0, &|| {
-                    let add = if place < self.initial.len() {
-                        NONE
-                    } else {
-                        element.update
-                    };
-                    let shown = [NONE, add, self.final_answer(place, of_key, false)];
-                    self.lost(of_key, &self.value(history, place), shown, "final")
-                });
-                LOST
-            }
-            0 if element.has_completed_remove => return false,
-            0 if !element.is_acknowledged && element.sighting == NONE => NEVER_READ,
-            1.. if !element.may_be_late(of_key) => {
-                inspection.accuse(2, &|| self.diverged(place, of_key));
-                DIVERGED
-            }
-            _ => EXCUSED,
+        let is_shown = element.present > 0 || affirmation.is_some();
+        if element.adds == 0 {
+            return false;
+        }
+
+        let name = if !is_shown && !is_lacked {
+            NEVER_READ
+        } else if is_shown && element.removal != NONE && element.adds == 1 {
+            // A remove has undone the only add.
+            inspection.accuse(1, &|| self.reappeared(place, of_key));
+            REAPPEARED
+        } else if !is_lacked {
+            return !element.may_be_removed();
+        } else if is_owed {
+            inspection.accuse(0, &|| {
+                let add = if place < self.initial.len() {
+                    NONE
+                } else {
+                    element.update
+                };
+                let shown = [NONE, add, self.final_answer(place, of_key, false)];
+                self.lost(of_key, &self.value(history, place), shown, "final")
+            });
+            LOST
+        } else if !is_shown && element.has_completed_remove {
+            // The element is rightly gone.
+            return false;
+        } else if !is_shown && !element.is_acknowledged && element.sighting == NONE {
+            // Nothing shows that its adds ever took effect.
+            NEVER_READ
+        } else if is_shown && !element.may_be_late(of_key) {
+            inspection.accuse(2, &|| self.diverged(place, of_key));
+            DIVERGED
+        } else {
+            EXCUSED
         };
+
         inspection
             .census
             .count(name, &|| Some(self.value(history, place)));
@@ -558,6 +589,8 @@ impl SetInspector {
     ) -> Counterexample {
         let history = of_key.history;
         let excerpt = self.excerpt(history, &[add, proof, read], value);
+
+        // An initial element needs no proof, and has `NONE` for it.
         let why = match history.rows().get(proof as usize).map(|row| row.action) {
             None => "the set started with it".to_owned(),
             Some(action) => {
@@ -573,6 +606,7 @@ impl SetInspector {
                 )
             }
         };
+
         let process = excerpt.process(read);
         let set = excerpt.object(read);
         let when = excerpt.began(read);
