@@ -16,8 +16,9 @@ pub(super) fn only_increments(history: &CompactHistory) -> bool {
 /// Counts the losses of a counter as amounts, since a sum does not say which adds are in it.
 pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     let integer = |id| key.history.values().integer(id).map(i128::from);
-    let adds = key.rows().filter(|(_, row)| row.action == Action::Add);
-    let adds: Vec<_> = adds
+    let adds: Vec<_> = key
+        .rows()
+        .filter(|(_, row)| row.action == Action::Add)
         .filter_map(|(_, row)| Some((row, integer(row.argument)?)))
         .collect();
     let acknowledged = adds.iter().filter(|(row, _)| row.fate.happened());
@@ -25,6 +26,8 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
         acknowledged: positive(acknowledged.map(|(_, amount)| *amount.max(&0)).sum()),
         ..LossTally::default()
     };
+
+    // Nothing can be checked unless the initial value and all final reads are numbers.
     let initial = match key.setting.initial {
         None | Some(Value::Null) => 0,
         Some(Value::Int(initial)) => i128::from(*initial),
@@ -33,11 +36,16 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     let Some(reads) = key.final_reads(1) else {
         return tally;
     };
-    let sums: Option<Vec<i128>> = reads.rows.iter().map(|read| integer(read.answer)).collect();
-    let sums = sums.unwrap_or_default();
+    let sums = reads
+        .rows
+        .iter()
+        .map(|read| integer(read.answer))
+        .collect::<Option<Vec<i128>>>()
+        .unwrap_or_default();
     let (Some(lowest), Some(highest)) = (sums.iter().min(), sums.iter().max()) else {
         return tally;
     };
+
     // The final reads must lie in `least..=most`. Decrements of unknown outcome can excuse a
     // further shortfall of `doubtful`.
     let mut least = initial;
@@ -59,11 +67,14 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
             least += amount;
         }
     }
+
     tally.checked = positive(checked);
     tally.lost = positive(least - doubtful - highest);
     tally.excused = positive(least - highest) - tally.lost;
     tally.unknown = if tally.excused > 0 { unknown } else { 0 };
     tally.surplus = positive(lowest - most);
+
+    // An amount that only early reads lack may have come back unread, so it is unchecked.
     if !reads.can_show_loss {
         tally.checked = tally.checked.saturating_sub(tally.lost);
         tally.lost = 0;

@@ -12,8 +12,14 @@ pub(super) fn count_set(key: &KeyOperations<'_>) -> LossTally {
     let Some(reads) = key.final_reads(1) else {
         return tally;
     };
-    let shown = reads.rows.iter().flat_map(|read| elements(key, read));
-    let shown: FxHashSet<ValueId> = shown.map(|(_, element)| element).collect();
+    let shown: FxHashSet<ValueId> = reads
+        .rows
+        .iter()
+        .flat_map(|read| elements(key, read))
+        .map(|(_, element)| element)
+        .collect();
+
+    // By element: the last return of a completed remove, and how many removes have no outcome.
     let mut removed = FxHashMap::default();
     let mut unknown = FxHashMap::default();
     for (_, row) in key.rows().filter(|(_, row)| key.removes(row)) {
@@ -24,6 +30,8 @@ pub(super) fn count_set(key: &KeyOperations<'_>) -> LossTally {
             *last = row.returned.max(*last);
         }
     }
+
+    // The final reads have to show only the adds that had returned before them.
     let adds = key.completed(Action::Add);
     for (number, add) in adds.filter(|(_, add)| add.returned < reads.since) {
         tally.checked += 1;

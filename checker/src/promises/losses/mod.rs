@@ -71,27 +71,35 @@ pub struct Losses {
 /// final reads.
 pub fn losses(history: &CompactHistory, setting: Setting<'_>) -> Option<Losses> {
     let model = history.model();
+
     // If the promise lets reads lag, an old answer at the end is no sign of a loss: it may even be
     // right.
-    let lets_lag = |promise: Promise| promise != Promise::Linearizable && !promise.is_of_delivery();
-    if setting.promise.is_some_and(lets_lag) && !setting.has_final_reads {
+    let lets_lag = setting
+        .promise
+        .is_some_and(|promise| promise != Promise::Linearizable && !promise.is_of_delivery());
+    if lets_lag && !setting.has_final_reads {
         return None;
     }
-    let (updates, count): (_, fn(&KeyOperations<'_>) -> LossTally) = match model.contents() {
-        _ if model.spans_keys() || model.needs_program() => return None,
-        _ if Promise::AtLeastOnce.fitting(model).is_ok() => (Updates::Enqueues, queues::count),
-        Contents::Value => (Updates::Writes, registers::count),
-        Contents::Set => (Updates::Adds, elements::count_set),
-        Contents::Sequence => (Updates::Appends, elements::count_log),
-        Contents::Number => {
-            if counters::only_increments(history) {
+    if model.spans_keys() || model.needs_program() {
+        return None;
+    }
+
+    let is_queue = Promise::AtLeastOnce.fitting(model).is_ok();
+    let (updates, count): (_, fn(&KeyOperations<'_>) -> LossTally) = if is_queue {
+        (Updates::Enqueues, queues::count)
+    } else {
+        match model.contents() {
+            Contents::Value => (Updates::Writes, registers::count),
+            Contents::Set => (Updates::Adds, elements::count_set),
+            Contents::Sequence => (Updates::Appends, elements::count_log),
+            Contents::Number if counters::only_increments(history) => {
                 (Updates::Increments, counters::count)
-            } else {
-                (Updates::Amounts, counters::count)
             }
+            Contents::Number => (Updates::Amounts, counters::count),
+            _ => return None,
         }
-        _ => return None,
     };
+
     let keys = by_key(history, setting);
     let sum = keys
         .iter()

@@ -60,23 +60,32 @@ fn count_writes(key: &KeyOperations<'_>) -> LossTally {
     let Some(reads) = final_reads(key) else {
         return tally;
     };
+
     // Appends and adds make values that no argument names, so no write can be matched to a read.
-    let computes = |(_, row): (u32, &Row)| matches!(row.action, Action::Append | Action::Add);
-    if key.rows().any(computes) {
+    if key
+        .rows()
+        .any(|(_, row)| matches!(row.action, Action::Append | Action::Add))
+    {
         return tally;
     }
+
+    // Find the writes behind the final values. A value that neither they nor the initial value
+    // explain says nothing about losses.
     let shown: FxHashSet<ValueId> = reads.rows.iter().map(|read| returned(read)).collect();
-    let makes_shown = |row: &Row| written(key, row).is_some_and(|value| shown.contains(&value));
-    let makers: Vec<(u32, &Row)> = writes().filter(|(_, row)| makes_shown(row)).collect();
+    let makers: Vec<(u32, &Row)> = writes()
+        .filter(|(_, row)| written(key, row).is_some_and(|value| shown.contains(&value)))
+        .collect();
     let initial = canonical(key.setting.initial.unwrap_or(&Value::Null));
     let made = makers.iter().filter_map(|(_, row)| written(key, row));
     let explained: FxHashSet<ValueId> = made.chain(key.history.values().find(&initial)).collect();
     if !shown.is_subset(&explained) {
         return tally;
     }
+
     let (known, unknown): (Vec<(u32, &Row)>, Vec<_>) =
         makers.into_iter().partition(|(_, row)| row.fate.happened());
     let newest = known.iter().map(|(_, row)| row.returned).max();
+
     // A final value proves that its write took effect, and nothing is excused if the client was
     // still waiting for it. Null proves nothing: lost data looks the same.
     let waited_until = unknown
@@ -85,9 +94,12 @@ fn count_writes(key: &KeyOperations<'_>) -> LossTally {
         .map(|(number, _)| key.history.operation(*number as usize).end)
         .map(|end| end.map_or(u64::MAX, |end| end.index))
         .max();
+
     for (number, write) in acknowledged().filter(|(_, row)| row.returned < reads.since) {
         tally.checked += 1;
-        if newest >= Some(write.called) || waited_until > Some(key.history.index(number as usize)) {
+        let may_have_survived =
+            newest >= Some(write.called) || waited_until > Some(key.history.index(number as usize));
+        if may_have_survived {
             continue;
         }
         if unknown.is_empty() {

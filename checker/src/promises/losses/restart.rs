@@ -39,13 +39,15 @@ pub fn lost_in_restart(
     if model.contents() != Contents::Value || model.spans_keys() || model.needs_program() {
         return None;
     }
+
     let keys = by_key(history, setting);
-    let survivors = Vec::from_iter(keys.iter().map(|key| Survivors::of(key, calm)));
+    let survivors: Vec<_> = keys.iter().map(|key| Survivors::of(key, calm)).collect();
     let latest = survivors
         .iter()
         .flatten()
         .filter_map(|of_key| of_key.called)
         .max();
+
     let mut sum = LossTally::default();
     let mut readers = FxHashSet::default();
     for (key, survivors) in keys.iter().zip(&survivors) {
@@ -61,6 +63,9 @@ pub fn lost_in_restart(
             let Some(&read) = survivors.old_reads.first() else {
                 continue;
             };
+
+            // A write before the kill is missing if no survivor can have overwritten it, and no
+            // later write to any key has survived.
             let is_before =
                 return_time(history, number as usize).is_some_and(|end| end < calm.start);
             if is_before && survivors.returned < Some(write.called) && latest < Some(write.returned)
@@ -69,6 +74,7 @@ pub fn lost_in_restart(
                 tally.example.get_or_insert([number, read]);
             }
         }
+
         if tally.lost > 0
             && let Some(survivors) = survivors
         {
@@ -78,7 +84,12 @@ pub fn lost_in_restart(
         tally.checked = tally.lost;
         sum = sum.and(tally);
     }
-    (readers.len() >= 2).then(|| Losses::of(history, Updates::Writes, sum))
+
+    // One client may just have asked a node that lags after its restart.
+    if readers.len() < 2 {
+        return None;
+    }
+    Some(Losses::of(history, Updates::Writes, sum))
 }
 
 impl Survivors {
@@ -91,47 +102,51 @@ impl Survivors {
         {
             return None;
         }
+
+        // The values that answers have shown since the kill.
         let is_after = |&(number, _): &(u32, &Row)| {
             call_time(key.history, number as usize) >= Some(calm.start)
         };
-        let seen = key
+        let seen: FxHashSet<ValueId> = key
             .rows()
             .filter(is_after)
-            .filter_map(|(_, row)| shown(row));
-        let seen = FxHashSet::from_iter(seen);
+            .filter_map(|(_, row)| shown(row))
+            .collect();
+
+        // A write from before the kill has survived if its value is among them.
         let initial = canonical(key.setting.initial.unwrap_or(&Value::Null));
-        let mut old = FxHashSet::from_iter(key.history.values().find(&initial));
+        let mut old: FxHashSet<ValueId> = key.history.values().find(&initial).into_iter().collect();
         let mut survivors = Survivors::default();
         let mut made_again = FxHashMap::default();
         for (number, row) in key.rows() {
-            match written(key, row) {
-                Some(value) if is_after(&(number, row)) => {
-                    made_again.entry(value).or_insert(row.called);
-                }
-                Some(value) if seen.contains(&value) => {
-                    old.insert(value);
-                    let end = if row.fate.happened() {
-                        row.returned
-                    } else {
-                        NEVER
-                    };
-                    survivors.called = survivors.called.max(Some(row.called));
-                    survivors.returned = survivors.returned.max(Some(end));
-                }
-                _ => {}
+            let Some(value) = written(key, row) else {
+                continue;
+            };
+            if is_after(&(number, row)) {
+                made_again.entry(value).or_insert(row.called);
+            } else if seen.contains(&value) {
+                old.insert(value);
+                let end = if row.fate.happened() {
+                    row.returned
+                } else {
+                    NEVER
+                };
+                survivors.called = survivors.called.max(Some(row.called));
+                survivors.returned = survivors.returned.max(Some(end));
             }
         }
-        let is_old = |(number, read): &(u32, &Row)| {
+
+        // A read of an old value says nothing if a new write may have made that value again.
+        for (number, read) in key.completed(Action::Read).filter(is_after) {
             let value = returned(read);
             let is_new = made_again
                 .get(&value)
                 .is_some_and(|called| *called <= read.returned);
-            old.contains(&value)
-                && !is_new
-                && return_time(key.history, *number as usize) < Some(calm.end)
-        };
-        let reads = key.completed(Action::Read).filter(is_after).filter(is_old);
-        survivors.old_reads = reads.map(|(number, _)| number).collect();
+            let is_in_calm = return_time(key.history, number as usize) < Some(calm.end);
+            if old.contains(&value) && !is_new && is_in_calm {
+                survivors.old_reads.push(number);
+            }
+        }
         Some(survivors)
     }
 }
