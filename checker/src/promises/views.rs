@@ -88,6 +88,7 @@ fn replay<'a, B: Decode>(
 ) -> Result<ViewReplay<'a>, String> {
     let object = B::starting_as(initial)?;
     let decode_effect = |op: &Recorded| B::decode_call(op.process, &blind(op).input);
+
     // Only effects that accumulate are cached. A replay may need many of them, but only one write
     // and one answer.
     let mut kept = Vec::with_capacity(all.len());
@@ -97,23 +98,34 @@ fn replay<'a, B: Decode>(
         let accumulates = !object.overwrites(&effect, None) && !object.is_pure(&effect, None);
         kept.push(accumulates.then(|| Box::new(effect)));
     }
+
     Ok(Box::new(move |view, is_whole, op| {
         let effect = |update: u32| match &kept[update as usize] {
             Some(effect) => Some(Cow::Borrowed(&**effect)),
             None => decode_effect(&all[update as usize]).ok().map(Cow::Owned),
         };
+
+        // The replay starts at the last overwrite. Without one, it needs the whole view.
         let first = view.iter().rposition(|&update| {
             effect(update).is_some_and(|effect| object.overwrites(&effect, None))
         });
         let Ok((input, seen)) = &decode_visible::<B>(&all[op as usize]) else {
             return false;
         };
+        if !is_whole && first.is_none() && !object.overwrites(input, seen.as_ref()) {
+            return false;
+        }
+
         let mut state = object.init();
-        (is_whole || first.is_some() || object.overwrites(input, seen.as_ref()))
-            && view[first.unwrap_or(0)..].iter().all(|&update| {
-                effect(update).is_some_and(|effect| object.advance(&mut state, &effect, None))
-            })
-            && object.advance(&mut state, input, seen.as_ref())
+        for &update in &view[first.unwrap_or(0)..] {
+            let Some(effect) = effect(update) else {
+                return false;
+            };
+            if !object.advance(&mut state, &effect, None) {
+                return false;
+            }
+        }
+        object.advance(&mut state, input, seen.as_ref())
     }))
 }
 
@@ -220,6 +232,9 @@ impl ViewSearch<'_> {
             if let Some(repairs) = sight.descent() {
                 return (vec![sight.clause(repairs, &unless)], Vec::new());
             }
+
+            // Gather the repairs for each need that is not met, and the write that the answer rests
+            // on.
             let mut flaws = Vec::new();
             let mut shortcut = Vec::new();
             let mut base = None;
@@ -242,24 +257,30 @@ impl ViewSearch<'_> {
                         if !is_right {
                             flaws.push(sight.all_repairs());
                         }
-                        let grows = |op| matches!(function(op), Function::Append | Function::Add);
-                        base = view.into_iter().rfind(|&update| !grows(update));
+                        base = view.into_iter().rfind(|&update| {
+                            !matches!(function(update), Function::Append | Function::Add)
+                        });
                     }
                 }
             }
-            let is_unknown = |op: u32| answer(&self.rules.all[op as usize]).is_none();
-            match base.filter(|&update| *function(update) == Function::Cas && is_unknown(update)) {
-                Some(cas) if flaws.is_empty() => {
-                    unless = sight.clause(vec![Repair::Hide(cas)], &unless);
-                    op = cas;
-                }
-                _ => {
-                    let clauses = flaws
-                        .into_iter()
-                        .map(|repairs| sight.clause(repairs, &unless));
-                    return (clauses.collect(), shortcut);
-                }
+
+            // Go on with an unknown compare-and-set behind a right answer. Hiding it from this
+            // operation is one more way to repair its flaws.
+            if flaws.is_empty()
+                && let Some(cas) = base
+                && *function(cas) == Function::Cas
+                && answer(&self.rules.all[cas as usize]).is_none()
+            {
+                unless = sight.clause(vec![Repair::Hide(cas)], &unless);
+                op = cas;
+                continue;
             }
+
+            let clauses = flaws
+                .into_iter()
+                .map(|repairs| sight.clause(repairs, &unless))
+                .collect();
+            return (clauses, shortcut);
         }
     }
 

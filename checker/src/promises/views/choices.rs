@@ -69,6 +69,7 @@ impl ViewChoices {
         mut clause: Clause,
         may_guess: bool,
     ) -> Result<ClauseStep, Failure> {
+        // Look for edges that fit. Two are enough to know that none of them is forced.
         let mut free = Vec::new();
         for &edge in &clause.edges {
             if graph.has(edge) {
@@ -82,6 +83,7 @@ impl ViewChoices {
                 break;
             }
         }
+
         let owner = clause.operations[0];
         let missed = clause.missed;
         let is_certain = !clause
@@ -95,14 +97,16 @@ impl ViewChoices {
             [first, ..] if may_guess => self.guess(graph, first, owner),
             [_, ..] => return Ok(ClauseStep::Nothing),
             [] => {
+                // No edge fits. If no guess is to blame for that, the promise is broken.
                 let lemma = self.learn(graph, clause);
-                return self.retract(graph, lemma).ok_or_else(|| {
-                    Failure::Broken(Suspects {
-                        operations: self.operations_of_proof(lemma),
-                        missed,
-                        headline: None,
-                    })
-                });
+                if let Some(step) = self.retract(graph, lemma) {
+                    return Ok(step);
+                }
+                return Err(Failure::Broken(Suspects {
+                    operations: self.operations_of_proof(lemma),
+                    missed,
+                    headline: None,
+                }));
             }
         }
         Ok(ClauseStep::Added)
@@ -129,31 +133,34 @@ impl ViewChoices {
         let Some(&number) = self.numbers.get(&edge) else {
             return graph.cycle(edge);
         };
+
+        // A lemma rules the edge out if all its other guesses are in the graph. It is as old as the
+        // latest of them.
         let others = |lemma: u32| {
             let guesses = self.lemmas[lemma as usize].guesses.iter().copied();
             guesses.filter(move |&guess| guess != number)
         };
-        let dated = |&lemma: &u32| {
-            let later = |latest: u64, guess: u32| {
-                graph.attempt.visit(1);
-                Some(latest.max(self.guesses[guess as usize].made?.time))
-            };
-            Some((others(lemma).try_fold(0, later)?, lemma))
-        };
-        match self.guesses[number as usize]
+        let oldest = self.guesses[number as usize]
             .lemmas
             .iter()
-            .filter_map(dated)
-            .min()
-        {
-            Some((_, lemma)) => Some(
-                others(lemma)
-                    .map(EdgeReason::Guessed)
-                    .chain([EdgeReason::Proved(lemma)])
-                    .collect(),
-            ),
-            None => graph.cycle(edge),
-        }
+            .filter_map(|&lemma| {
+                let mut latest = 0;
+                for guess in others(lemma) {
+                    graph.attempt.visit(1);
+                    latest = self.guesses[guess as usize].made?.time.max(latest);
+                }
+                Some((latest, lemma))
+            })
+            .min();
+        let Some((_, lemma)) = oldest else {
+            return graph.cycle(edge);
+        };
+
+        let reasons = others(lemma)
+            .map(EdgeReason::Guessed)
+            .chain([EdgeReason::Proved(lemma)])
+            .collect();
+        Some(reasons)
     }
 
     fn guess(&mut self, graph: &mut ViewGraph<'_>, edge: ViewEdge, owner: u32) {

@@ -65,6 +65,7 @@ impl<'a> ViewGraph<'a> {
         order: Vec<u32>,
         key_of: &dyn Fn(u32) -> Option<u32>,
     ) -> Self {
+        // Note each node's place in the order, and each update's rank among those of its key.
         let mut places = vec![0; order.len()];
         let mut ranks = vec![None; order.len()];
         let mut updates: Vec<Vec<u32>> = Vec::new();
@@ -79,11 +80,15 @@ impl<'a> ViewGraph<'a> {
                 updates[key as usize].push(node);
             }
         }
+        let update_places = updates
+            .iter()
+            .map(|nodes| nodes.iter().map(|&node| places[node as usize]).collect())
+            .collect();
+
         let incoming = vec![Vec::new(); order.len()];
         let onward = vec![None; order.len()];
-        let placed = |nodes: &Vec<u32>| nodes.iter().map(|&node| places[node as usize]).collect();
         ViewGraph {
-            update_places: updates.iter().map(placed).collect(),
+            update_places,
             attempt,
             incoming,
             order,
@@ -139,6 +144,7 @@ impl<'a> ViewGraph<'a> {
     /// edges for both, so that a path rests on few guesses and its proof names few operations.
     /// The nodes that are shown to the start itself are reached wherever they are.
     pub(super) fn walk(&mut self, start: u32, floor: u32, only_shown: bool) {
+        // Forget the last walk, and enter the start by an edge from itself.
         for node in self.reached.drain(..) {
             self.onward[node as usize] = None;
         }
@@ -149,6 +155,8 @@ impl<'a> ViewGraph<'a> {
         };
         self.waiting.iter_mut().for_each(VecDeque::clear);
         self.waiting[0].push_back((first, EdgeReason::Promised));
+
+        // The queues are in the order of their priorities.
         while let Some((edge, ground)) = self.waiting.iter_mut().find_map(VecDeque::pop_front) {
             let ViewEdge { from: node, to, .. } = edge;
             if self.has_reached(node) {
@@ -159,6 +167,7 @@ impl<'a> ViewGraph<'a> {
             if !only_shown && self.place(node) == floor {
                 break;
             }
+
             self.attempt.visit(1 + self.incoming[node as usize].len());
             for &(edge, ground) in &self.incoming[node as usize] {
                 let is_near = self.place(edge.from) >= floor || (only_shown && node == start);

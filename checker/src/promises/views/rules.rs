@@ -88,19 +88,22 @@ impl PromiseRules<'_> {
         mut order: Vec<u32>,
         pairs: Option<&[Pair]>,
     ) -> ViewGraph<'a> {
+        // Under a session guarantee, an operation is three nodes: what its session hands to it, its
+        // view, and its effect.
         if !spans_keys(self.promise) {
             order = order
                 .iter()
                 .flat_map(|&op| [self.session(op), self.view(op), op])
                 .collect();
         }
-        let key_of = |node: u32| {
+        let mut graph = ViewGraph::new(attempt, order, &|node| {
             let facts = self.facts.get(node as usize)?;
             self.is_update(node).then_some(facts.key.number)
-        };
-        let mut graph = ViewGraph::new(attempt, order, &key_of);
+        });
         let mut link =
             |from, to, shows| graph.insert(ViewEdge { from, to, shows }, EdgeReason::Promised);
+
+        // Given pairs take the place of the sessions.
         if let Some(pairs) = pairs {
             // If the budget runs out here, the missing edges do no harm: the search gives up at its
             // first step.
@@ -109,14 +112,18 @@ impl PromiseRules<'_> {
             }
             return graph;
         }
+
         let is_timed = heeds_real_time(self.promise);
         for (op, before) in (0..).zip(predecessors(self.all)) {
+            // An update that has an answer takes effect after its view.
             if !spans_keys(self.promise)
                 && !self.facts[op as usize].needs.is_empty()
                 && self.is_update(op)
             {
                 link(self.view(op), op, false);
             }
+
+            // The promise says what a session passes on from one operation to the next.
             let Some(before) = before else { continue };
             let (from, to) = match self.promise {
                 Promise::ReadYourWrites => (before, self.view(op)),
@@ -135,6 +142,7 @@ impl PromiseRules<'_> {
                 link(before, op, false);
             }
         }
+
         if is_timed && attempt.model.contents() == Contents::Value {
             self.order_versions(attempt, &mut link);
         }

@@ -59,26 +59,37 @@ impl<'a> Sight<'a> {
         floor: u32,
     ) -> Self {
         let facts = &rules.facts[op as usize];
-        let whole = if floor == 0 {
-            &facts.key.updates[..]
+        let visited = if floor == 0 {
+            facts.key.updates.len()
         } else {
-            &[]
+            0
         };
-        graph.attempt.visit(16 + 2 * whole.len());
+        graph.attempt.visit(16 + 2 * visited);
+
+        // In a total order an operation sees all that is before it, so only the other promises need
+        // a walk.
         if rules.promise != Promise::Sequential {
             // A write that the answer must show may be far back. If no edge shows it directly, it
             // is taken for unseen and gets one, which costs less than the walk to it.
-            let is_certain = |update: &&u32| match &facts.needs[..] {
-                [only] if floor > 0 => only.as_ending().is_some_and(|ending| {
-                    ending.tail.is_empty() && !ending.from_start && ending.bases == [**update]
-                }),
-                _ => false,
+            let certain = if floor > 0
+                && let [only] = &facts.needs[..]
+                && let Some(ending) = only.as_ending()
+                && ending.tail.is_empty()
+                && !ending.from_start
+                && let [base] = ending.bases[..]
+            {
+                Some(base)
+            } else {
+                None
             };
-            let mut updates = graph.updates(facts.key.number, floor, u32::MAX).iter();
-            let first = updates.find(|update| !is_certain(update));
-            let first = first.map_or(u32::MAX, |&update| graph.place(update));
+            let first = graph
+                .updates(facts.key.number, floor, u32::MAX)
+                .iter()
+                .find(|&&update| Some(update) != certain)
+                .map_or(u32::MAX, |&update| graph.place(update));
             graph.walk(rules.view(op), first, true);
         }
+
         Sight {
             rules,
             graph,
@@ -155,87 +166,94 @@ impl<'a> Sight<'a> {
     /// Checks that the visible updates end as `need` demands: with one of its base writes, and then
     /// exactly its tail. Returns the alternative repairs for each mismatch.
     pub(super) fn ending(&self, need: &Ending) -> Vec<Vec<Repair>> {
-        let missing = need.tail.iter().filter(|&&update| !self.sees(update));
-        let mut flaws: Vec<_> = missing.map(|&update| vec![Repair::Show(update)]).collect();
-        let swapped = need
-            .tail
-            .windows(2)
-            .filter(|pair| self.place(pair[0]) > self.place(pair[1]));
-        flaws.extend(swapped.map(|pair| vec![Repair::Before(pair[0], pair[1])]));
+        // The whole tail must be visible, and in its order.
+        let mut flaws = Vec::new();
+        for &update in &need.tail {
+            if !self.sees(update) {
+                flaws.push(vec![Repair::Show(update)]);
+            }
+        }
+        for pair in need.tail.windows(2) {
+            if self.place(pair[0]) > self.place(pair[1]) {
+                flaws.push(vec![Repair::Before(pair[0], pair[1])]);
+            }
+        }
         if !flaws.is_empty() {
             return flaws;
         }
+
+        // An answer that only the initial state gives must see no update at all.
         let seen = self.seen(&need.among);
         if need.from_start && need.bases.is_empty() && need.tail.is_empty() {
-            return Vec::from_iter(self.nearest(&seen).map(|update| vec![Repair::Hide(update)]));
-        }
-        // An intruder is a visible update after `after` that the answer does not show.
-        let first_intruder = |after: Option<u32>| {
-            let floor = after.map(|update| self.place(update));
-            let later = seen
-                .iter()
-                .map(|&update| (self.place(update), update))
-                .filter(|&(place, _)| Some(place) > floor);
-            let is_tail = |place| {
-                need.tail
-                    .binary_search_by_key(&place, |&update| self.place(update))
+            return match self.nearest(&seen) {
+                Some(update) => vec![vec![Repair::Hide(update)]],
+                None => Vec::new(),
             };
-            later
-                .filter(|&(place, _)| is_tail(place).is_err())
-                .min()
-                .map(|(_, update)| update)
-        };
-        if let Some(&first) = need.tail.first()
-            && let Some(intruder) = first_intruder(Some(first))
-        {
-            let earlier = (!need.bases.is_empty()).then_some(Repair::Before(intruder, first));
-            return vec![
-                [Repair::Hide(intruder)]
-                    .into_iter()
-                    .chain(earlier)
-                    .collect(),
-            ];
         }
+
+        // No other visible update may come after the first one of the tail.
+        if let Some(&first) = need.tail.first()
+            && let Some(intruder) = self.first_intruder(need, &seen, Some(first))
+        {
+            let mut repairs = vec![Repair::Hide(intruder)];
+            if !need.bases.is_empty() {
+                repairs.push(Repair::Before(intruder, first));
+            }
+            return vec![repairs];
+        }
+
+        // The tail must directly follow a base write, or the start if the answer allows that.
         let base = self.base(need);
         let has_base = need.from_start || base.is_some();
-        let intruder = first_intruder(base);
+        let intruder = self.first_intruder(need, &seen, base);
         if has_base && intruder.is_none() {
-            return flaws;
+            return Vec::new();
         }
-        let newest = seen
-            .iter()
-            .map(|&update| self.place(update))
-            .max()
-            .unwrap_or(0);
-        let newest = need
-            .tail
-            .first()
-            .map_or(newest, |&update| self.place(update));
-        let mut bases = need.bases.clone();
-        self.graph.attempt.visit(16 * bases.len());
+
         // Try first the candidate write that changes the order least: the nearest one after the
         // last visible update, or, if there is a tail of appends, before that tail.
+        let newest = match need.tail.first() {
+            Some(&first) => self.place(first),
+            None => seen
+                .iter()
+                .map(|&update| self.place(update))
+                .max()
+                .unwrap_or(0),
+        };
+        let mut bases = need.bases.clone();
+        self.graph.attempt.visit(16 * bases.len());
         bases.order_by_key(|&base| {
-            (
-                (self.place(base) < newest) == need.tail.is_empty(),
-                self.place(base).abs_diff(newest),
-            )
+            let is_on_wrong_side = (self.place(base) < newest) == need.tail.is_empty();
+            (is_on_wrong_side, self.place(base).abs_diff(newest))
         });
-        let cover = |base: u32| match intruder {
-            Some(intruder) if self.sees(base) => Repair::Before(intruder, base),
-            _ => Repair::Show(base),
-        };
-        let hidden = if has_base {
-            intruder.map(Repair::Hide)
-        } else {
-            None
-        };
-        vec![
-            hidden
-                .into_iter()
-                .chain(bases.into_iter().map(cover))
-                .collect(),
-        ]
+
+        let mut repairs = Vec::with_capacity(bases.len() + 1);
+        if has_base && let Some(intruder) = intruder {
+            repairs.push(Repair::Hide(intruder));
+        }
+        for base in bases {
+            repairs.push(match intruder {
+                Some(intruder) if self.sees(base) => Repair::Before(intruder, base),
+                _ => Repair::Show(base),
+            });
+        }
+        vec![repairs]
+    }
+
+    /// The first of the `seen` updates after `after` that the answer does not show. The tail must
+    /// be in its order.
+    fn first_intruder(&self, need: &Ending, seen: &[u32], after: Option<u32>) -> Option<u32> {
+        let floor = after.map(|update| self.place(update));
+        seen.iter()
+            .map(|&update| (self.place(update), update))
+            .filter(|&(place, _)| Some(place) > floor)
+            .filter(|(place, _)| {
+                need.tail
+                    .binary_search_by_key(place, |&update| self.place(update))
+                    .is_err()
+            })
+            .min()
+            .map(|(_, update)| update)
     }
 
     /// Picks one of several updates that must all be hidden. It prefers one of the operation's own
@@ -306,18 +324,21 @@ impl<'a> Sight<'a> {
         if sign == 0 || (sign > 0 && need.or_less) {
             return None;
         }
+
+        // An unseen update helps if its amount has the sign of the shortfall.
         let helps = |op: u32| self.amount(op).signum() == sign;
-        let unseen = self.updates(false).into_iter();
-        let mut repairs: Vec<Repair> = unseen
+        let mut repairs: Vec<Repair> = self
+            .updates(false)
+            .into_iter()
             .filter(|&update| helps(update))
             .map(Repair::Show)
             .collect();
-        for op in self
-            .updates(true)
-            .into_iter()
-            .rev()
-            .filter(|&update| Some(update) != need.until)
-        {
+
+        // A seen update can leave the sum if it harms, or enter it if it helps.
+        for op in self.updates(true).into_iter().rev() {
+            if Some(op) == need.until {
+                continue;
+            }
             match (self.counts(need, op), helps(op)) {
                 (true, false) => {
                     repairs.extend(need.until.map(|end| Repair::Before(end, op)));
@@ -390,6 +411,7 @@ impl<'a> Sight<'a> {
     /// `unless`.
     pub(super) fn clause(&self, mut repairs: Vec<Repair>, unless: &Clause) -> Clause {
         self.graph.attempt.visit(16 + 8 * repairs.len());
+
         // Try the likeliest repairs first: real systems serve stale reads more often than they
         // reorder updates, and never show future updates.
         repairs.order_by(|repair| match *repair {
@@ -399,11 +421,15 @@ impl<'a> Sight<'a> {
             Repair::Before(first, then) => 2 * u32::from(self.rules.precedes(then, first)),
             Repair::Show(node) => 3 * u32::from(self.rules.precedes(self.op, node)),
         });
+
         let mut clause = unless.clone();
-        let mut hidden = Vec::new();
         clause
             .edges
             .splice(..0, repairs.iter().filter_map(|&repair| self.edge(repair)));
+
+        // Without a total order no edge hides an update, so the clause rests on the edges that show
+        // it.
+        let mut hidden = Vec::new();
         for repair in repairs {
             let Repair::Hide(node) = repair else { continue };
             hidden.push(self.rules.operation(node));
@@ -411,10 +437,14 @@ impl<'a> Sight<'a> {
                 clause.given.extend(self.graph.grounds(node));
             }
         }
-        clause.missed = (hidden.len() == 1).then(|| MissedOperation {
-            observer: self.op,
-            missed: hidden[0],
-        });
+
+        clause.missed = match hidden[..] {
+            [missed] => Some(MissedOperation {
+                observer: self.op,
+                missed,
+            }),
+            _ => None,
+        };
         clause.operations.push(self.op);
         clause.operations.extend(hidden);
         clause
