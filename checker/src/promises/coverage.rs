@@ -86,20 +86,23 @@ pub(super) fn gap<H: Deref<Target = RecordedHistory>>(
         let what = pattern.description;
         return Some(format!("no process {what}, so nothing tests \"{promise}\""));
     }
+
     if pattern.later != SessionRole::Update {
         return None;
     }
+
     // The order of updates shows only in an object that accumulates them.
-    let appends = |part: H| {
-        part.operations()
-            .iter()
-            .any(|op| op.input.f == Function::Append)
-    };
-    let accumulates = attempt.model.contents() == Contents::Set || parts.any(appends);
-    (!accumulates).then(|| {
-        format!(
-            "no answer shows which updates led to it, so nothing tests \"{promise}\". Use a \
-             workload of logs, sets or appends"
-        )
-    })
+    let accumulates = attempt.model.contents() == Contents::Set
+        || parts.any(|part| {
+            part.operations()
+                .iter()
+                .any(|op| op.input.f == Function::Append)
+        });
+    if accumulates {
+        return None;
+    }
+    Some(format!(
+        "no answer shows which updates led to it, so nothing tests \"{promise}\". Use a \
+         workload of logs, sets or appends"
+    ))
 }

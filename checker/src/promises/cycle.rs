@@ -27,46 +27,46 @@ pub(super) fn shortest(
         return None;
     }
     let seen = seen(promise, all, facts);
+
     // An operation must come before each update that is newer than the state that it observed.
-    let mut missed = Vec::new();
-    for (op, ending) in endings(all, facts) {
-        let others = ending
-            .among
-            .iter()
-            .filter(|update| !ending.tail.contains(update));
-        let is_newer = |&update: &usize| match (&ending.bases[..], ending.from_start) {
-            ([], true) => true,
-            (&[base], false) => {
-                base as usize != update && path(&seen, base as usize, update).is_some()
-            }
-            _ => false,
-        };
-        let newer = others
-            .map(|&update| update as usize)
-            .filter(|&update| update != op)
-            .filter(is_newer);
-        missed.extend(newer.map(|update| (op, update)));
-    }
     let mut all_edges = seen.clone();
-    for &(op, update) in &missed {
-        all_edges[op][update].get_or_insert(Why::Missed);
+    for (op, ending) in endings(all, facts) {
+        for &update in ending.among.iter() {
+            if update as usize == op || ending.tail.contains(&update) {
+                continue;
+            }
+            let is_newer = match ending.bases[..] {
+                [] => ending.from_start,
+                [base] if !ending.from_start => {
+                    base != update && path(&seen, base as usize, update as usize).is_some()
+                }
+                _ => false,
+            };
+            if is_newer {
+                all_edges[op][update as usize].get_or_insert(Why::Missed);
+            }
+        }
     }
-    // Causal consistency lets two operations miss each other.
+
+    // A cycle is an edge with a path back. Causal consistency lets two operations miss each other,
+    // so there the path may not have another miss.
     let back = if is_total { &all_edges } else { &seen };
     let pairs = (0..all.len()).flat_map(|a| (0..all.len()).map(move |b| (a, b)));
-    let cycles = pairs.filter(|&(a, b)| all_edges[a][b].is_some());
-    let cycle = cycles
+    let cycle = pairs
+        .filter(|&(a, b)| all_edges[a][b].is_some())
         .filter_map(|(a, b)| path(back, b, a))
         .min_by_key(Vec::len)?;
-    let neighbours = cycle.iter().zip(cycle.iter().cycle().skip(1));
-    let edge = |(&from, &to): (&usize, &usize)| {
-        Some(CycleEdge {
+
+    let mut edges = Vec::new();
+    for (at, &from) in cycle.iter().enumerate() {
+        let to = cycle[(at + 1) % cycle.len()];
+        edges.push(CycleEdge {
             from: all[from].call.index,
             to: all[to].call.index,
             why: all_edges[from][to]?,
-        })
-    };
-    neighbours.map(edge).collect()
+        });
+    }
+    Some(edges)
 }
 
 /// Each completed operation with its conditions on which updates it must have seen last.

@@ -42,35 +42,48 @@ impl Decider<'_> {
         history: &RecordedHistory,
     ) -> Result<(), Failure> {
         let all = history.operations();
-        let linearize = |moved| self.linearize(attempt, history, &moved).map(drop);
         match self.promise {
             Promise::Linearizable => {
                 let witness = self.linearize(attempt, history, history)?;
                 if !joint::links_keys(all) {
                     return Ok(());
                 }
+
+                // Each key has an order, but the clients' orders may close a cycle through several
+                // keys.
                 let mut pairs = joint::in_real_time(attempt, all, 0..narrow(all.len()))?;
                 pairs.extend(joint::in_sessions(all));
                 self.in_one_order(attempt, all, &witness, &pairs)
             }
             promise if promise.is_of_delivery() => delivery::decide(attempt, promise, history),
             Promise::Stale(lag) => self.stale(attempt, history, lag),
-            Promise::Lease(lease) => {
-                match (
-                    linearize(timed::expiring(attempt, history, lease)?),
-                    timed::untangled(history),
-                ) {
-                    (Err(Failure::Broken(_)), Some(plain)) => {
-                        linearize(timed::expiring(attempt, &plain, lease)?)?;
-                        let why = "a process uses a lock again after an unknown outcome, so its \
-                                   releases fit several leases. Let a new process take its place";
-                        Err(Reason::Untested(why.to_owned()).into())
-                    }
-                    (decided, _) => decided,
-                }
-            }
+            Promise::Lease(lease) => self.leased(attempt, history, lease),
             promise => views::decide(attempt, promise, all, &self.likely_order(all), None),
         }
+    }
+
+    /// Decides a lease: linearizes the history with each hold ending when its lease may expire.
+    fn leased(
+        self,
+        attempt: &Attempt<'_>,
+        history: &RecordedHistory,
+        lease: Duration,
+    ) -> Result<(), Failure> {
+        let decided = self
+            .linearize(attempt, history, &timed::expiring(attempt, history, lease)?)
+            .map(drop);
+
+        // A violation counts only if it remains without the processes whose releases cannot be
+        // paired with their acquires.
+        if let Err(Failure::Broken(_)) = decided
+            && let Some(plain) = timed::untangled(history)
+        {
+            self.linearize(attempt, history, &timed::expiring(attempt, &plain, lease)?)?;
+            let why = "a process uses a lock again after an unknown outcome, so its releases fit \
+                       several leases. Let a new process take its place";
+            return Err(Reason::Untested(why.to_owned()).into());
+        }
+        decided
     }
 
     fn likely_order(self, all: &[Recorded]) -> Vec<u32> {
@@ -147,17 +160,25 @@ impl Decider<'_> {
             Verdict::Undecided(why) => return Err(why.reason.into()),
             Verdict::Illegal(found) => found,
         };
-        let shown = found.operations.operations().iter();
-        let shown: FxHashSet<u64> = shown.map(|op| op.call.index).collect();
-        let numbered = (0..).zip(history.operations());
+
+        // Moving the calls renumbers the operations, but keeps the indices of their invocations.
+        let shown: FxHashSet<u64> = found
+            .operations
+            .operations()
+            .iter()
+            .map(|op| op.call.index)
+            .collect();
+        let operations = (0..)
+            .zip(history.operations())
+            .filter(|(_, op)| shown.contains(&op.call.index))
+            .map(|(number, _)| number)
+            .collect();
+
         // The sentences about a lease would name processes and releases that were never recorded.
         let headline_applies =
             found.explanation.is_plain() && !matches!(self.promise, Promise::Lease(_));
         Err(Failure::Broken(Suspects {
-            operations: numbered
-                .filter(|(_, op)| shown.contains(&op.call.index))
-                .map(|(number, _)| number)
-                .collect(),
+            operations,
             missed: None,
             headline: headline_applies.then_some(found.explanation.headline),
         }))

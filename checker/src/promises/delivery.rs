@@ -148,19 +148,15 @@ impl<'a> QueueOperations<'a> {
         numbers: &[u32],
     ) -> Result<Self, String> {
         let mut fates = Vec::<ValueFate>::new();
-        let mut moves = Vec::new();
-        let mut unknown = Vec::new();
-        let mut empty = Vec::new();
         let mut places: FxHashMap<ValueId, usize> = FxHashMap::default();
+
+        // The initial elements are owed like those of completed enqueues.
         let mut elements = starting_elements(initial)?;
         elements.sort_unstable();
         for copies in elements.chunk_by(|a, b| a == b) {
-            places.extend(
-                history
-                    .values()
-                    .find(&copies[0])
-                    .map(|id| (id, fates.len())),
-            );
+            if let Some(id) = history.values().find(&copies[0]) {
+                places.insert(id, fates.len());
+            }
             fates.push(ValueFate {
                 value: copies[0].clone(),
                 initially: narrow(copies.len()),
@@ -168,6 +164,10 @@ impl<'a> QueueOperations<'a> {
                 ..ValueFate::default()
             });
         }
+
+        let mut moves = Vec::new();
+        let mut unknown = Vec::new();
+        let mut empty = Vec::new();
         for &op in numbers {
             let row = &history.rows()[op as usize];
             let is_enqueue = row.action == Action::Enqueue;
@@ -175,6 +175,8 @@ impl<'a> QueueOperations<'a> {
             match (row.fate, element) {
                 (Fate::Failed, _) => {}
                 (_, ValueId::ABSENT) if is_enqueue => return Err("it has no `value`".to_owned()),
+                // A dequeue without an answer may have taken an element, unless the promise says
+                // that it takes none.
                 (_, ValueId::ABSENT) if promise == Promise::AtLeastOnceAcked => {}
                 (_, ValueId::ABSENT) => unknown.push(op),
                 (_, ValueId::NULL) if !is_enqueue => empty.push(op),
@@ -190,6 +192,7 @@ impl<'a> QueueOperations<'a> {
                         op,
                         place: narrow(place),
                     });
+
                     if is_enqueue {
                         fates[place].owed += u32::from(fate.happened());
                         fates[place].first_enqueue.get_or_insert(op);
@@ -201,6 +204,7 @@ impl<'a> QueueOperations<'a> {
                 }
             }
         }
+
         Ok(QueueOperations {
             history,
             fates,
@@ -220,18 +224,24 @@ impl<'a> QueueOperations<'a> {
 
     fn decide(&self) -> Result<(), Failure> {
         let history = self.history;
+
+        // A dequeued value must be an initial one, or have an enqueue that can have come before.
         for (at, &ElementMove { op, place }) in self.moves.iter().enumerate() {
             let fate = &self.fates[place as usize];
+            if fate.initially > 0 || fate.first_enqueue.is_some_and(|first| first <= op) {
+                continue;
+            }
+
             let returned = history.rows()[op as usize].returned;
-            let is_invoked =
-                |other: &&ElementMove| history.rows()[other.op as usize].called <= returned;
-            let adds_it = |other: &ElementMove| {
-                other.place == place && self.is_enqueue(other.op) && !history.precedes(op, other.op)
-            };
-            if fate.initially == 0
-                && fate.first_enqueue.is_none_or(|first| first > op)
-                && !self.moves[at..].iter().take_while(is_invoked).any(adds_it)
-            {
+            let is_added_meanwhile = self.moves[at..]
+                .iter()
+                .take_while(|other| history.rows()[other.op as usize].called <= returned)
+                .any(|other| {
+                    other.place == place
+                        && self.is_enqueue(other.op)
+                        && !history.precedes(op, other.op)
+                });
+            if !is_added_meanwhile {
                 let process = history.client(op);
                 let value = short(&fate.value);
                 let how = format!(
@@ -240,10 +250,13 @@ impl<'a> QueueOperations<'a> {
                 return Err(broken(vec![op], how));
             }
         }
+
+        // Each dequeue of unknown outcome may have taken one of the missing elements.
         let left = self.missing();
         if left <= self.unknown.len() {
             return Ok(());
         }
+
         // With equal times, the last call need not be the one that most enqueues precede.
         for &end in self.empty.iter().rev().take(ENDS_MAX) {
             self.loss(end)?;
@@ -259,10 +272,13 @@ impl<'a> QueueOperations<'a> {
     fn loss(&self, end: u32) -> Result<(), Failure> {
         let history = self.history;
         let excusable = self.unknown.len();
-        let mut owed = Vec::from_iter(self.fates.iter().map(|fate| fate.initially));
+
+        // Only the copies that were in the queue before the empty dequeue can be lost by then.
+        let mut owed: Vec<u32> = self.fates.iter().map(|fate| fate.initially).collect();
         for &ElementMove { op, place } in &self.moves {
             owed[place as usize] += u32::from(self.is_enqueue(op) && history.precedes(op, end));
         }
+
         let lost = |place: usize| owed[place].saturating_sub(self.fates[place].delivered) as usize;
         let places = (0..owed.len()).filter(|&place| lost(place) > 0);
         let is_proven = places.clone().map(lost).sum::<usize>() > excusable;
@@ -272,17 +288,20 @@ impl<'a> QueueOperations<'a> {
         let Some(first) = places.min_by_key(|&place| &self.fates[place].value) else {
             return Ok(());
         };
+
         // Show the first lost element and the initial ones. If there are dequeues of unknown
         // outcome, the headline counts all missing elements, so show them all.
-        let is_shown = |place: usize| {
+        let mut shown = Vec::new();
+        for moved in &self.moves {
+            let place = moved.place as usize;
             let fate = &self.fates[place];
-            place == first || fate.initially > 0 || (excusable > 0 && fate.missing() > 0)
-        };
-        let moves = self
-            .moves
-            .iter()
-            .filter(|moved| is_shown(moved.place as usize));
-        let shown = Vec::from_iter(moves.map(|moved| moved.op).chain([end]));
+            if place == first || fate.initially > 0 || (excusable > 0 && fate.missing() > 0) {
+                shown.push(moved.op);
+            }
+        }
+        shown.push(end);
+        shown.extend(&self.unknown);
+
         let value = short(&self.fates[first].value);
         let what = match (excusable, self.fates[first].delivered) {
             (0, 0) => format!("{value} was enqueued and never delivered"),
@@ -299,7 +318,7 @@ impl<'a> QueueOperations<'a> {
         };
         let process = history.client(end);
         let headline = format!("{what}, yet p{process} found the queue empty in the end");
-        Err(broken([&shown[..], &self.unknown].concat(), headline))
+        Err(broken(shown, headline))
     }
 }
 

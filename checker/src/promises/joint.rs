@@ -40,27 +40,31 @@ pub(super) fn in_real_time(
     members: impl Iterator<Item = u32>,
 ) -> Result<Vec<Pair>, Reason> {
     let op = |number: u32| &all[number as usize];
+
+    // The completed members that may directly precede a later one.
     let mut recent = Vec::<u32>::new();
     let mut pairs = Vec::new();
     for member in members {
         let has_ended = |earlier: &&u32| op(**earlier).returned < Some(op(member).called);
+
         // An operation that returned before `latest` precedes the member by transitivity.
         let latest = recent
             .iter()
             .rfind(has_ended)
             .map(|&earlier| op(earlier).called);
         recent.retain(|&earlier| op(earlier).returned >= latest);
+
         let known = pairs.len();
-        pairs.extend(
-            recent
-                .iter()
-                .filter(has_ended)
-                .map(|&earlier| (earlier, member)),
-        );
+        for &earlier in recent.iter().filter(has_ended) {
+            pairs.push((earlier, member));
+        }
         attempt.store(32 * (pairs.len() - known));
         attempt.visit(recent.len());
         attempt.may_go_on()?;
-        recent.extend(op(member).returned.map(|_| member));
+
+        if op(member).returned.is_some() {
+            recent.push(member);
+        }
     }
     Ok(pairs)
 }

@@ -211,16 +211,13 @@ impl<'a> Inquiry<'a> {
             None => by_clients(history),
             Some(_) => excerpt(Vec::new()),
         };
+
+        let on_one_thread = Budget {
+            threads: 1,
+            ..budget.clone()
+        };
         let mut inquiry = Inquiry {
-            total: Attempt::new(
-                model,
-                initial,
-                Budget {
-                    threads: 1,
-                    ..budget.clone()
-                },
-            )
-            .with_clock_error(error),
+            total: Attempt::new(model, initial, on_one_thread).with_clock_error(error),
             source,
             operations,
             whole,
@@ -231,6 +228,7 @@ impl<'a> Inquiry<'a> {
             problem,
             is_stopped: false,
         };
+
         for key in by_key(inquiry.whole.operations()) {
             if budget.stopped() {
                 inquiry.is_stopped = true;
@@ -238,6 +236,8 @@ impl<'a> Inquiry<'a> {
             }
             inquiry.add_key(key);
         }
+
+        // The deciders look the moments up by a binary search.
         inquiry.moments.sort_unstable();
         inquiry
             .witness
@@ -268,6 +268,8 @@ impl<'a> Inquiry<'a> {
     /// Tries briefly to linearize a key, and notes when its operations probably took effect.
     fn add_key(&mut self, numbers: Vec<u32>) {
         let operations = self.select(&numbers);
+
+        // Until an order says more, each operation is taken to have had its effect at its return.
         let mut calls: FxHashMap<u64, Position> = FxHashMap::default();
         let mut moments = FxHashMap::default();
         for op in &operations {
@@ -281,14 +283,19 @@ impl<'a> Inquiry<'a> {
             );
         }
         let key = excerpt(operations);
+
         // The mutex model has no renewals, so a key with a lease renewal cannot be linearized.
         let is_plain = !key.operations().iter().any(timed::is_renewal);
         let witness = if is_plain { self.linearize(&key) } else { None };
+
+        // In the likely order, each operation takes effect as early as its call and its
+        // predecessors allow.
         let likely = witness.clone().or_else(|| self.order_of_updates(&key));
+        let order = likely
+            .iter()
+            .flat_map(|witness| &witness.partitions)
+            .flat_map(|partition| &partition.order);
         let mut now = 0;
-        let partitions = likely.iter().flat_map(|witness| &witness.partitions);
-        let order = partitions.flat_map(|partition| &partition.order);
-        // Each operation takes effect as early as its call and its predecessors allow.
         for (rank, index) in (0..).zip(order) {
             now = calls[index].max(now);
             moments.insert(
@@ -299,14 +306,15 @@ impl<'a> Inquiry<'a> {
                 },
             );
         }
+
         self.moments.extend(moments);
         self.keys.push(KeyPart {
             numbers,
             is_linearizable: witness.is_some(),
         });
-        self.witness
-            .partitions
-            .extend(witness.unwrap_or_default().partitions);
+        if let Some(witness) = witness {
+            self.witness.partitions.extend(witness.partitions);
+        }
     }
 
     /// A linearization of the updates alone of a counter or a log, to guide the search. Most weak
@@ -395,8 +403,10 @@ impl<'a> Inquiry<'a> {
 
     fn conclude(&self, promise: Promise, found: Attempted<'_>) -> Judgement {
         self.note(promise, &found);
+
         let verdict = match found {
             Ok(()) if self.is_linearizable() => Verdict::Linearizable(self.witness.clone()),
+            // This verdict only says that the promise is kept, so it has no order to show.
             Ok(()) => Verdict::Linearizable(Witness::default()),
             Err((Failure::Undecided(reason), _)) => Verdict::Undecided(Exhausted {
                 steps: self.total.steps(),
@@ -406,14 +416,11 @@ impl<'a> Inquiry<'a> {
                 let part = &*self.part(key);
                 let shrunk =
                     shrink::shrink(&self.total, self.decider(promise, false), part, suspects);
-                Verdict::Illegal(Box::new(words::counterexample(
-                    &self.total,
-                    promise,
-                    shrunk,
-                    part,
-                )))
+                let counterexample = words::counterexample(&self.total, promise, shrunk, part);
+                Verdict::Illegal(Box::new(counterexample))
             }
         };
+
         Judgement {
             verdict,
             operations: self.operations,
@@ -519,12 +526,11 @@ impl<'a> Inquiry<'a> {
     /// Decides a promise. One that the user asked for gets the whole budget, any other only a brief
     /// attempt.
     fn find(&self, promise: Promise, is_asked: bool) -> Attempted<'_> {
-        if let Some(problem) = promise
-            .fitting(self.total.model)
-            .err()
-            .or_else(|| self.problem.clone())
-        {
+        if let Err(problem) = promise.fitting(self.total.model) {
             return Err((problem.into(), None));
+        }
+        if let Some(problem) = &self.problem {
+            return Err((problem.clone().into(), None));
         }
         if self.is_stopped {
             return Err((Reason::Stopped.into(), None));
@@ -532,24 +538,31 @@ impl<'a> Inquiry<'a> {
         if self.is_implied(promise) {
             return Ok(());
         }
+
+        // A part is a key, or `None` for the whole history. A linearizable key keeps every promise
+        // but those of delivery.
         let is_across = promise == Promise::Linearizable && self.is_linearizable();
-        let parts = |all: bool| {
+        let parts = |with_linearizable: bool| {
             if spans_keys(promise) || is_across {
                 return vec![None];
             }
-            let keys = self.keys.iter().filter(|key| all || !key.is_linearizable);
-            keys.map(Some).collect()
+            self.keys
+                .iter()
+                .filter(|key| with_linearizable || !key.is_linearizable)
+                .map(Some)
+                .collect()
         };
-        let follows = || is_asked && self.follows(promise);
+
         // Every part gets a brief attempt first, lest a hard key hide a plainly broken one.
         let mut open = parts(promise.is_of_delivery());
         let mut found = Ok(());
-        for is_brief in [true, false].into_iter().take(1 + usize::from(is_asked)) {
+        for is_brief in [true, false] {
             found = Ok(());
             for key in std::mem::take(&mut open) {
                 if !is_asked && self.total.is_stopped() {
                     return Err((Reason::Stopped.into(), None));
                 }
+
                 let part = &*self.part(key);
                 let attempt = if is_across {
                     self.total.within(ACROSS_KEYS_STEPS)
@@ -560,6 +573,7 @@ impl<'a> Inquiry<'a> {
                 };
                 let decided = self.decider(promise, is_asked).decide(&attempt, part);
                 self.total.spend(attempt.steps());
+
                 match decided {
                     Ok(()) => continue,
                     Err(broken @ Failure::Broken(_)) => return Err((broken, key)),
@@ -570,14 +584,23 @@ impl<'a> Inquiry<'a> {
                     break;
                 }
             }
-            if is_brief && found.is_err() && follows() {
+
+            if !is_asked {
+                break;
+            }
+            // A stronger promise that holds saves the long attempt.
+            if is_brief && found.is_err() && self.follows(promise) {
                 return Ok(());
             }
         }
+
+        // A history that could not have broken the promise does not show that it is kept.
         let all = parts(true).into_iter().map(|key| self.part(key));
-        match coverage::gap(&self.total, promise, all) {
-            Some(gap) if !follows() => Err((Reason::Untested(gap).into(), None)),
-            _ => found,
+        if let Some(gap) = coverage::gap(&self.total, promise, all)
+            && !(is_asked && self.follows(promise))
+        {
+            return Err((Reason::Untested(gap).into(), None));
         }
+        found
     }
 }

@@ -61,10 +61,14 @@ pub(super) fn facts(
     let make_reader = for_object!(attempt.model, B => B::NEEDS)
         .ok_or_else(|| format!("the model {} has no views", attempt.model))?;
     let is_update = attempt.updates(all);
+
     let mut facts = vec![OperationFacts::default(); all.len()];
     for (number, key) in (0..).zip(by_key(all)) {
-        let updates = key.iter().copied().filter(|&op| is_update[op as usize]);
-        let updates: Rc<[u32]> = updates.collect();
+        let updates: Rc<[u32]> = key
+            .iter()
+            .copied()
+            .filter(|&op| is_update[op as usize])
+            .collect();
         let reader = make_reader(attempt.initial, all, &updates)?;
         for &op in updates.iter() {
             facts[op as usize].amount = reader.amount(&all[op as usize])?;
@@ -75,23 +79,28 @@ pub(super) fn facts(
             operations: key,
             updates,
         });
+
         for &op in key.operations.iter().filter(|&&op| is_wanted(op)) {
             let known = &mut facts[op as usize];
             known.key = Rc::clone(&key);
             known.needs = reader.needs(&all[op as usize])?.into();
+
+            // On a key that only grows, an exact sum or a whole list shows how far it had grown.
             let first_need = known.needs.first().map(Rc::as_ref);
-            known.height = match first_need {
-                _ if !grows => None,
-                Some(Need::Sum(Sum {
-                    total,
-                    or_less: false,
-                    until: None,
-                })) => Some(Box::new(*total)),
-                Some(Need::Ending(ending)) if ending.from_start => {
-                    Some(Box::new(ending.tail.len() as i128))
-                }
-                _ => None,
-            };
+            if grows {
+                known.height = match first_need {
+                    Some(Need::Sum(Sum {
+                        total,
+                        or_less: false,
+                        until: None,
+                    })) => Some(Box::new(*total)),
+                    Some(Need::Ending(ending)) if ending.from_start => {
+                        Some(Box::new(ending.tail.len() as i128))
+                    }
+                    _ => None,
+                };
+            }
+
             // A shared need counts once: when only the reader and this operation hold it.
             if let Some(Need::Ending(ending)) = first_need
                 && Rc::strong_count(&known.needs[0]) <= 2

@@ -34,10 +34,10 @@ pub(super) fn shrink(
     suspects: Suspects,
 ) -> BrokenPromise {
     let all = history.operations();
-    for core in [
-        suspects.operations.clone(),
-        (0..narrow(all.len())).collect(),
-    ] {
+
+    // The suspects probably break the promise on their own. If not, start from all operations.
+    let everything = (0..narrow(all.len())).collect();
+    for core in [suspects.operations.clone(), everything] {
         let facts = match decider.promise {
             Promise::AtLeastOnce | Promise::AtLeastOnceAcked | Promise::Lease(_) => Ok(Vec::new()),
             _ => facts(&attempt.within(u64::MAX), all, &|op| {
@@ -45,6 +45,7 @@ pub(super) fn shrink(
             }),
         };
         let Ok(facts) = facts else { break };
+
         let cutter = Cutter {
             attempt,
             decider,
@@ -55,6 +56,8 @@ pub(super) fn shrink(
             return shrunk;
         }
     }
+
+    // The violation stands even if it cannot be shrunk.
     BrokenPromise {
         history: history.clone(),
         core: indices(all, &suspects.operations),
@@ -81,26 +84,10 @@ impl Cutter<'_> {
     /// `None` if `core` does not break it to begin with.
     fn least(&self, mut core: Vec<u32>) -> Option<BrokenPromise> {
         let total = self.attempt.within(STEPS_MAX);
-        let judge = |core: &[u32], explains| {
-            let history = self.around(core);
-            let attempt = self.attempt.briefly(&history);
-            let decided = Decider {
-                explains,
-                ..self.decider
-            }
-            .decide(&attempt, &history);
-            total.spend(attempt.steps() + history.operations().len() as u64);
-            total.visit(self.all.len());
-            let Err(Failure::Broken(suspects)) = decided else {
-                return None;
-            };
-            Some(BrokenPromise {
-                history,
-                core: indices(self.all, core),
-                suspects,
-            })
-        };
-        let mut least = judge(&core, false)?;
+        let mut least = self.judge(&core, false, &total)?;
+
+        // Halve the length of the dropped runs in each round. The suspects of a failed delivery
+        // need no further shrinking.
         let mut run = core.len();
         while run > 1 && !self.decider.promise.is_of_delivery() {
             run = run.div_ceil(2);
@@ -108,14 +95,39 @@ impl Cutter<'_> {
             while end > 0 && total.may_go_on().is_ok() {
                 let start = end.saturating_sub(run);
                 let fewer = [&core[..start], &core[end..]].concat();
-                if let Some(smaller) = judge(&fewer, false) {
+                if let Some(smaller) = self.judge(&fewer, false, &total) {
                     core = fewer;
                     least = smaller;
                 }
                 end = start;
             }
         }
-        judge(&core, true).or(Some(least))
+
+        // Only the last judgement pays for an explanation.
+        self.judge(&core, true, &total).or(Some(least))
+    }
+
+    /// The history around `core`, if a brief attempt shows that it breaks the promise. The work is
+    /// charged to `total`.
+    fn judge(&self, core: &[u32], explains: bool, total: &Attempt<'_>) -> Option<BrokenPromise> {
+        let history = self.around(core);
+        let attempt = self.attempt.briefly(&history);
+        let decider = Decider {
+            explains,
+            ..self.decider
+        };
+        let decided = decider.decide(&attempt, &history);
+        total.spend(attempt.steps() + history.operations().len() as u64);
+        total.visit(self.all.len());
+
+        let Err(Failure::Broken(suspects)) = decided else {
+            return None;
+        };
+        Some(BrokenPromise {
+            history,
+            core: indices(self.all, core),
+            suspects,
+        })
     }
 
     /// Marks the holds of a lock that the core is part of, or that may explain its refusals.
@@ -126,6 +138,9 @@ impl Cutter<'_> {
             .filter(|op| is_refusal(op));
         let from = refusals.clone().map(|op| op.called).min();
         let until = refusals.filter_map(|op| op.returned).max();
+
+        // A hold goes by the number of its acquire. It may explain a refusal if it began before the
+        // last refusal returned, and was not released before the first one was called.
         let holds = holds(self.all);
         let mut is_kept = vec![false; self.all.len()];
         for (number, op) in self.all.iter().enumerate() {
@@ -138,6 +153,7 @@ impl Cutter<'_> {
         for &op in core {
             is_kept[holds[op as usize] as usize] = true;
         }
+
         // A holder that acquires again and then releases would seem never to have released.
         let end = core
             .iter()
@@ -154,6 +170,7 @@ impl Cutter<'_> {
                 }
             }
         }
+
         holds.iter().map(|&hold| is_kept[hold as usize]).collect()
     }
 

@@ -92,26 +92,29 @@ pub(super) fn in_stale_sessions(
     let mut clients: FxHashMap<u64, (Vec<u32>, Vec<u32>)> = FxHashMap::default();
     let mut pairs = Vec::new();
     let lag = nanoseconds(lag).unsigned_abs();
+
     for ((number, op), is_update) in (0..).zip(all).zip(attempt.updates(all)) {
         let (updates, reads) = clients.entry(op.process).or_default();
         if is_update {
-            pairs.extend(
-                reads
-                    .iter()
-                    .chain(updates.last())
-                    .map(|&earlier| (earlier, number)),
-            );
+            for &earlier in reads.iter().chain(updates.last()) {
+                pairs.push((earlier, number));
+            }
+            // An update of unknown outcome may take effect late, so nothing has to follow it.
+            if op.returned.is_some() {
+                updates.push(number);
+                reads.clear();
+            }
         } else {
-            let ended = |update: u32| all[update as usize].end?.time?.checked_add(lag);
             let old = updates.partition_point(|&update| {
-                ended(update).is_some_and(|end| Some(end) < op.call.time)
+                let due = all[update as usize]
+                    .end
+                    .and_then(|end| end.time?.checked_add(lag));
+                due.is_some() && due < op.call.time
             });
-            pairs.extend(updates[..old].last().map(|&update| (update, number)));
+            if let Some(&update) = updates[..old].last() {
+                pairs.push((update, number));
+            }
             reads.push(number);
-        }
-        if is_update && op.returned.is_some() {
-            updates.push(number);
-            reads.clear();
         }
     }
     pairs
@@ -163,6 +166,8 @@ pub(super) fn expiring(
         let start = renewed.get(&all[hold].call.index).unwrap_or(&acquired);
         start.saturating_add(nanoseconds(lease))
     };
+
+    // Give each hold its own process, and move a release that came too late back to the expiry.
     let mut is_held = vec![false; all.len()];
     let mut moved: Vec<MovedCall> = Vec::with_capacity(all.len());
     for (number, hold) in holds(all).into_iter().enumerate() {
@@ -174,6 +179,7 @@ pub(super) fn expiring(
         let to = (end <= called).then_some(end);
         moved.push(MovedCall { op, to });
     }
+
     // A hold that was never released gets a release of unknown outcome at its expiry.
     let taken: FxHashSet<u64> = all.iter().map(|op| op.call.index).collect();
     let unused = (0..).filter(|index| !taken.contains(index));
@@ -187,6 +193,7 @@ pub(super) fn expiring(
             to: Some(expiry(hold)),
         });
     }
+
     Ok(retimed(moved, &spans))
 }
 
@@ -202,24 +209,36 @@ fn without_renewals(
     if !all.iter().any(is_renewal) {
         return (history.clone(), renewed);
     }
+
     let mut others: Vec<Recorded> = Vec::new();
     for ((number, op), hold) in all.iter().enumerate().zip(holds(all)) {
-        if has_renewed(op) && hold as usize != number {
-            let acquire = &all[hold as usize];
-            let (called, _) = spans[number];
-            renewed.insert(acquire.call.index, called);
-            let place = others.partition_point(|other| other.called < acquire.called);
-            let acquire = &mut others[place];
-            if acquire.outcome == Outcome::Unknown {
-                acquire.outcome = Outcome::Completed(Answer::default());
-                acquire.returned = op.returned;
-                acquire.end = op.end;
-            }
-        } else if has_renewed(op) {
+        if !is_renewal(op) {
             others.push(op.clone());
-            others.last_mut().expect("just pushed").input.f = Function::Release;
-        } else if !is_renewal(op) {
-            others.push(op.clone());
+            continue;
+        }
+        if !has_renewed(op) {
+            continue;
+        }
+
+        let has_hold = hold as usize != number;
+        if !has_hold {
+            let mut release = op.clone();
+            release.input.f = Function::Release;
+            others.push(release);
+            continue;
+        }
+
+        let acquire = &all[hold as usize];
+        let (called, _) = spans[number];
+        renewed.insert(acquire.call.index, called);
+
+        // The renewal shows that its acquire had been granted by then.
+        let place = others.partition_point(|other| other.called < acquire.called);
+        let kept = &mut others[place];
+        if kept.outcome == Outcome::Unknown {
+            kept.outcome = Outcome::Completed(Answer::default());
+            kept.returned = op.returned;
+            kept.end = op.end;
         }
     }
     (excerpt(others), renewed)
@@ -283,6 +302,8 @@ fn retimed(mut moved: Vec<MovedCall>, spans: &[Span]) -> RecordedHistory {
         }
     }
     events.order_by_key(|&event| event);
+
+    // List the operations in the new order of their calls. `places` has their new numbers.
     let mut places = vec![0; moved.len()];
     let mut operations = Vec::<Recorded>::new();
     for (position, event) in (0..).zip(events) {
@@ -291,12 +312,15 @@ fn retimed(mut moved: Vec<MovedCall>, spans: &[Span]) -> RecordedHistory {
             operations[places[number] as usize].returned = Some(position);
             continue;
         }
+
         let op = &mut moved[number].op;
         op.called = position;
-        op.after = event
-            .recorded
-            .and(op.after)
-            .map(|before| places[before as usize]);
+        // A moved call no longer follows its client's previous one.
+        op.after = if event.recorded.is_some() {
+            op.after.map(|before| places[before as usize])
+        } else {
+            None
+        };
         places[number] = narrow(operations.len());
         operations.push(op.clone());
     }

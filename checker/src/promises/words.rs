@@ -96,6 +96,7 @@ pub(super) fn counterexample(
     } = shrunk;
     let all = history.operations();
     let model = attempt.model;
+
     let facts = facts(&attempt.within(u64::MAX), all, &|_| true).unwrap_or_default();
     let cycle = match suspects.headline {
         Some(_) => None,
@@ -106,30 +107,32 @@ pub(super) fn counterexample(
         &history,
         original,
     );
+
+    // Choose the operations that the sentences name. Those of a miss or a cycle are always among
+    // them.
     let missed = suspects.missed;
     let core = sorted_once(core);
-    let is_told = |&op: &usize| all.len() <= FEW || core.binary_search(&all[op].call.index).is_ok();
-    let told = (0..all.len()).rev().filter(is_told).take(TOLD_MAX);
-    let of_miss = missed.iter().flat_map(|miss| [miss.observer, miss.missed]);
-    let told = sorted_once(told.chain(of_miss.map(|op| op as usize)));
-    let on_cycle = |op: &usize| {
-        cycle
-            .iter()
-            .flatten()
-            .any(|edge| edge.from == all[*op].call.index)
-    };
-    let told = sorted_once(told.into_iter().chain((0..all.len()).filter(on_cycle)));
+    let mut chosen: Vec<usize> = (0..all.len())
+        .rev()
+        .filter(|&op| all.len() <= FEW || core.binary_search(&all[op].call.index).is_ok())
+        .take(TOLD_MAX)
+        .collect();
+    if let Some(miss) = missed {
+        chosen.extend([miss.observer as usize, miss.missed as usize]);
+    }
+    for edge in cycle.iter().flatten() {
+        chosen.extend((0..all.len()).filter(|&op| all[op].call.index == edge.from));
+    }
+    let told = sorted_once(chosen);
+
+    // Take the most specific headline that applies.
     let unwritten = unwritten(attempt, &words, &facts, &told);
     let is_to_blame = unwritten.is_none();
     let headline = suspects
         .headline
         .or(unwritten)
         .or_else(|| of_lease(promise, &words, &told))
-        .or_else(|| {
-            cycle
-                .as_deref()
-                .and_then(|cycle| of_cycle(cycle, all, &words))
-        })
+        .or_else(|| of_cycle(cycle.as_deref()?, all, &words))
         .unwrap_or_else(|| headline(promise, &words, &told, missed));
     let mut sentences = by_process(all, &words, &told);
     sentences.push(if is_to_blame {
@@ -137,17 +140,20 @@ pub(super) fn counterexample(
     } else {
         "No promise allows an answer that no update can have caused.".to_owned()
     });
+
     let marked = told.iter().map(|&op| all[op].call.index).collect();
     let key = if by_key(all).len() == 1 {
         key_of(&all[0].input)
     } else {
         None
     };
-    let from = original.operations().iter();
+    let original_operations = original
+        .operations()
+        .iter()
+        .filter(|op| key.is_none() || key_of(&op.input) == key)
+        .count();
     Counterexample {
-        original_operations: from
-            .filter(|op| key.is_none() || key_of(&op.input) == key)
-            .count(),
+        original_operations,
         key,
         notes: Vec::new(),
         confirmed_by: ConfirmedBy::SecondCheck,
@@ -176,24 +182,14 @@ fn by_process(all: &[Recorded], words: &Words<'_>, told: &[usize]) -> Vec<String
 /// The headline for a cycle, in the terms that are used for cycles of transactions.
 fn of_cycle(cycle: &[CycleEdge], all: &[Recorded], words: &Words<'_>) -> Option<String> {
     let place = |index: u64| all.iter().position(|op| op.call.index == index);
-    let missed: Vec<&CycleEdge> = cycle
-        .iter()
-        .filter(|edge| edge.why == Why::Missed)
-        .collect();
-    let miss = |edge: &&CycleEdge| {
-        let op = place(edge.from)?;
-        let update = place(edge.to)?;
-        Some(format!(
-            "{} and missed {}",
-            words.deed(op),
-            words.doing(update)
-        ))
-    };
-    let misses = missed
-        .iter()
-        .map(miss)
-        .collect::<Option<Vec<_>>>()?
-        .join("; ");
+    let mut missed = Vec::new();
+    for edge in cycle.iter().filter(|edge| edge.why == Why::Missed) {
+        let deed = words.deed(place(edge.from)?);
+        let update = words.doing(place(edge.to)?);
+        missed.push(format!("{deed} and missed {update}"));
+    }
+
+    let misses = missed.join("; ");
     let count = cycle.len();
     Some(match missed.len() {
         0 => format!(
@@ -217,6 +213,7 @@ fn unwritten(
     known: &[OperationFacts],
     told: &[usize],
 ) -> Option<String> {
+    // Find an answer whose only source is itself impossible.
     let (op, cas) = told
         .iter()
         .find_map(|&op| match known.get(op)?.sources()[..] {
@@ -224,7 +221,11 @@ fn unwritten(
             _ => None,
         })?;
     let recorded = words.relaxed(cas);
+    if recorded.input.f != Function::Cas {
+        return None;
+    }
     let expected = items(recorded.input.value.as_ref()?).first()?;
+
     // The excerpt lacks the writes that came too late.
     let whole = words.original();
     let number = whole
@@ -239,28 +240,30 @@ fn unwritten(
     } else {
         "not yet"
     };
-    (recorded.input.f == Function::Cas).then(|| {
-        format!(
-            "{}, which only {} can have written, but {} was {when} {}",
-            words.deed(op),
-            words.doing(cas),
-            words.it(cas),
-            short(expected)
-        )
-    })
+
+    Some(format!(
+        "{}, which only {} can have written, but {} was {when} {}",
+        words.deed(op),
+        words.doing(cas),
+        words.it(cas),
+        short(expected)
+    ))
 }
 
 /// The headline for two grants of a lock: a token did not increase, or a lease had not expired.
 fn of_lease(promise: Promise, words: &Words<'_>, told: &[usize]) -> Option<String> {
-    let is_acquire = |&op: &usize| words.relaxed(op).input.f == Function::Acquire;
-    let acquires: Vec<usize> = told.iter().copied().filter(is_acquire).collect();
-    let (Promise::Lease(lease), &[first, then]) = (promise, &acquires[..]) else {
+    let Promise::Lease(lease) = promise else {
+        return None;
+    };
+    let [first, then] = acquires(words, told)[..] else {
         return None;
     };
     let [earlier, later] = [first, then].map(|op| words.relaxed(op));
     if is_refusal(earlier) || is_refusal(later) {
         return None;
     }
+
+    // Overlapping grants may get their tokens in either order, but never the same one.
     if let (Some(Value::Int(old)), Some(Value::Int(new))) = (result(earlier), result(later))
         && (new == old || new < old && words.ends_before(earlier, later))
     {
@@ -271,17 +274,28 @@ fn of_lease(promise: Promise, words: &Words<'_>, told: &[usize]) -> Option<Strin
             words.deed_at(then)
         ));
     }
+
     // Only a renewal shows that an acquire of unknown outcome was granted.
     let shown_by = |acquire: usize| {
         let recorded = words.relaxed(acquire);
-        let renews = |op: &Recorded| op.process == recorded.process && has_renewed(op);
-        let mut later = told.iter().copied().filter(|&op| op > acquire);
-        let renewal = later.find(|&op| renews(words.relaxed(op)));
-        recorded.returned.map(|_| acquire).or(renewal)
+        if recorded.returned.is_some() {
+            return Some(acquire);
+        }
+        told.iter().copied().find(|&op| {
+            let renewal = words.relaxed(op);
+            op > acquire && renewal.process == recorded.process && has_renewed(renewal)
+        })
     };
     let one = shown_by(first)?;
     let other = shown_by(then)?;
     of_takeover(lease, words, told, [one.min(other), one.max(other)])
+}
+
+fn acquires(words: &Words<'_>, told: &[usize]) -> Vec<usize> {
+    told.iter()
+        .copied()
+        .filter(|&op| words.relaxed(op).input.f == Function::Acquire)
+        .collect()
 }
 
 /// The headline for two operations that had a lock, where `then` contradicts the lease of `first`.
@@ -292,22 +306,24 @@ fn of_takeover(
     [first, then]: [usize; 2],
 ) -> Option<String> {
     let [earlier, later] = [first, then].map(|op| words.relaxed(op));
-    let of_holder = told.iter().map(|&op| words.relaxed(op));
-    let renewals = of_holder.filter(|op| op.process == earlier.process && has_renewed(op));
-    let (late, timely): (Vec<&Recorded>, Vec<&Recorded>) =
-        renewals.partition(|op| later.returned < Some(op.called));
+
+    // The lease runs from the holder's last renewal before the takeover, or from its acquire.
+    let (late, timely): (Vec<&Recorded>, Vec<&Recorded>) = told
+        .iter()
+        .map(|&op| words.relaxed(op))
+        .filter(|op| op.process == earlier.process && has_renewed(op))
+        .partition(|op| later.returned < Some(op.called));
     let mut expiry = timely.last().unwrap_or(&earlier).call;
-    expiry.time = Some(
-        expiry
-            .time?
-            .checked_add(u64::try_from(lease.as_nanos()).ok()?)?,
-    );
-    let is_release = |op: usize| words.relaxed(op).input.f == Function::Release;
-    let releases = told.iter().filter(|&&op| op > first && is_release(op));
-    let release = releases
-        .copied()
-        .find(|&op| words.relaxed(op).process == earlier.process);
-    let is_held = release.is_none_or(|op| words.relaxed(op).called > later.returned.unwrap_or(0));
+    let lease_nanos = u64::try_from(lease.as_nanos()).ok()?;
+    expiry.time = Some(expiry.time?.checked_add(lease_nanos)?);
+
+    let release = told
+        .iter()
+        .filter(|&&op| op > first)
+        .map(|&op| words.relaxed(op))
+        .find(|op| op.input.f == Function::Release && op.process == earlier.process);
+    let is_held = release.is_none_or(|release| release.called > later.returned.unwrap_or(0));
+
     let taker = words.process(then);
     let lock = words.it(then);
     let holder = words.process(first);
@@ -319,6 +335,8 @@ fn of_takeover(
             words.moment(&expiry)
         ));
     }
+
+    // The takeover itself was allowed, but the old holder may not renew its lease after it.
     if earlier.returned >= Some(later.called) {
         return None;
     }
@@ -335,27 +353,27 @@ fn headline(
     told: &[usize],
     missed: Option<MissedOperation>,
 ) -> String {
-    let is_acquire = |&op: &usize| words.relaxed(op).input.f == Function::Acquire;
-    let acquires: Vec<usize> = told.iter().copied().filter(is_acquire).collect();
-    match (missed, &acquires[..]) {
-        // Blame the operation that missed an update only if it is the last one shown. An earlier
-        // one may be wrong only given a later one.
-        (Some(miss), _) if told.last() == Some(&(miss.observer as usize)) => {
-            format!(
-                "{}, but had to come after {}",
-                words.deed(miss.observer as usize),
-                words.doing(miss.missed as usize)
-            )
-        }
-        (_, &[only]) if is_refusal(words.relaxed(only)) => {
-            format!(
-                "{}, but no process can have held it then",
-                words.deed_at(only)
-            )
-        }
-        _ => {
-            let deeds: Vec<String> = told.iter().map(|&op| words.deed_at(op)).collect();
-            format!("\"{promise}\" cannot explain that {}", deeds.join(", and "))
-        }
+    // Blame the operation that missed an update only if it is the last one shown. An earlier one
+    // may be wrong only given a later one.
+    if let Some(miss) = missed
+        && told.last() == Some(&(miss.observer as usize))
+    {
+        return format!(
+            "{}, but had to come after {}",
+            words.deed(miss.observer as usize),
+            words.doing(miss.missed as usize)
+        );
     }
+
+    if let [only] = acquires(words, told)[..]
+        && is_refusal(words.relaxed(only))
+    {
+        return format!(
+            "{}, but no process can have held it then",
+            words.deed_at(only)
+        );
+    }
+
+    let deeds: Vec<String> = told.iter().map(|&op| words.deed_at(op)).collect();
+    format!("\"{promise}\" cannot explain that {}", deeds.join(", and "))
 }

@@ -51,8 +51,14 @@ pub(crate) fn guarantees(
         stop,
         threads: 1,
     };
+
+    // Of a long history, only the stretch around the suspects is judged.
     let is_whole = history.operations().len() <= OPERATIONS_MAX;
-    let stretch = (!is_whole).then(|| stretch::around(model, initial, history, suspects, &budget));
+    let stretch = if is_whole {
+        None
+    } else {
+        Some(stretch::around(model, initial, history, suspects, &budget))
+    };
     let inquiry = Inquiry::of(model, initial, stretch.as_ref().unwrap_or(history), &budget);
     let mut check = BriefCheck {
         inquiry: &inquiry,
@@ -68,6 +74,8 @@ pub(crate) fn guarantees(
         is_sequential: inquiry.keys.iter().map(|key| key.is_linearizable).collect(),
         follows_from_sequential: false,
     };
+
+    // Sequential consistency goes first, since it implies the guarantees that ignore real time.
     let sequential_consistency = check.answer(Promise::Sequential);
     check.follows_from_sequential = matches!(sequential_consistency, Answer::Holds { .. });
     Guarantees {
@@ -109,43 +117,55 @@ impl BriefCheck<'_> {
     fn answer(&mut self, promise: Promise) -> Answer {
         let inquiry = self.inquiry;
         let mut attempts = Attempts::default();
+
+        // Judge each key by itself, unless it is known to keep a stronger promise.
         for (at, key) in inquiry.keys.iter().enumerate() {
             let is_implied =
-                key.is_linearizable || self.is_sequential[at] && !heeds_real_time(promise);
-            if !is_implied
-                && self.keeps(promise, &self.keys[at], &mut attempts)
-                && spans_keys(promise)
-            {
+                key.is_linearizable || (self.is_sequential[at] && !heeds_real_time(promise));
+            if is_implied {
+                continue;
+            }
+            let is_kept = self.keeps(promise, &self.keys[at], &mut attempts);
+            if is_kept && spans_keys(promise) {
                 self.is_sequential[at] = true;
             }
         }
-        let parts = if spans_keys(promise) {
-            vec![&inquiry.whole]
-        } else {
-            self.keys.iter().collect()
-        };
+
+        // Keys that each keep the promise may still break it together.
         let is_each_kept = attempts.example.is_none() && !attempts.is_undecided;
         let may_clash = spans_keys(promise) && inquiry.keys.len() > 1;
         if is_each_kept && may_clash && !inquiry.is_implied(promise) {
             attempts.steps = 0;
             self.keeps(promise, &inquiry.whole, &mut attempts);
         }
+
+        // The next promise gets at most half of the steps that are left.
         self.steps_left = self.steps_left.saturating_sub(attempts.steps);
         self.steps = self.steps.min(self.steps_left / 2);
+
         if let Some(example) = attempts.example {
             let keys = attempts.broken_keys;
             let example = Box::new(example);
             return Answer::Broken { keys, example };
         }
+
+        // Nothing is broken, but that counts only if the history could have broken the promise.
+        let parts = if spans_keys(promise) {
+            vec![&inquiry.whole]
+        } else {
+            self.keys.iter().collect()
+        };
         let tested = coverage::occasions(&inquiry.total, promise, &parts);
         let is_shown = self.follows_from_sequential && !heeds_real_time(promise)
             || coverage::gap(&inquiry.total, promise, parts.iter().copied()).is_none();
-        let why = match tested {
-            _ if !self.is_whole => Doubt::TooLong,
-            0 => Doubt::NothingToTest,
-            _ if !is_shown => Doubt::NothingToTest,
-            _ if attempts.is_undecided || inquiry.problem.is_some() => Doubt::TooLong,
-            _ => return Answer::Holds { tested },
+        let why = if !self.is_whole {
+            Doubt::TooLong
+        } else if tested == 0 || !is_shown {
+            Doubt::NothingToTest
+        } else if attempts.is_undecided || inquiry.problem.is_some() {
+            Doubt::TooLong
+        } else {
+            return Answer::Holds { tested };
         };
         Answer::Unknown { why, tested }
     }
@@ -159,25 +179,29 @@ impl BriefCheck<'_> {
             attempts.is_undecided = true;
             return false;
         }
+
         let is_all = part.operations().len() == inquiry.whole.operations().len();
         let attempt = inquiry.total.within(if is_all { left } else { left / 2 });
         let decided = inquiry.decider(promise, false).decide(&attempt, part);
         attempts.steps += attempt.steps();
-        match decided {
+        let suspects = match decided {
             Ok(()) => return true,
-            Err(Failure::Undecided(_)) => attempts.is_undecided = true,
-            Err(Failure::Broken(suspects)) => {
-                attempts.broken_keys += 1;
-                let is_direct = attempts
-                    .example
-                    .as_ref()
-                    .is_some_and(|example| example.direct);
-                if !is_direct && attempts.broken_keys <= EXAMPLES_MAX {
-                    let examples = [self.example(promise, part, suspects)].into_iter();
-                    let examples = attempts.example.take().into_iter().chain(examples);
-                    attempts.example =
-                        examples.min_by_key(|example| (!example.direct, example.operations.len()));
-                }
+            Err(Failure::Undecided(_)) => {
+                attempts.is_undecided = true;
+                return false;
+            }
+            Err(Failure::Broken(suspects)) => suspects,
+        };
+        attempts.broken_keys += 1;
+
+        // Of the first few broken keys, keep a direct example, or else the shortest.
+        let best = attempts.example.as_ref();
+        if best.is_none_or(|best| !best.direct) && attempts.broken_keys <= EXAMPLES_MAX {
+            let example = self.example(promise, part, suspects);
+            let is_shorter =
+                best.is_none_or(|best| example.operations.len() < best.operations.len());
+            if example.direct || is_shorter {
+                attempts.example = Some(example);
             }
         }
         false
@@ -190,31 +214,44 @@ impl BriefCheck<'_> {
             core,
             ..
         } = shrink(&self.inquiry.total, decider, part, suspects);
-        let shown = shrunk.operations().iter();
-        let processes: FxHashMap<u64, u64> = shown.map(|op| (op.call.index, op.process)).collect();
+
         // Shrinking takes the answers from updates; a person is told what was recorded.
-        let as_recorded = |op: &Recorded| {
-            let process = *processes.get(&op.call.index)?;
-            Some(Recorded {
-                process,
-                ..op.clone()
-            })
-        };
-        let all = self.history.operations().iter();
-        let mut operations: Vec<Recorded> = all.filter_map(as_recorded).collect();
+        let processes: FxHashMap<u64, u64> = shrunk
+            .operations()
+            .iter()
+            .map(|op| (op.call.index, op.process))
+            .collect();
+        let mut operations = Vec::new();
+        for op in self.history.operations() {
+            if let Some(&process) = processes.get(&op.call.index) {
+                operations.push(Recorded {
+                    process,
+                    ..op.clone()
+                });
+            }
+        }
         let key = match by_key(&operations)[..] {
             [_] => key_of(&operations[0].input),
             _ => None,
         };
-        let is_core = |op: &Recorded| core.contains(&op.call.index);
-        let (needed, sources): (Vec<_>, Vec<_>) = operations.iter().cloned().partition(is_core);
+        let (needed, sources): (Vec<_>, Vec<_>) = operations
+            .iter()
+            .cloned()
+            .partition(|op| core.contains(&op.call.index));
+
         // An example is direct if one process made two calls on a key, and the second saw an older
         // version. If the promise ignores real time, only the initial value is known to be older.
-        let direct = matches!(&needed[..], [first, then]
-            if (heeds_real_time(promise) || spans_keys(promise) && sources.is_empty())
-                && first.process == then.process
-                && first.input.key == then.input.key
-                && answer(then).is_some_and(|answer| *answer != Default::default()));
+        let knows_older = heeds_real_time(promise) || (spans_keys(promise) && sources.is_empty());
+        let direct = match &needed[..] {
+            [first, then] => {
+                knows_older
+                    && first.process == then.process
+                    && first.input.key == then.input.key
+                    && answer(then).is_some_and(|answer| *answer != Default::default())
+            }
+            _ => false,
+        };
+
         if direct {
             operations = needed;
         } else if operations.len() > SHORT_EXAMPLE_MAX {
