@@ -85,21 +85,28 @@ impl<'a> LevelDecider<'a> {
         let precedence = level.precedence();
         meter.check()?;
         meter.spend(self.history.spans().len());
+
+        // The replay takes linear time and needs no graph, so it is tried first.
         if rule == Rule::Serializable && precedence != Precedence::PerKey {
             meter.note(Algorithm::Replay);
             if let Some(order) = replay::replay(self.history, precedence) {
                 return Ok(order);
             }
         }
+
         if !meter.has_room(graph::BYTES_OF_A_STEP * self.history.all_steps().len()) {
             return Err(Reason::Bytes.into());
         }
+
+        // Some anomalies show in the versions of a single key.
         let versions = self.versions(rule);
         let flaws = versions.flaws.against(rule);
         let suspects: Vec<Vec<u32>> = flaws.map(|flaw| flaw.suspects.clone()).collect();
         if !suspects.is_empty() {
             return Err(Setback::Broken(suspects));
         }
+
+        // The certain dependencies must have no cycle. Rules above read committed demand more.
         meter.note(Algorithm::DependencyGraph);
         let mut graph = dependencies::certain(versions, level);
         let guess = likely::times(versions, &graph);
@@ -111,8 +118,10 @@ impl<'a> LevelDecider<'a> {
             }
             _ => order = search::order(versions, rule, &mut graph, &order, meter)?,
         }
-        let owners = order.into_iter().filter_map(|node| graph.owner(node));
-        Ok(owners
+
+        Ok(order
+            .into_iter()
+            .filter_map(|node| graph.owner(node))
             .filter(|&transaction| versions.takes_part(transaction, rule))
             .collect())
     }

@@ -71,6 +71,8 @@ pub(super) fn order(
     meter: &mut Meter<'_>,
 ) -> Result<Vec<u32>, Setback> {
     meter.note(Algorithm::VersionSearch);
+
+    // Under snapshot isolation the order has each transaction twice, and its start counts.
     let mut ranks = vec![NONE; history.spans().len()];
     let mut starts = Vec::new();
     for &transaction in relaxed {
@@ -79,12 +81,16 @@ pub(super) fn order(
             starts.push(transaction);
         }
     }
+
     // A transaction of unknown outcome that no answer shows would be near its call.
     let mut before = 0;
     for rank in &mut ranks {
-        *rank = if *rank == NONE { before } else { *rank };
+        if *rank == NONE {
+            *rank = before;
+        }
         before = *rank;
     }
+
     let mut search = AttributionSearch {
         history,
         causes: Causes::at(history, level),
@@ -96,6 +102,8 @@ pub(super) fn order(
         meter,
     };
     search.guess(&starts)?;
+
+    // Most conflicts are local, so windows are settled first, short ones before long ones.
     let mut length = WINDOW;
     while 2 * length < starts.len() {
         for start in (0..starts.len()).step_by(length / 2) {
@@ -103,6 +111,8 @@ pub(super) fn order(
         }
         length *= GROWTH;
     }
+
+    // Each refutation of the whole history changes a choice, until there is an order or a proof.
     loop {
         let reads = search.open_reads(history.numbers());
         match search.trial(None, &reads) {
@@ -215,6 +225,7 @@ impl AttributionSearch<'_, '_> {
 
     /// Finds the choices behind the refutation of some transactions or of all, and changes one.
     fn learn(&mut self, suspects: &[Vec<u32>], refuted: Option<&[u32]>) -> Result<(), Setback> {
+        // Try the suspects and their writers alone, and fall back on all that were refuted.
         let near = self.with_writers(suspects.first().map_or(&[][..], Vec::as_slice));
         let mut reads = self.open_reads(near.iter().copied());
         let mut members = Some(&near[..]);
@@ -225,6 +236,7 @@ impl AttributionSearch<'_, '_> {
                 None => self.open_reads(self.history.numbers()),
             };
         }
+
         // Drop ever shorter runs of the reads, as long as the rest is still refuted.
         let mut length = reads.len();
         while length > 1 {
@@ -240,20 +252,20 @@ impl AttributionSearch<'_, '_> {
                 }
             }
         }
-        let readers = reads
+
+        let choices = reads
             .iter()
-            .map(|&read| self.history.absences()[read].transaction);
-        let suspects = readers.chain(members.unwrap_or(&near).iter().copied());
-        self.avoid(ChoiceConflict {
-            choices: reads
-                .iter()
-                .map(|&read| ReadChoice {
-                    read,
-                    version: self.seen[read],
-                })
-                .collect(),
-            suspects: suspects.collect(),
-        })
+            .map(|&read| ReadChoice {
+                read,
+                version: self.seen[read],
+            })
+            .collect();
+        let suspects = reads
+            .iter()
+            .map(|&read| self.history.absences()[read].transaction)
+            .chain(members.unwrap_or(&near).iter().copied())
+            .collect();
+        self.avoid(ChoiceConflict { choices, suspects })
     }
 
     /// Files a conflict under its last read, which it returns. One without choices is a proof.
@@ -290,6 +302,8 @@ impl AttributionSearch<'_, '_> {
             if self.against(read, self.seen[read]).is_none() {
                 continue;
             }
+
+            // A conflict forbids this read's version, so take the nearest one that none forbids.
             let causes = self.nearest_causes(read)?;
             self.meter.spend(known * known.min(causes.len()));
             if let Some(&free) = causes
@@ -299,15 +313,16 @@ impl AttributionSearch<'_, '_> {
                 self.seen[read] = free;
                 continue;
             }
+
             // Every version that this read could have seen is ruled out. So the earlier choices
             // that rule them out form a new conflict.
             let overwriter = self.causes.overwriter(&self.history.absences()[read]);
             let mut choices = Vec::new();
-            let mut suspects = Vec::from_iter(overwriter);
-            for reason in causes
-                .iter()
-                .filter_map(|&version| self.against(read, version))
-            {
+            let mut suspects: Vec<u32> = overwriter.into_iter().collect();
+            for &version in &causes {
+                let Some(reason) = self.against(read, version) else {
+                    continue;
+                };
                 choices.extend(reason.choices.iter().filter(|choice| choice.read != read));
                 suspects.extend(&reason.suspects);
             }

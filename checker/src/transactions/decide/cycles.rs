@@ -51,31 +51,45 @@ pub(super) fn topological(graph: &Graph, times: &[u32]) -> Option<Vec<u32>> {
 /// The edges of some cycles, those with the fewest transactions first.
 pub(super) fn short_cycles(graph: &Graph) -> Vec<Vec<u32>> {
     let components = components(graph);
-    let is_commit = |node| graph.owner(node) == Some(node);
     let mut walk = BreadthFirst::of(graph);
     let mut cycles = Vec::new();
+    // How many other transactions the shortest cycle so far has, and how many more are as short.
     let mut most = u32::MAX;
     let mut ties = 0;
-    for start in graph.nodes().take_while(|&node| is_commit(node)) {
+
+    let commits = graph
+        .nodes()
+        .take_while(|&node| graph.owner(node) == Some(node));
+    for start in commits {
+        // A cycle stays within one strongly connected component.
         let is_inside = |node: u32| components[node as usize] == components[start as usize];
         if !graph.around(start, FROM).any(|(_, next)| is_inside(next)) {
             continue;
         }
-        // Each cycle is found from its first commit.
-        let choose = |_, node: u32, price| match node {
-            _ if node == start => EdgeAction::Arrive,
-            _ if node < start || !is_inside(node) => EdgeAction::Skip,
-            _ if graph.owner(node).is_none() => EdgeAction::Free,
-            _ if price < most => EdgeAction::Paid,
-            _ => EdgeAction::Skip,
-        };
-        if let Some(cycle) = walk.path(graph, start, FROM, choose) {
+
+        // Each cycle is found from its first commit. Junctions add nothing to its length.
+        let found = walk.path(graph, start, FROM, |_, node, price| {
+            if node == start {
+                EdgeAction::Arrive
+            } else if node < start || !is_inside(node) {
+                EdgeAction::Skip
+            } else if graph.owner(node).is_none() {
+                EdgeAction::Free
+            } else if price < most {
+                EdgeAction::Paid
+            } else {
+                EdgeAction::Skip
+            }
+        });
+        if let Some(cycle) = found {
             let others = number(graph.owners(&cycle).len() / 2 - 1);
             ties = if others < most { 0 } else { ties + 1 };
             cycles.insert(ties.min(cycles.len()), cycle);
             cycles.truncate(KEPT);
             most = others;
         }
+
+        // No cycle is shorter than one of two transactions.
         if walk.steps > STEPS || (most == 1 && ties >= KEPT) {
             break;
         }

@@ -22,6 +22,8 @@ pub(super) fn certain(versions: &Versions<'_>, level: Level) -> Graph {
         .numbers()
         .filter(|&transaction| versions.takes_part(transaction, rule))
         .collect();
+
+    // Add the order of sessions and of real time, as far as the level heeds them.
     if level.precedence().implies(Precedence::Session) {
         link_sessions(&mut graph, history, &members);
     }
@@ -39,13 +41,18 @@ pub(super) fn certain(versions: &Versions<'_>, level: Level) -> Graph {
             }
         }
     }
+
+    // From read committed on, a reader starts after the commit of what it read.
     if rule != Rule::ReadUncommitted {
-        for (reader, read) in
-            reads(history).filter(|&(reader, read)| history.writer(read.version) != reader)
-        {
-            graph.link(history.writer(read.version), graph.start(reader));
+        for (reader, read) in reads(history) {
+            let writer = history.writer(read.version);
+            if writer != reader {
+                graph.link(writer, graph.start(reader));
+            }
         }
     }
+
+    // Add the order of the writes, and for the strongest rules the anti-dependencies.
     match rule {
         Rule::ConsistentView => link_versions(&mut graph, versions, false),
         Rule::Snapshot | Rule::RepeatableRead | Rule::Serializable => {
@@ -89,6 +96,8 @@ fn link_in_time(graph: &mut Graph, history: &Transactions, members: &[u32]) {
 fn link_elements(graph: &mut Graph, versions: &Versions<'_>, rule: Rule, members: &[u32]) {
     let history = versions.history;
     let spines = &versions.spines;
+
+    // Walk each key's longest list from its end, and link each writer to the one after it.
     let mut last_writers = vec![NONE; spines.ends.len()];
     for key in (0..spines.ends.len()).filter(|&key| !spines.is_forked[key]) {
         let mut version = spines.ends[key];
@@ -96,18 +105,23 @@ fn link_elements(graph: &mut Graph, versions: &Versions<'_>, rule: Rule, members
         while history.writer(version) != NONE {
             let writer = history.writer(version);
             if versions.takes_part(writer, rule) {
-                match std::mem::replace(&mut later, writer) {
-                    NONE => last_writers[key] = writer,
-                    later => graph.link(writer, later),
+                if later == NONE {
+                    last_writers[key] = writer;
+                } else {
+                    graph.link(writer, later);
                 }
+                later = writer;
             }
             version = history.previous(version);
         }
     }
+
     // A database that loses elements may have lost an unread one long before the last read.
     if spines.is_forked.contains(&true) {
         return;
     }
+
+    // An append that no read shows comes after all that were read.
     for &member in members {
         for step in history.steps(member) {
             if step.verb() == Verb::Append && history.previous(step.version) == NONE {
@@ -120,11 +134,12 @@ fn link_elements(graph: &mut Graph, versions: &Versions<'_>, rule: Rule, members
 /// Write dependencies between versions, and their anti-dependencies if asked.
 fn link_versions(graph: &mut Graph, versions: &Versions<'_>, with_anti: bool) {
     let history = versions.history;
-    for access in versions
-        .accesses
-        .iter()
-        .filter(|access| access.replaced != NONE)
-    {
+
+    // A write follows the writer and the readers of the version that it replaced.
+    for access in &versions.accesses {
+        if access.replaced == NONE {
+            continue;
+        }
         let writer = access.transaction;
         graph.link(history.writer(access.replaced), graph.start(writer));
         if with_anti {
@@ -133,6 +148,7 @@ fn link_versions(graph: &mut Graph, versions: &Versions<'_>, with_anti: bool) {
             }
         }
     }
+
     // A write whose position no answer shows must follow all versions that are known to succeed the
     // initial one directly.
     let mut ends = vec![None; history.keys().len()];
@@ -140,6 +156,7 @@ fn link_versions(graph: &mut Graph, versions: &Versions<'_>, with_anti: bool) {
         let key = access.key as usize;
         let (last, all_read) = *ends[key].get_or_insert_with(|| {
             let last = versions.last_of_chain(history.keys()[key].initial);
+            // The junction saves an edge from each reader to each of these writes.
             let all_read = graph.junction();
             if with_anti {
                 for reader in versions.readers(last) {

@@ -168,12 +168,15 @@ impl BreadthFirst {
         end: usize,
         choose: impl Fn(u32, u32, u32) -> EdgeAction,
     ) -> Option<Vec<u32>> {
+        // Forget the last search.
         for node in self.reached.drain(..) {
             self.by[node as usize] = NONE;
         }
         self.reached.push(start);
         self.queue.clear();
         self.queue.push_back((start, 0));
+
+        // Free edges go to the front of the queue, so nodes leave it in the order of their prices.
         while let Some((node, price)) = self.queue.pop_front() {
             for (edge, next) in graph.around(node, end) {
                 self.steps += 1;
@@ -184,18 +187,26 @@ impl BreadthFirst {
                     EdgeAction::Skip => continue,
                     EdgeAction::Free => self.queue.push_front((next, price)),
                     EdgeAction::Paid => self.queue.push_back((next, price + 1)),
-                    EdgeAction::Arrive => {
-                        let back = |&edge: &u32| {
-                            let node = graph.edges[edge as usize].ends[end];
-                            (node != start).then(|| self.by[node as usize])
-                        };
-                        return Some(std::iter::successors(Some(edge), back).collect());
-                    }
+                    EdgeAction::Arrive => return Some(self.trace_back(graph, edge, start, end)),
                 }
                 self.by[next as usize] = edge;
                 self.reached.push(next);
             }
         }
         None
+    }
+
+    /// The edges by which the search came from `start` through the edge `last`, last first.
+    fn trace_back(&self, graph: &Graph, last: u32, start: u32, end: usize) -> Vec<u32> {
+        let mut path = Vec::new();
+        let mut edge = last;
+        loop {
+            path.push(edge);
+            let node = graph.edges[edge as usize].ends[end];
+            if node == start {
+                return path;
+            }
+            edge = self.by[node as usize];
+        }
     }
 }

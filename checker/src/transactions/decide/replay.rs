@@ -51,15 +51,20 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
     if history.has_odd_answers() {
         return None;
     }
+
     let mut replay = TransactionReplay::new(history);
+    // By client: its last completed transaction.
     let mut last = vec![NONE; history.sessions()];
+    // The transactions that had to wait, the earliest return first.
     let mut due = BinaryHeap::new();
     let mut committed = 0;
+
     for (transaction, span) in (0..).zip(history.spans()) {
         if !replay.is_committed(transaction) {
             continue;
         }
         committed += 1;
+
         while let Some(&Reverse((returned, waiter))) = due.peek()
             && returned < span.called
         {
@@ -69,6 +74,8 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
                 return None;
             }
         }
+
+        // If the level heeds sessions, a transaction waits for its client's previous one.
         let before = last[history.client(transaction)];
         if span.returned != NEVER {
             last[history.client(transaction)] = transaction;
@@ -83,6 +90,8 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
         } else {
             replay.woken.push(transaction);
         }
+
+        // Each transaction that happens may wake others.
         while let Some(woken) = replay.woken.pop() {
             replay.attempt(woken)?;
         }
@@ -90,6 +99,8 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
             due.push(Reverse((span.returned, transaction)));
         }
     }
+
+    // The replay has stalled if a transaction still waits.
     (replay.order.len() == committed).then_some(replay.order)
 }
 
@@ -97,20 +108,22 @@ impl<'a> TransactionReplay<'a> {
     fn new(history: &'a Transactions) -> Self {
         let count = history.spans().len();
         let versions = history.versions();
-        let mut slots = vec![
-            VersionSlot {
-                left: 0,
-                waiting: NONE
-            };
-            versions.len()
-        ];
+
+        // A version may be replaced only after all its reads, so they are counted.
+        let unread = VersionSlot {
+            left: 0,
+            waiting: NONE,
+        };
+        let mut slots = vec![unread; versions.len()];
         for step in history.all_steps() {
             slots[step.version as usize].left += u32::from(step.reads());
         }
+
         let mut is_followed = vec![false; versions.len()];
         for version in versions.iter().filter(|version| version.previous != NONE) {
             is_followed[version.previous as usize] = true;
         }
+
         TransactionReplay {
             history,
             slots,
@@ -142,6 +155,8 @@ impl<'a> TransactionReplay<'a> {
     fn attempt(&mut self, transaction: u32) -> Option<()> {
         let steps = self.history.steps(transaction);
         self.tries = self.tries.checked_sub(steps.len())?;
+
+        // If a step has to wait for a version, roll back the earlier steps and join its waiters.
         self.undo.clear();
         if let Err(awaited) = steps.iter().try_for_each(|step| self.take(*step)) {
             for (step, &found) in steps.iter().zip(&self.undo).rev() {
@@ -152,8 +167,12 @@ impl<'a> TransactionReplay<'a> {
             self.behind[transaction as usize] = std::mem::replace(waiting, transaction);
             return Some(());
         }
+
         self.has_happened[transaction as usize] = true;
         self.order.push(transaction);
+
+        // Wake the waiters of each version that the transaction touched, and its client's next
+        // transactions.
         for (step, &found) in steps.iter().zip(&self.undo) {
             for version in [found, step.version] {
                 let mut waiter = std::mem::replace(&mut self.slots[version as usize].waiting, NONE);
@@ -163,9 +182,10 @@ impl<'a> TransactionReplay<'a> {
                 }
             }
         }
-        if !self.followers.is_empty() {
-            self.woken
-                .extend(self.followers.remove(&transaction).unwrap_or_default());
+        if !self.followers.is_empty()
+            && let Some(followers) = self.followers.remove(&transaction)
+        {
+            self.woken.extend(followers);
         }
         Some(())
     }

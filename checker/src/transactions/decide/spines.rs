@@ -47,6 +47,7 @@ impl Spines {
         for key in history.keys() {
             spines.places[key.initial as usize] = 0;
         }
+
         let mut fresh = Vec::new();
         for (reader, read) in reads(history) {
             let key = read.key();
@@ -55,6 +56,9 @@ impl Spines {
                 spines.take_odd(history, reader, read, flaws);
                 continue;
             }
+
+            // Go back through the elements that no earlier read has shown. The list has forked
+            // unless they continue its longest answer.
             while spines.places.get(version as usize) == Some(&NONE) {
                 fresh.push(version);
                 version = history.previous(version);
@@ -63,12 +67,14 @@ impl Spines {
                 spines.is_forked[key] |= spines.ends[key] != version;
                 spines.ends[key] = read.version;
             }
+
             let known = spines.places.get(version as usize).copied().unwrap_or(0);
             for (place, version) in (known + 1..).zip(fresh.drain(..).rev()) {
                 spines.places[version as usize] = place;
                 spines.see(history, reader, key, version, flaws);
             }
         }
+
         // Report at most two keys whose reads disagree, because each takes a pass over the history.
         for key in (0..spines.ends.len())
             .filter(|key| spines.is_forked[*key])

@@ -63,15 +63,21 @@ impl<'a> Versions<'a> {
             found_by: vec![NONE; count],
             stages: vec![WriteStage::Unwritten; count],
         };
+
+        // Sum up the steps of each committed transaction as one access for each key.
         let mut steps: Vec<Step> = Vec::new();
         for transaction in history.numbers() {
             steps.clear();
             if versions.spines.is_committed[transaction as usize] {
                 steps.extend(history.steps(transaction));
             }
+            // A key whose reads disagree has no order of versions.
             steps.retain(|step| {
-                !(versions.spines.is_forked[step.key()] || allows_phantoms && step.is_left_out())
+                let is_phantom = allows_phantoms && step.is_left_out();
+                !is_phantom && !versions.spines.is_forked[step.key()]
             });
+
+            // The sort is stable, so the steps on one key keep their order.
             steps.sort_by_key(|step| step.key());
             for on_key in steps.chunk_by(|a, b| a.key() == b.key()) {
                 let access = versions.follow(transaction, on_key);
@@ -79,6 +85,7 @@ impl<'a> Versions<'a> {
             }
             versions.starts.push(number(versions.accesses.len()));
         }
+
         versions.note_intermediates();
         versions
     }
@@ -90,8 +97,11 @@ impl<'a> Versions<'a> {
         let mut found = NONE;
         let mut made = NONE;
         let mut replaced = NONE;
+
         for step in steps {
             let version = step.version;
+
+            // Each write after the first must directly follow the transaction's previous one.
             if !step.reads() {
                 let previous = history.previous(version);
                 if made == NONE {
@@ -107,12 +117,16 @@ impl<'a> Versions<'a> {
                 made = version;
                 continue;
             }
+
+            // A read must show the transaction's last write, and none that it has yet to make.
             let is_own = history.writer(version) == transaction;
             if is_own && self.stages[version as usize] == WriteStage::Unwritten {
                 self.flaws.note(Kind::Future, key, version, &[transaction]);
             } else if made != NONE && version != made {
                 self.flaws.note(Kind::OwnUnseen, key, made, &[transaction]);
             }
+
+            // Apart from the transaction's own writes, all its reads must show the same version.
             let foreign = if is_own { replaced } else { version };
             if found == NONE {
                 found = foreign;
@@ -121,6 +135,7 @@ impl<'a> Versions<'a> {
                 self.flaws.note(Kind::Unrepeatable, key, found, &suspects);
             }
         }
+
         Access {
             transaction,
             key: number(key),
@@ -141,9 +156,13 @@ impl<'a> Versions<'a> {
         } = access;
         let history = self.history;
         let key = access.key as usize;
+
+        // A transaction that reads a key and writes it replaces the version that it read.
         if made != NONE && access.replaced == NONE {
             access.replaced = found;
         }
+
+        // If two writers have read the same version, one update is lost.
         if made != NONE && found != NONE && self.flaws.wants(Kind::LostUpdate) {
             let rival = self.finders(found).find(|other| other.made != NONE);
             if let Some(rival) = rival.map(|other| other.transaction) {
@@ -151,6 +170,9 @@ impl<'a> Versions<'a> {
                     .note(Kind::LostUpdate, key, found, &[rival, transaction]);
             }
         }
+
+        // A version has one successor, and a writer must not have read another one than it
+        // replaced.
         if access.replaced != NONE {
             let rival = std::mem::replace(&mut self.next[access.replaced as usize], made);
             if rival != NONE || (found != NONE && found != access.replaced) {
@@ -163,6 +185,8 @@ impl<'a> Versions<'a> {
                     .note(Kind::Overtaken, key, made, &[transaction, other]);
             }
         }
+
+        // Put the access at the head of the list of those that found its version.
         if let Some(first) = self.found_by.get_mut(found as usize) {
             access.next_finder = std::mem::replace(first, number(self.accesses.len()));
         }

@@ -38,6 +38,8 @@ pub(super) fn order(
         graph,
         causes: causes.as_ref(),
     };
+
+    // Add an edge for each write that a read must not have missed.
     match &causes {
         Some(causes) => sight.see_causes(causes, meter)?,
         None => {
@@ -50,15 +52,22 @@ pub(super) fn order(
     if level.rule() == Rule::ReadAtomic && level.precedence() == Precedence::Session {
         sight.see_sessions()?;
     }
-    topological(sight.graph, &[]).ok_or_else(|| {
-        let suspects = |cycle: &Vec<u32>| {
-            let edges = cycle.iter().map(|&edge| sight.graph.edges[edge as usize]);
-            edges
-                .flat_map(|edge| sight.between(edge.ends[FROM], edge.cause))
-                .collect()
-        };
-        Setback::Broken(short_cycles(sight.graph).iter().map(suspects).collect())
-    })
+
+    if let Some(order) = topological(sight.graph, &[]) {
+        return Ok(order);
+    }
+
+    // The suspects of a cycle include the readers that required its edges.
+    let mut suspects = Vec::new();
+    for cycle in short_cycles(sight.graph) {
+        let of_cycle = cycle
+            .iter()
+            .map(|&edge| sight.graph.edges[edge as usize])
+            .flat_map(|edge| sight.between(edge.ends[FROM], edge.cause))
+            .collect();
+        suspects.push(of_cycle);
+    }
+    Err(Setback::Broken(suspects))
 }
 
 /// The graph of causal dependencies, from sessions and reads. A junction for each version passes on
@@ -130,8 +139,10 @@ impl VisibilityEdges<'_> {
     fn see_writers(&mut self, reader: u32, rule: Rule) -> Result<usize, Setback> {
         let versions = self.versions;
         let history = self.versions.history;
-        // By read: the first read that comes after it. The rows of one query have no order.
+
+        // By read: its key and the version that it found, without the reader's own writes.
         let mut found = Vec::new();
+        // By read: the first read that comes after it. The rows of one query have no order.
         let mut later = Vec::new();
         for statement in history.steps(reader).chunk_by(|a, b| a.shares_a_query(*b)) {
             for read in statement.iter().filter(|step| step.reads()) {
@@ -150,10 +161,13 @@ impl VisibilityEdges<'_> {
         if found.len() < 2 {
             return Ok(1);
         }
+
         let mut by_key: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
         for (at, &(key, _)) in found.iter().enumerate() {
             by_key.entry(key).or_default().push(at);
         }
+
+        // Hold each writer that a read saw against the reads that must see it too.
         let mut seen = FxHashSet::default();
         let mut steps = 0;
         for (at, &(_, mut version)) in found.iter().enumerate() {
@@ -164,6 +178,7 @@ impl VisibilityEdges<'_> {
                 if element.writer == NONE || !seen.insert(element.writer) {
                     continue;
                 }
+
                 // Going through the shorter of the two transactions keeps the work at O(n^1.5).
                 let writes = versions.of_transaction(element.writer);
                 if writes.len() < found.len() {
@@ -176,8 +191,9 @@ impl VisibilityEdges<'_> {
                     }
                 } else {
                     for &(key, version) in &found[from..] {
-                        let write = versions.access(element.writer, key);
-                        write.map_or(Ok(()), |write| self.require(write, reader, version))?;
+                        if let Some(write) = versions.access(element.writer, key) {
+                            self.require(write, reader, version)?;
+                        }
                     }
                 }
             }
@@ -209,19 +225,20 @@ impl VisibilityEdges<'_> {
         let versions = self.versions;
         let history = self.versions.history;
         let sorted = topological(causes, &[]).ok_or(Setback::Broken(Vec::new()))?;
-        let session_of = |node: u32| history.spans().get(node as usize).map(|span| span.session);
+
+        // The writes, by session and key.
         let mut writes = vec![FxHashMap::<u32, Vec<&Access>>::default(); history.sessions()];
-        for write in versions
-            .accesses
-            .iter()
-            .filter(|access| access.made != NONE)
-        {
+        for write in &versions.accesses {
+            if write.made == NONE {
+                continue;
+            }
             let session = history.spans()[write.transaction as usize].session;
             writes[session as usize]
                 .entry(write.key)
                 .or_default()
                 .push(write);
         }
+
         // For each node, a bound: the current session's transactions with lower numbers causally
         // precede the node.
         let mut horizons = vec![0; sorted.len()];
@@ -231,29 +248,32 @@ impl VisibilityEdges<'_> {
             if !meter.has_room(self.graph.edges.len() * size_of::<Edge>()) {
                 return Err(Reason::Bytes.into());
             }
+
             for &node in &sorted {
-                let horizon = |(_, cause)| {
-                    if session_of(cause) == Some(session) {
-                        cause + 1
-                    } else {
-                        horizons[cause as usize]
-                    }
-                };
-                horizons[node as usize] = causes.around(node, TO).map(horizon).max().unwrap_or(0);
+                let mut horizon = 0;
+                for (_, cause) in causes.around(node, TO) {
+                    let through_cause = match history.spans().get(cause as usize) {
+                        Some(span) if span.session == session => cause + 1,
+                        _ => horizons[cause as usize],
+                    };
+                    horizon = horizon.max(through_cause);
+                }
+                horizons[node as usize] = horizon;
             }
-            for read in versions
-                .accesses
-                .iter()
-                .filter(|access| access.found != NONE)
-            {
+
+            // The last write below a reader's bound needs no edge if it is already a cause of the
+            // version that was read.
+            for read in &versions.accesses {
+                if read.found == NONE {
+                    continue;
+                }
                 let horizon = |node: u32| horizons.get(node as usize).copied().unwrap_or(0);
                 let writes = writes.get(&read.key).map_or(&[][..], Vec::as_slice);
                 let seen =
                     writes.partition_point(|write| write.transaction < horizon(read.transaction));
                 let known = horizon(history.writer(read.found));
-                if let Some(write) = writes[..seen]
-                    .last()
-                    .filter(|write| write.transaction >= known)
+                if let Some(write) = writes[..seen].last()
+                    && write.transaction >= known
                 {
                     self.require(write, read.transaction, read.found)?;
                 }

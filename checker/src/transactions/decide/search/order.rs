@@ -61,32 +61,37 @@ impl<'a> RankedGraph<'a> {
     /// Adds an edge that closes no cycle.
     pub(super) fn add(&mut self, [from, to]: [u32; 2], cause: u32) -> u32 {
         let between = self.rank(to)..self.rank(from);
-        if !between.is_empty() {
-            let mut ranks = Vec::new();
-            // Within these ranks, the ancestors of `from` move before the descendants of `to`.
-            for (start, end) in [(from, TO), (to, FROM)] {
-                let choose = |_, node: u32, _| {
-                    if between.contains(&self.ranks[node as usize]) {
-                        EdgeAction::Free
-                    } else {
-                        EdgeAction::Skip
-                    }
-                };
-                self.walk.path(self.graph, start, end, choose);
-                let known = ranks.len();
-                ranks.extend(self.walk.reached.iter().map(|&node| self.rank(node)));
-                ranks[known..].sort_unstable();
-            }
-            let moved: Vec<u32> = ranks
-                .iter()
-                .map(|&rank| self.nodes[rank as usize])
-                .collect();
-            ranks.sort_unstable();
-            for (node, rank) in moved.into_iter().zip(ranks) {
-                self.ranks[node as usize] = rank;
-                self.nodes[rank as usize] = node;
-            }
+        if between.is_empty() {
+            // The edge already agrees with the order.
+            return self.graph.add([from, to], cause);
         }
+
+        // Within these ranks, the ancestors of `from` move before the descendants of `to`.
+        let mut ranks = Vec::new();
+        for (start, end) in [(from, TO), (to, FROM)] {
+            self.walk.path(self.graph, start, end, |_, node, _| {
+                if between.contains(&self.ranks[node as usize]) {
+                    EdgeAction::Free
+                } else {
+                    EdgeAction::Skip
+                }
+            });
+            let known = ranks.len();
+            ranks.extend(self.walk.reached.iter().map(|&node| self.rank(node)));
+            ranks[known..].sort_unstable();
+        }
+
+        // The moved nodes share out the ranks that they had, so all others keep theirs.
+        let moved: Vec<u32> = ranks
+            .iter()
+            .map(|&rank| self.nodes[rank as usize])
+            .collect();
+        ranks.sort_unstable();
+        for (node, rank) in moved.into_iter().zip(ranks) {
+            self.ranks[node as usize] = rank;
+            self.nodes[rank as usize] = node;
+        }
+
         self.graph.add([from, to], cause)
     }
 }
