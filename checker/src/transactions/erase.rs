@@ -58,38 +58,18 @@ impl Eraser {
             }
         }
         kept.extend(self.garbage.as_ref().map(|(key, value)| (key, value)));
-        let erased = |reader: &Transaction, micro: &Micro| {
-            let first = self.first_values.get(&micro.key);
-            let is_kept = |value: &&Value| kept.contains(&(&micro.key, *value));
-            let value = match &micro.value {
-                value if micro.verb != Verb::Read || first == Some(value) => value.clone(),
-                Value::Null => {
-                    let mut needs = self.needs_of(reader, micro);
-                    if !needs.all(|cause| cause.is_among(&writes)) {
-                        return None;
-                    }
-                    Value::Null
-                }
-                Value::List(elements) if !self.registers.contains(&micro.key) => {
-                    let is_first =
-                        |element| matches!(first, Some(Value::List(all)) if all.contains(element));
-                    let elements = elements
-                        .iter()
-                        .filter(|element| is_kept(element) || is_first(element));
-                    Value::list(elements.cloned())
-                }
-                value => Some(value).filter(is_kept)?.clone(),
-            };
-            Some(Micro::new(micro.verb, micro.key.clone(), value))
-        };
-        let of = |transaction: &Transaction| {
-            let micros = transaction
-                .input
-                .iter()
-                .filter_map(|micro| erased(transaction, micro));
-            transaction.with(micros.collect(), transaction.outcome.clone())
-        };
-        let mut erased: Vec<Transaction> = part.iter().map(of).collect();
+
+        let mut erased = Vec::with_capacity(part.len());
+        for transaction in part {
+            let micros = transaction.input.iter().filter_map(|micro| {
+                let value = self.erase_value(transaction, micro, &kept, &writes)?;
+                Some(Micro::new(micro.verb, micro.key.clone(), value))
+            });
+            erased.push(transaction.with(micros.collect(), transaction.outcome.clone()));
+        }
+
+        // Predicate reads come last, since they keep the first values only of the keys that are
+        // left.
         let first = self.first_values_of(&erased, false);
         kept.extend(&first);
         for (reader, erased) in part.iter().zip(&mut erased) {
@@ -98,6 +78,38 @@ impl Eraser {
             });
         }
         erased
+    }
+
+    /// The value that a micro-operation keeps, or `None` if it is dropped. Only plain reads change.
+    fn erase_value(
+        &self,
+        reader: &Transaction,
+        micro: &Micro,
+        kept: &FxHashSet<(&Value, &Value)>,
+        writes: &PartWrites<'_>,
+    ) -> Option<Value> {
+        let first = self.first_values.get(&micro.key);
+        if micro.verb != Verb::Read || first == Some(&micro.value) {
+            return Some(micro.value.clone());
+        }
+
+        match &micro.value {
+            Value::Null => {
+                let is_explained = self
+                    .needs_of(reader, micro)
+                    .all(|cause| cause.is_among(writes));
+                is_explained.then_some(Value::Null)
+            }
+            Value::List(elements) if !self.registers.contains(&micro.key) => {
+                let left = elements.iter().filter(|&element| {
+                    kept.contains(&(&micro.key, element))
+                        || matches!(first, Some(Value::List(all)) if all.contains(element))
+                });
+                Some(Value::list(left.cloned()))
+            }
+            value if kept.contains(&(&micro.key, value)) => Some(value.clone()),
+            _ => None,
+        }
     }
 
     /// Removes from a predicate read's answer the rows whose writes were dropped. Returns whether
@@ -111,28 +123,33 @@ impl Eraser {
         writes: &PartWrites<'_>,
         first: &FirstValues,
     ) -> bool {
-        let rows = select.rows().unwrap_or_default().into_iter();
-        let (rows, gone): (Vec<_>, Vec<_>) =
-            rows.partition(|(key, value)| kept.contains(&(key, value)));
-        let unexplained = self.needs_of(reader, select);
-        let unexplained = unexplained.filter(|cause| !cause.is_among(writes));
-        let mut lacking = unexplained
+        let (rows, gone): (Vec<_>, Vec<_>) = select
+            .rows()
+            .unwrap_or_default()
+            .into_iter()
+            .partition(|(key, value)| kept.contains(&(key, value)));
+
+        // The read would be blamed for leaving out one of these keys, if a value of it still
+        // matches.
+        let mut lacking = self
+            .needs_of(reader, select)
+            .filter(|cause| !cause.is_among(writes))
             .map(|cause| &cause.key)
             .chain(gone.iter().map(|(key, _)| key));
-        let is_true = !lacking.any(|key| {
-            let values = writes
+        let can_stay = !lacking.any(|key| {
+            writes
                 .get(key)
                 .into_iter()
                 .flatten()
-                .map(|&(_, value)| value);
-            values
+                .map(|&(_, value)| value)
                 .chain(first.get(key))
                 .any(|value| select.selects(key, value))
         });
+
         if !gone.is_empty() {
             *select = select.with_rows(rows);
         }
-        is_true
+        can_stay
     }
 
     fn needs_of(&self, reader: &Transaction, read: &Micro) -> std::slice::Iter<'_, CauseNeeded> {

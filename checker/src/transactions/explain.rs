@@ -9,7 +9,7 @@ mod words;
 
 use testimony_core::{History, Level, RecordedHistory, Transaction, Transactions};
 
-use super::assessment::{Contradiction, Dependency};
+use super::assessment::Contradiction;
 use super::decide::LevelDecider;
 use super::oracle;
 use crate::spec::budget::Budget;
@@ -37,11 +37,14 @@ pub(super) fn contradiction(
 ) -> Result<(Contradiction, Vec<Transaction>), String> {
     let (part, first_values) =
         shrink::shrink(decider.versions(level.rule()), level, suspects, budget);
+
+    // Brute force shares no code with the algorithms. If it gives up, their result stands.
     let confirmed_by = match oracle::holds_from(&first_values, &part, level) {
         Some(true) => return Err(format!("brute force finds that {level} holds")),
         Some(false) => ConfirmedBy::Oracle,
         None => ConfirmedBy::Finder,
     };
+
     let columns =
         Transactions::starting_as(&first_values, &part).map_err(|error| error.to_string())?;
     let Account {
@@ -57,6 +60,8 @@ pub(super) fn contradiction(
     if rests_on_deletes {
         sentences.push(AS_IN_SQL.to_owned());
     }
+
+    // The headline adds Elle's names, unless they only repeat ours.
     let mut others = anomalies.clone();
     others.retain(|other| {
         other.replace('-', " ").trim_end_matches('s') != name.trim_end_matches('s')
@@ -66,13 +71,21 @@ pub(super) fn contradiction(
     } else {
         format!(" ({})", others.join(", "))
     };
-    let edge = |dependency: &Dependency| CycleEdge {
-        from: columns.index(dependency.from),
-        to: columns.index(dependency.to),
-        why: dependency.why,
-    };
+
+    // The dependencies form a cycle if each leads to the next, and the last to the first.
     let mut joints = dependencies.iter().zip(dependencies.iter().cycle().skip(1));
     let is_cycle = !dependencies.is_empty() && joints.all(|(a, b)| a.to == b.from);
+    let cycle = if is_cycle {
+        let edges = dependencies.iter().map(|dependency| CycleEdge {
+            from: columns.index(dependency.from),
+            to: columns.index(dependency.to),
+            why: dependency.why,
+        });
+        Some(edges.collect())
+    } else {
+        None
+    };
+
     let evidence = Counterexample {
         key: None,
         operations: as_recorded(&part),
@@ -85,23 +98,21 @@ pub(super) fn contradiction(
                 .iter()
                 .map(|transaction| transaction.call.index)
                 .collect(),
-            cycle: is_cycle.then(|| dependencies.iter().map(edge).collect()),
+            cycle,
             accusations: Vec::new(),
         },
         original_operations: decider.history.spans().len(),
     };
-    Ok((
-        Contradiction {
-            levels: vec![level],
-            name,
-            anomalies,
-            dependencies,
-            evidence,
-            first_values,
-            rests_on_deletes,
-        },
-        part,
-    ))
+    let contradiction = Contradiction {
+        levels: vec![level],
+        name,
+        anomalies,
+        dependencies,
+        evidence,
+        first_values,
+        rests_on_deletes,
+    };
+    Ok((contradiction, part))
 }
 
 fn account(history: &Transactions, level: Level) -> Account {

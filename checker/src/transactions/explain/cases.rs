@@ -26,13 +26,17 @@ pub(super) fn account(
     level: Level,
     tell: &dyn Fn(&Transactions) -> Option<Account>,
 ) -> Option<Account> {
-    let absences = history.absences().iter().enumerate();
-    let open: Vec<_> = absences
+    let open: Vec<_> = history
+        .absences()
+        .iter()
+        .enumerate()
         .filter(|(_, absence)| absence.step.version == NONE)
         .collect();
     if open.is_empty() {
         return None;
     }
+
+    // Each open read splits every case so far, by the versions that it may have seen.
     let causes = Causes::at(history, level);
     let mut sentences = Vec::new();
     let mut cases = vec![CauseCase {
@@ -46,25 +50,30 @@ pub(super) fn account(
         if cases.len() * possible.len() > CASES_MAX {
             return None;
         }
+
         let said = found_nothing(history, absence.transaction, absence.step);
         sentences.push(if possible.len() < history.causes(absence).count() {
             format!("{said}. Its other causes were overwritten before, or came later.")
         } else {
             format!("{said}.")
         });
-        let with = |mut case: CauseCase, version: u32| {
-            case.seen[read] = version;
-            case.premises.push(match history.writer(version) {
-                NONE => format!("{reader} saw the key as it was at first"),
-                _ => format!("{reader} saw that {}", wrote_version(history, key, version)),
-            });
-            case
-        };
-        let longer = |case: &CauseCase| {
-            Vec::from_iter(possible.iter().map(|&version| with(case.clone(), version)))
-        };
-        cases = cases.iter().flat_map(longer).collect();
+
+        let mut longer = Vec::new();
+        for case in &cases {
+            for &version in &possible {
+                let mut case = case.clone();
+                case.seen[read] = version;
+                case.premises.push(match history.writer(version) {
+                    NONE => format!("{reader} saw the key as it was at first"),
+                    _ => format!("{reader} saw that {}", wrote_version(history, key, version)),
+                });
+                longer.push(case);
+            }
+        }
+        cases = longer;
     }
+
+    // Every case must lead to a contradiction. A single case needs no premises.
     let mut last = None;
     let is_one = cases.len() == 1;
     for CauseCase { seen, premises } in cases {

@@ -20,6 +20,7 @@ pub(super) fn account(versions: &Versions<'_>, level: Level) -> Option<Account> 
     let facts = Facts::of(versions, level);
     let rule = level.rule();
     let mut lemmas = forced_orders(&facts, rule)?;
+
     // Drop the lemmas that the argument can do without.
     for at in (0..lemmas.len()).rev() {
         let lemma = lemmas.remove(at);
@@ -27,40 +28,39 @@ pub(super) fn account(versions: &Versions<'_>, level: Level) -> Option<Account> 
             lemmas.insert(at, lemma);
         }
     }
+
     let (mut sentences, cycle) = argue(&facts, &lemmas, rule)?;
-    let sentence = |fact: &Fact| {
-        format!(
+    let mut dependencies = Vec::new();
+    for fact in &cycle {
+        sentences.push(format!(
             "{}; so {} came before {}.",
             fact.text,
             t(fact.from),
             t(fact.to)
-        )
-    };
-    sentences.extend(cycle.iter().map(sentence));
+        ));
+        dependencies.push(Dependency {
+            from: fact.from,
+            to: fact.to,
+            why: fact.why,
+            key: fact.step.map(|step| versions.history.name(step.key())),
+        });
+    }
+
     let (name, anomaly) = names(&cycle, rule);
     let members: Vec<String> = cycle.iter().map(|fact| t(fact.from)).collect();
-    let dependency = |&Fact {
-                          from,
-                          to,
-                          why,
-                          step,
-                          ..
-                      }: &Fact| {
-        let key = step.map(|step| versions.history.name(step.key()));
-        Dependency { from, to, why, key }
+    let gist = match &members[..] {
+        [one, other] => format!("{one} and {other} must each come before the other"),
+        _ => format!(
+            "each of {} must come before the next, and the last before the first",
+            members.join(", ")
+        ),
     };
     Some(Account {
         name,
         anomalies: vec![anomaly],
-        gist: match &members[..] {
-            [one, other] => format!("{one} and {other} must each come before the other"),
-            _ => format!(
-                "each of {} must come before the next, and the last before the first",
-                members.join(", ")
-            ),
-        },
+        gist,
         sentences,
-        dependencies: cycle.iter().map(dependency).collect(),
+        dependencies,
     })
 }
 
@@ -164,36 +164,47 @@ fn gravest_cycle(facts: &[Fact], rule: Rule) -> Option<Vec<Fact>> {
 
 /// The shortest forbidden cycle that begins with a fact.
 fn close(first: &Fact, facts: &[&Fact], rule: Rule) -> Option<Vec<Fact>> {
-    let is_anti = |fact: &Fact| fact.why == Why::Missed;
-    let is_seen = |fact: &Fact| matches!(fact.why, Why::ReadsFrom | Why::Session);
-    let may_follow = |last: &Fact, next: &Fact| match rule {
-        Rule::ReadUncommitted => !is_anti(next) && next.why != Why::ReadsFrom,
-        Rule::ReadCommitted => !is_anti(next),
-        Rule::Snapshot => !(is_anti(last) && is_anti(next)),
-        Rule::RepeatableRead | Rule::Serializable => true,
-        _ if std::ptr::eq(next, first) => true,
-        Rule::ConsistentView => !is_anti(next),
-        Rule::Causal => is_seen(next),
-        Rule::ReadAtomic => is_anti(last) && is_seen(next),
-        Rule::MonotonicView => is_anti(last) && next.why == Why::ReadsFrom && next.at < last.at,
-    };
+    // The search is breadth-first, so the first path that closes is the shortest.
     let mut paths = VecDeque::from([vec![first]]);
     let mut met = FxHashSet::default();
     while let Some(path) = paths.pop_front() {
         let last = path[path.len() - 1];
-        if last.to == first.from && may_follow(last, first) {
+        if last.to == first.from && may_follow(rule, first, last, first) {
             return Some(path.into_iter().cloned().collect());
         }
-        for &next in facts
-            .iter()
-            .filter(|fact| fact.from == last.to && may_follow(last, fact))
-        {
-            if met.insert((next.to, is_anti(next))) {
+
+        for &next in facts {
+            if next.from != last.to || !may_follow(rule, first, last, next) {
+                continue;
+            }
+            // The rules restrict what follows an anti-dependency, so a transaction is visited once
+            // through such an edge, and once through any other.
+            if met.insert((next.to, next.why == Why::Missed)) {
                 paths.push_back([&path[..], &[next]].concat());
             }
         }
     }
     None
+}
+
+/// Whether `next` may follow `last` in a cycle that begins with `first`, and that `rule` forbids.
+fn may_follow(rule: Rule, first: &Fact, last: &Fact, next: &Fact) -> bool {
+    let is_after_anti = last.why == Why::Missed;
+    let is_anti = next.why == Why::Missed;
+    let is_read = next.why == Why::ReadsFrom;
+    let is_seen = is_read || next.why == Why::Session;
+    let closes = std::ptr::eq(next, first);
+
+    match rule {
+        Rule::ReadUncommitted => !is_anti && !is_read,
+        Rule::ReadCommitted => !is_anti,
+        Rule::Snapshot => !(is_after_anti && is_anti),
+        Rule::RepeatableRead | Rule::Serializable => true,
+        Rule::ConsistentView => closes || !is_anti,
+        Rule::Causal => closes || is_seen,
+        Rule::ReadAtomic => closes || (is_after_anti && is_seen),
+        Rule::MonotonicView => closes || (is_after_anti && is_read && next.at < last.at),
+    }
 }
 
 fn has_one_key(cycle: &[Fact]) -> bool {

@@ -82,18 +82,20 @@ impl<'a> Facts<'a> {
         let history = self.versions.history;
         let shown = history.elements(read);
         let is_list = history.keys()[read.key()].is_list;
+
+        // A write that the read does not show has its place after all that it shows.
         let place = |write: Step| {
             shown
                 .iter()
                 .take_while(|version| **version != write.version)
                 .count()
         };
-        let writes = || {
-            self.writes
-                .iter()
-                .copied()
-                .filter(|write| write.key() == read.key())
-        };
+        let writes = self
+            .writes
+            .iter()
+            .copied()
+            .filter(|write| write.key() == read.key());
+
         let mut note = |from, to, why, text| {
             if why != Why::Missed || self.is_binding(read) {
                 facts.push(Fact {
@@ -112,13 +114,17 @@ impl<'a> Facts<'a> {
             ""
         };
         let source = t(reader) + query;
-        for write in writes() {
+
+        for write in writes.clone() {
             let writer = self.writer(write);
             let what = wrote(history, write);
             let replaced = self
                 .versions
                 .access(writer, read.key())
                 .map_or(NONE, |access| access.found);
+
+            // The read comes after a write that it shows. It comes before one that is certainly
+            // newer than its answer.
             if place(write) < shown.len() {
                 let text = if read.is_left_out() {
                     format!("{}, so it saw that {what}", did(history, reader, read))
@@ -127,21 +133,18 @@ impl<'a> Facts<'a> {
                 };
                 note(writer, reader, Why::ReadsFrom, text);
             } else if is_list || shown.is_empty() {
-                note(
-                    reader,
-                    writer,
-                    Why::Missed,
-                    format!("{source} did not see that {what}"),
-                );
+                let text = format!("{source} did not see that {what}");
+                note(reader, writer, Why::Missed, text);
             } else if replaced == read.version {
-                note(
-                    reader,
-                    writer,
-                    Why::Missed,
-                    self.overwritten(reader, read, write),
-                );
+                let text = self.overwritten(reader, read, write);
+                note(reader, writer, Why::Missed, text);
             }
-            for later in writes().filter(|later| is_list && place(write) < place(*later)) {
+
+            // Only a list also shows the order of its writes.
+            if !is_list {
+                continue;
+            }
+            for later in writes.clone().filter(|later| place(write) < place(*later)) {
                 let text = format!(
                     "{what} before {} appended {}, as {source}'s read of {} shows",
                     t(self.writer(later)),
@@ -172,29 +175,32 @@ impl<'a> Facts<'a> {
     fn precedes(&self, from: u32, to: u32) -> Option<Fact> {
         let history = self.versions.history;
         let precedence = self.level.precedence();
-        let [a, b] = [from, to].map(|transaction| history.spans()[transaction as usize]);
-        let in_time = format!("{} returned before {} was called", t(from), t(to));
-        let in_session = format!("One process ran {} and then {}", t(from), t(to));
+        let spans = history.spans();
+        let is_earlier = spans[from as usize].returned < spans[to as usize].called;
         let is_session =
             history.client(from) == history.client(to) && history.fate(from).happened();
-        let (why, text) = match precedence {
-            Precedence::Session | Precedence::RealTime if is_session => (Why::Session, in_session),
-            Precedence::RealTime if a.returned < b.called => (Why::RealTime, in_time),
-            Precedence::PerKey if a.returned < b.called || is_session => {
-                let mut keys = history.steps(from).iter().map(|step| step.key());
-                let shared = keys.find(|&key| self.versions.access(to, key).is_some())?;
-                let (why, text) = if a.returned < b.called {
-                    (Why::RealTime, in_time)
-                } else {
-                    (Why::Session, in_session)
-                };
-                (
-                    why,
-                    format!("{text}, and both use {}", key(history, shared)),
-                )
-            }
+        let why = match precedence {
+            Precedence::Session | Precedence::RealTime if is_session => Why::Session,
+            Precedence::RealTime | Precedence::PerKey if is_earlier => Why::RealTime,
+            Precedence::PerKey if is_session => Why::Session,
             _ => return None,
         };
+        let mut text = if why == Why::Session {
+            format!("One process ran {} and then {}", t(from), t(to))
+        } else {
+            format!("{} returned before {} was called", t(from), t(to))
+        };
+
+        // A level that holds per key orders only the transactions that share one.
+        if precedence == Precedence::PerKey {
+            let shared = history
+                .steps(from)
+                .iter()
+                .map(|step| step.key())
+                .find(|&key| self.versions.access(to, key).is_some())?;
+            text = format!("{text}, and both use {}", key(history, shared));
+        }
+
         Some(Fact {
             from,
             to,

@@ -23,6 +23,8 @@ pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
             dependencies.push(dependency);
         }
     };
+
+    // Tell what each transaction did with the key, and link its reads to their writers.
     for transaction in history.numbers() {
         let steps = history
             .steps(transaction)
@@ -35,13 +37,18 @@ pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
         if !deeds.is_empty() {
             sentences.push(deeds.join(", then ") + ".");
         }
-        for element in steps
-            .filter(|step| step.reads() && flaw.kind != Kind::LostUpdate)
-            .flat_map(|step| history.elements(*step))
-        {
-            depend(history.writer(element), transaction, Why::ReadsFrom);
+
+        if flaw.kind == Kind::LostUpdate {
+            continue;
+        }
+        for read in steps.filter(|step| step.reads()) {
+            for element in history.elements(*read) {
+                depend(history.writer(element), transaction, Why::ReadsFrom);
+            }
         }
     }
+
+    // Some flaws need a conclusion, or advice in case the recording is at fault.
     match (flaw.kind, &flaw.suspects[..]) {
         (Kind::LostUpdate, &[one, other]) => {
             depend(one, other, Why::Missed);
@@ -60,6 +67,7 @@ pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
         ),
         _ => {}
     }
+
     let anomalies = flaw
         .kind
         .anomalies()
@@ -93,6 +101,7 @@ fn headline(history: &Transactions, flaw: &Flaw) -> (&'static str, String) {
     } else {
         format!("{one} saw {what} in {key}")
     };
+
     match flaw.kind {
         Kind::Garbage if is_loss(history, flaw) => (
             "lost first value",

@@ -45,12 +45,15 @@ pub(super) fn shrink(
     budget: &Budget,
 ) -> (Vec<Transaction>, FirstValues) {
     let history = versions.history;
+
+    // Shrinking must keep the gravest flaw, and must not erase a garbage value that shows it.
     let gravest = versions.flaws.against(level.rule()).next();
     let kind = gravest
         .map(|flaw| flaw.kind)
         .filter(|kind| !kind.is_cycle());
-    let garbage = gravest.filter(|flaw| flaw.kind == Kind::Garbage);
-    let garbage = garbage.map(|flaw| (history.name(flaw.key), history.value(flaw.version)));
+    let garbage = gravest
+        .filter(|flaw| flaw.kind == Kind::Garbage)
+        .map(|flaw| (history.name(flaw.key), history.value(flaw.version)));
     let eraser = Eraser {
         garbage,
         first_values: history.first_values().clone(),
@@ -65,16 +68,24 @@ pub(super) fn shrink(
         budget,
         spent: 0,
     };
-    let mut best: Option<Vec<Transaction>> = None;
+
     // First try without the writes that may explain reads which found nothing. If the violation
     // does not depend on those reads, its proof is then far shorter.
     let ways = [(false, false), (true, false), (false, true), (true, true)];
-    for &(with_chains, with_causes) in &ways[..if history.has_open_reads() { 4 } else { 2 }] {
+    let mut best: Option<Vec<Transaction>> = None;
+    for (with_chains, with_causes) in ways {
+        if with_causes && !history.has_open_reads() {
+            break;
+        }
         for suspects in suspects {
-            let part =
-                shrinker.extract(&shrinker.with_witnesses(suspects, with_chains, with_causes));
-            let found = shrinker.refuted(&part).map(|part| shrinker.reduce(part));
-            best = best.into_iter().chain(found).min_by_key(Vec::len);
+            let members = shrinker.with_witnesses(suspects, with_chains, with_causes);
+            let part = shrinker.extract(&members);
+            if let Some(refuted) = shrinker.refuted(&part) {
+                let reduced = shrinker.reduce(refuted);
+                if best.as_ref().is_none_or(|best| reduced.len() < best.len()) {
+                    best = Some(reduced);
+                }
+            }
             if best.as_ref().is_some_and(|part| part.len() <= 2) {
                 break;
             }
@@ -83,6 +94,8 @@ pub(super) fn shrink(
             break;
         }
     }
+
+    // If no suspects break the level on their own, start from the whole history.
     let part = best.unwrap_or_else(|| {
         let whole = shrinker.extract(&history.numbers().collect::<Vec<_>>());
         shrinker.reduce(whole)
@@ -100,6 +113,7 @@ impl TransactionShrinker<'_> {
         let history = self.versions.history;
         let mut members = suspects.to_vec();
         let mut met = FxHashSet::default();
+
         for &suspect in suspects.iter().filter(|&&suspect| suspect != NONE) {
             if with_causes {
                 for (_, absence) in history.open_reads(suspect) {
@@ -108,15 +122,21 @@ impl TransactionShrinker<'_> {
                     members.extend(self.causes.overwriter(absence));
                 }
             }
+
             for step in history.steps(suspect) {
                 let is_list = history.keys()[step.key()].is_list;
                 let mut version = step.version;
                 if !step.reads() {
+                    // Only a reader shows where an append stands, or that a transaction of unknown
+                    // outcome has committed.
                     if is_list || history.fate(suspect) == Fate::Unknown {
                         members.push(versions.spines.witnesses[version as usize]);
                     }
                     continue;
                 }
+
+                // A read brings its writer, and a chain goes on with the version that this writer
+                // found.
                 while let Some(read) = history.versions().get(version as usize)
                     && read.writer != NONE
                     && met.insert(version)
@@ -130,6 +150,7 @@ impl TransactionShrinker<'_> {
                 }
             }
         }
+
         members.retain(|&member| member != NONE);
         members.sort_unstable();
         members.dedup();
@@ -139,12 +160,17 @@ impl TransactionShrinker<'_> {
     fn extract(&mut self, members: &[u32]) -> Vec<Transaction> {
         let history = self.versions.history;
         let spines = &self.versions.spines;
+
         // Unless an anomaly is already known, drop the keys whose reads disagree. Removing elements
         // could make those reads agree on an order that nothing proves.
         let rule = self.level.rule();
         let skips_forks = self.versions.flaws.against(rule).next().is_none();
-        let extract = |&member: &u32| {
+
+        let mut part = Vec::with_capacity(members.len());
+        for &member in members {
             let mut transaction = history.transaction(member);
+
+            // Tell the eraser which writes may explain each read that found nothing.
             let mut needs = FxHashMap::<_, Vec<_>>::default();
             for (_, absence) in history.absences_of(member) {
                 let read = (transaction.call.index, history.asked(absence));
@@ -152,23 +178,27 @@ impl TransactionShrinker<'_> {
                 needs.entry(read).or_default().extend(causes);
             }
             self.eraser.needs.extend(needs);
+
             for &step in history.steps(member) {
                 if !history.keys()[step.key()].is_list {
                     self.eraser.registers.insert(history.name(step.key()));
                 }
                 // Without its retry, a failed attempt would be blamed for the retry's element.
                 let is_retried = !step.reads() && history.writer(step.version) != member;
-                if is_retried || (skips_forks && spines.is_forked[step.key()]) {
+                if is_retried {
                     let name = history.name(step.key());
-                    let is_it = |value| !is_retried || value == history.value(step.version);
+                    let value = history.value(step.version);
                     transaction
                         .input
-                        .retain(|micro| micro.key != name || !is_it(micro.value.clone()));
+                        .retain(|micro| micro.key != name || micro.value != value);
+                } else if skips_forks && spines.is_forked[step.key()] {
+                    let name = history.name(step.key());
+                    transaction.input.retain(|micro| micro.key != name);
                 }
             }
-            transaction
-        };
-        members.iter().map(extract).collect()
+            part.push(transaction);
+        }
+        part
     }
 
     /// The part with its answers erased, if it still breaks the level.

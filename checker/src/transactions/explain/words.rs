@@ -1,7 +1,7 @@
 //! How sentences name transactions, keys and steps.
 
 use testimony_core::compact::Fate;
-use testimony_core::compact::transactions::{Key, NONE, Step};
+use testimony_core::compact::transactions::{NONE, Step};
 use testimony_core::{Transactions, Value, Verb};
 
 use crate::transactions::assessment::Dependency;
@@ -78,40 +78,43 @@ pub(super) fn found_nothing(history: &Transactions, reader: u32, read: Step) -> 
 
 /// The first values of an erased history, and why its unknown outcomes count.
 pub(super) fn circumstances(history: &Transactions) -> Vec<String> {
-    let keys = (0..).zip(history.keys());
-    let filled = keys.filter(|(_, column)| history.value(column.initial) != Value::Null);
-    let held = |(at, column): (usize, &Key)| {
-        format!(
-            "{} held {}",
-            key(history, at),
-            value(&history.value(column.initial))
-        )
-    };
-    let held: Vec<String> = filled.take(FIRST_VALUES_MAX).map(held).collect();
-    let first = (!held.is_empty()).then(|| format!("At first {}.", held.join(", and ")));
-    let unknown = history
-        .numbers()
-        .filter(|&transaction| history.fate(transaction) == Fate::Unknown);
-    let why = |number: u32| {
+    let mut sentences = Vec::new();
+
+    let held: Vec<String> = history
+        .keys()
+        .iter()
+        .map(|column| history.value(column.initial))
+        .enumerate()
+        .filter(|(_, first)| *first != Value::Null)
+        .take(FIRST_VALUES_MAX)
+        .map(|(at, first)| format!("{} held {}", key(history, at), value(&first)))
+        .collect();
+    if !held.is_empty() {
+        sentences.push(format!("At first {}.", held.join(", and ")));
+    }
+
+    for number in history.numbers() {
+        if history.fate(number) != Fate::Unknown {
+            continue;
+        }
         let name = t(number);
         let call = history.transaction(number).call;
+        // The writes that may be why a read found nothing, where no answer tells which.
         let mut causes = history
             .absences()
             .iter()
-            .filter(|absence| absence.step.version == NONE);
-        if call.line == 0 {
+            .filter(|absence| absence.step.version == NONE)
+            .flat_map(|absence| history.causes(absence));
+        let sentence = if call.line == 0 {
             format!("{name} is not in the file; it stands for the write that a read shows.")
-        } else if causes.any(|absence| {
-            history
-                .causes(absence)
-                .any(|cause| history.writer(cause) == number)
-        }) {
+        } else if causes.any(|cause| history.writer(cause) == number) {
             format!("The outcome of {name} is unknown, and either outcome was tried.")
         } else {
             format!("The outcome of {name} is unknown, but a read shows its write.")
-        }
-    };
-    first.into_iter().chain(unknown.map(why)).collect()
+        };
+        sentences.push(sentence);
+    }
+    sentences
 }
 
 /// Any step in words, such as `T1 read [3] from key x`.
