@@ -21,21 +21,22 @@ impl Question {
     /// # Errors
     /// Says what is wrong with the header, or that a level needs times which the history lacks.
     pub fn new(header: &Header, levels: &[Level]) -> Result<Self, String> {
+        let levels = match levels {
+            [] => header.level()?.into_iter().collect(),
+            _ => levels.to_vec(),
+        };
+        let total = match header.get("total") {
+            None => None,
+            Some(Value::Int(total)) => Some(*total),
+            Some(other) => return Err(format!("\"total\" must be a whole number, not {other}")),
+        };
         let question = Question {
-            levels: match levels {
-                [] => header.level()?.into_iter().collect(),
-                _ => levels.to_vec(),
-            },
+            levels,
             has_real_time: header.has_real_time(),
-            total: match header.get("total") {
-                None => None,
-                Some(Value::Int(total)) => Some(*total),
-                Some(other) => {
-                    return Err(format!("\"total\" must be a whole number, not {other}"));
-                }
-            },
+            total,
             allows_debts: header.get("negative-balances") == Some(&Value::Bool(true)),
         };
+
         let Some(refused) = question
             .levels
             .iter()
@@ -43,11 +44,11 @@ impl Question {
         else {
             return Ok(question);
         };
-        let forms = Level::all()
+
+        // Suggest the forms of the same level that need no real time.
+        let forms: Vec<&str> = Level::all()
             .iter()
-            .filter(|level| level.rule() == refused.rule());
-        let forms: Vec<&str> = forms
-            .filter(|level| question.admits(**level))
+            .filter(|level| level.rule() == refused.rule() && question.admits(**level))
             .map(|level| level.name())
             .collect();
         Err(format!(

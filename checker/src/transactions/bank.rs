@@ -18,6 +18,8 @@ pub(super) fn assess(audits: &[Audit], count: usize, question: &Question) -> (Ve
     let found = contradiction(audits, count, question);
     let is_broken =
         |level: &Level| found.is_some() && WEAKEST.iter().any(|weakest| level.implies(*weakest));
+
+    // The verdict is about the first broken level that was asked for, if there is one.
     let asked = question
         .levels
         .iter()
@@ -30,20 +32,21 @@ pub(super) fn assess(audits: &[Audit], count: usize, question: &Question) -> (Ve
         }
         _ => Verdict::Linearizable(Witness::default()),
     };
-    let standing = |level: &Level| {
-        if is_broken(level) {
-            (*level, Standing::Broken)
+
+    // Balances repeat, so they can refute a level but prove none.
+    let mut levels = Vec::new();
+    for level in Level::all().iter().filter(|level| question.admits(**level)) {
+        let standing = if is_broken(level) {
+            Standing::Broken
         } else {
-            (*level, Standing::Undecided)
-        }
-    };
+            Standing::Undecided
+        };
+        levels.push((*level, standing));
+    }
+
     let assessment = Assessment {
         asked,
-        levels: Level::all()
-            .iter()
-            .filter(|level| question.admits(**level))
-            .map(standing)
-            .collect(),
+        levels,
         broken_at: WEAKEST.into_iter().filter(is_broken).collect(),
         anomalies: found
             .iter()
@@ -110,26 +113,27 @@ fn wrong_account(audit: &Audit, question: &Question) -> Option<(&'static str, St
 }
 
 fn contradiction(audits: &[Audit], count: usize, question: &Question) -> Option<Contradiction> {
+    // Unless the total is stated, the first read sets it.
     let first = audits.first()?;
     let total = question.total.map_or_else(|| sum(first), i128::from);
+
     let (name, gist, shown) = audits.iter().find_map(|audit| {
+        if let Some((name, gist)) = wrong_account(audit, question) {
+            return Some((name, gist, vec![audit.clone()]));
+        }
         let sum = sum(audit);
-        let alone = vec![audit.clone()];
-        Some(match (wrong_account(audit, question), question.total) {
-            (Some((name, gist)), _) => (name, gist, alone),
-            _ if sum == total => return None,
-            (_, Some(_)) => (
-                "wrong total",
-                format!("T1's balances add up to {sum}, not {total}"),
-                alone,
-            ),
-            (_, None) => (
-                "wrong total",
-                format!("T1's balances add up to {total}, and T2's to {sum}"),
-                vec![first.clone(), audit.clone()],
-            ),
-        })
+        if sum == total {
+            return None;
+        }
+        if question.total.is_some() {
+            let gist = format!("T1's balances add up to {sum}, not {total}");
+            Some(("wrong total", gist, vec![audit.clone()]))
+        } else {
+            let gist = format!("T1's balances add up to {total}, and T2's to {sum}");
+            Some(("wrong total", gist, vec![first.clone(), audit.clone()]))
+        }
     })?;
+
     let explanation = Explanation {
         headline: format!("{name}: {gist}."),
         sentences: (1..)

@@ -23,13 +23,13 @@ pub(super) fn conclude(
     budget: &Budget,
     after_verdict: AfterVerdict<'_>,
 ) -> (Verdict, Assessment) {
-    let first_asked = |standing: Standing| {
-        let mut asked = ladder.question.levels.iter().copied();
-        asked.find(|&level| ladder.standing(level) == standing)
-    };
+    // The verdict is about the level that fares worst among those that were asked for.
     let worst = [Standing::Broken, Standing::Undecided, Standing::Holds]
         .into_iter()
-        .find_map(first_asked);
+        .find_map(|standing| {
+            let mut asked = ladder.question.levels.iter().copied();
+            asked.find(|&level| ladder.standing(level) == standing)
+        });
     let mut assessment = Assessment {
         asked: worst,
         levels: ladder
@@ -41,8 +41,10 @@ pub(super) fn conclude(
         broken_at: ladder.edge(Standing::Broken),
         ..Assessment::default()
     };
-    let is_broken = |level: &Level| ladder.standing(*level) == Standing::Broken;
-    let refuted = Some(worst.unwrap_or(Level::ReadUncommitted)).filter(is_broken);
+
+    // If that level is broken, the weakest broken level that it implies is explained first.
+    let judged = worst.unwrap_or(Level::ReadUncommitted);
+    let refuted = (ladder.standing(judged) == Standing::Broken).then_some(judged);
     let weakest = refuted.map(|refuted| {
         let mut edge = assessment.broken_at.iter().copied();
         edge.find(|&level| ladder.implies(refuted, level))
@@ -53,6 +55,7 @@ pub(super) fn conclude(
         .iter()
         .copied()
         .filter(|&level| surveys && Some(level) != weakest);
+
     let mut explained = Vec::new();
     for level in weakest.into_iter().chain(others) {
         // If no level was asked for, each broken level is a part of the answer.
@@ -74,12 +77,15 @@ pub(super) fn conclude(
     for ExplainedLevel { contradiction, .. } in explained {
         assessment.contradictions.push(contradiction);
     }
-    let first = assessment.contradictions.first();
-    if let Some((asked, found)) = refuted.zip(first)
+
+    // A contradiction that SQL's deletes may explain is no proof.
+    if let Some(asked) = refuted
+        && let Some(found) = assessment.contradictions.first()
         && let Some(doubt) = doubt(ladder, asked, found)
     {
         return withdrawn(doubt, worst);
     }
+
     assessment.anomalies = anomalies(ladder, &assessment.contradictions);
     let verdict = match assessment.contradictions.first() {
         Some(first) if refuted.is_some() => Verdict::Illegal(Box::new(first.evidence.clone())),

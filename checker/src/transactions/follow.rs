@@ -125,6 +125,7 @@ impl Follower {
 
     fn take(&mut self, event: Paired) -> Option<()> {
         self.now = self.now.checked_add(1).filter(|now| *now < Position::MAX)?;
+
         match event {
             Paired::Call {
                 operation,
@@ -137,6 +138,8 @@ impl Follower {
                     .ok()
                     .filter(|micros| !micros.is_empty())?;
                 self.note_kinds(&input)?;
+
+                // Until it ends, the transaction stands in the window with an unknown outcome.
                 self.open.insert(operation, self.now);
                 self.window.push(Transaction {
                     process,
@@ -162,6 +165,7 @@ impl Follower {
                 let ended = &mut self.window[at];
                 ended.end = Some(origin);
                 ended.returned = (outcome != Outcome::Unknown).then_some(self.now);
+
                 ended.outcome = match outcome {
                     Outcome::Completed(answer) => {
                         let told = micros_of(&call, Some(&answer)).ok();
@@ -178,9 +182,10 @@ impl Follower {
                     Outcome::Unknown => {
                         // A transaction of unknown outcome has no read results, so its writes count
                         // as blind.
-                        let overwrites =
-                            |micro: &Micro| matches!(micro.verb, Verb::Write | Verb::Insert);
-                        self.has_blind_writes |= ended.input.iter().any(overwrites);
+                        self.has_blind_writes |= ended
+                            .input
+                            .iter()
+                            .any(|micro| matches!(micro.verb, Verb::Write | Verb::Insert));
                         Outcome::Unknown
                     }
                 };
@@ -245,28 +250,16 @@ impl Follower {
 
     /// Judges the window as it was at a position.
     fn judge(&self, then: Position) -> WindowFinding {
-        let as_it_was = || {
-            let mut part = self.window[..self
-                .window
-                .partition_point(|transaction| transaction.called <= then)]
-                .to_vec();
-            for open in part
-                .iter_mut()
-                .filter(|transaction| transaction.returned > Some(then))
-            {
-                open.outcome = Outcome::Unknown;
-                open.returned = None;
-            }
-            part
-        };
+        // As long as the state before the window is known, strict serializability can be proved.
         if let Some(settled) = &self.settled {
-            let mut part = as_it_was();
-            let answered = part
+            let mut part = self.window_at(then);
+            let mut reads = part
                 .iter_mut()
-                .filter(|transaction| transaction.outcome == Outcome::Completed(()));
-            let mut reads = answered
+                .filter(|transaction| transaction.outcome == Outcome::Completed(()))
                 .flat_map(|transaction| &mut transaction.input)
                 .filter(|micro| micro.verb.reads());
+
+            // A violation is certain unless it rests on a guess about that state.
             let is_certain = match reads.try_for_each(|read| settled.rebase(read)) {
                 Err(mismatch) => !mismatch.rests_on_a_guess,
                 Ok(()) => match decide(&part, Level::StrictSerializable) {
@@ -279,13 +272,30 @@ impl Follower {
                 return WindowFinding::Violation;
             }
         }
+
+        // Otherwise the window is judged without the older writes, which can only refute a level.
         // Read uncommitted cannot be refuted here: it ignores keys whose reads disagree, and
         // removing old elements may make those reads agree.
         let can_refute = self.level.implies(Level::ReadCommitted);
-        match decide(&self.eraser.erase(&as_it_was()), self.level) {
+        match decide(&self.eraser.erase(&self.window_at(then)), self.level) {
             WindowFinding::Violation if can_refute => WindowFinding::Violation,
             _ => WindowFinding::Nothing,
         }
+    }
+
+    /// The window as it was at a position: the transactions that returned later are still open.
+    fn window_at(&self, then: Position) -> Vec<Transaction> {
+        let called = self
+            .window
+            .partition_point(|transaction| transaction.called <= then);
+        let mut part = self.window[..called].to_vec();
+        for transaction in &mut part {
+            if transaction.returned > Some(then) {
+                transaction.outcome = Outcome::Unknown;
+                transaction.returned = None;
+            }
+        }
+        part
     }
 
     fn first_illegal(&self) -> Origin {
@@ -312,51 +322,60 @@ impl Follower {
             return;
         };
         self.is_tested = self.is_tested || columns.tells_anything();
+
+        // A transaction is over if it returned at least the lag ago, and before every open call.
         let horizon = self
             .open
             .values()
-            .fold(self.now.saturating_sub(self.lag), |a, b| a.min(*b));
+            .copied()
+            .fold(self.now.saturating_sub(self.lag), Position::min);
         let mut is_over: Vec<bool> = columns
             .spans()
             .iter()
             .map(|span| span.returned <= horizon)
             .collect();
+
         // An unknown outcome has taken effect when a reader of it has returned.
         if order
             .iter()
             .any(|&at| self.window[at as usize].returned.is_none())
         {
-            let is_old = |reader: u32| columns.spans()[reader as usize].returned <= horizon;
-            for (_, read) in reads(columns).filter(|&(reader, _)| is_old(reader)) {
-                for writer in columns
-                    .elements(read)
-                    .into_iter()
-                    .map(|version| columns.writer(version))
-                {
+            for (reader, read) in reads(columns) {
+                if columns.spans()[reader as usize].returned > horizon {
+                    continue;
+                }
+                for version in columns.elements(read) {
+                    let writer = columns.writer(version);
                     is_over[writer as usize] |= self.window[writer as usize].end.is_some();
                 }
             }
         }
-        let is_idle = |transaction: &Transaction| match transaction.outcome {
-            Outcome::Failed => transaction.called <= horizon,
-            Outcome::Unknown => {
-                transaction.end.is_some()
-                    && transaction.input.iter().all(|micro| micro.verb.reads())
-            }
-            Outcome::Completed(()) => false,
-        };
-        let mut is_gone: Vec<bool> = self.window.iter().map(is_idle).collect();
-        for at in order
+
+        // Transactions without an effect leave the window whatever the order is.
+        let mut is_gone: Vec<bool> = self
+            .window
             .iter()
-            .map(|&at| at as usize)
-            .take_while(|&at| is_over[at])
-        {
-            self.window[at]
-                .input
-                .iter()
-                .for_each(|micro| settled.apply(micro));
+            .map(|transaction| match transaction.outcome {
+                Outcome::Failed => transaction.called <= horizon,
+                Outcome::Unknown => {
+                    transaction.end.is_some()
+                        && transaction.input.iter().all(|micro| micro.verb.reads())
+                }
+                Outcome::Completed(()) => false,
+            })
+            .collect();
+
+        for &at in order {
+            let at = at as usize;
+            if !is_over[at] {
+                break;
+            }
+            for micro in &self.window[at].input {
+                settled.apply(micro);
+            }
             is_gone[at] = true;
         }
+
         let mut is_gone = is_gone.into_iter();
         self.window.retain(|_| is_gone.next() == Some(false));
     }

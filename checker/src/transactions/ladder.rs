@@ -88,40 +88,51 @@ impl<'a> Ladder<'a> {
             [] => &levels[levels.len() - 1..],
             asked => asked,
         };
+
+        // The rows that queries left out become reads only if an order without them is not enough.
         let history = self.decider.history;
         if history.deferred_rows() > 0 {
             self.attempt(levels[levels.len() - 1], glance(history), budget);
-            let is_kept = |level: &Level| self.standing(*level) == Standing::Holds;
+            let are_all_kept = levels
+                .iter()
+                .all(|&level| self.standing(level) == Standing::Holds);
             let has_room = bytes_to_search(history) as u64 <= budget.bytes;
-            if !levels.iter().all(is_kept) && has_room && !budget.stopped() {
+            if !are_all_kept && has_room && !budget.stopped() {
                 self.decider = LevelDecider::new(history.with_deferred_rows());
                 self.tried.clear();
             }
         }
         let glance = glance(self.decider.history);
+
         // Sessions and real time narrow a search, so a stronger form is often the easier one.
-        let helps = |level: &&Level| {
-            let is_form = |of: &Level| level.rule() == of.rule() && level.implies(*of);
-            levels.last() == Some(level) || asked.iter().any(is_form)
-        };
-        let is_settled = |ladder: &Self| {
-            asked
-                .iter()
-                .all(|level| ladder.standing(*level) != Standing::Undecided)
-        };
-        for &level in levels.iter().rev().filter(helps) {
-            if !is_settled(self) {
-                self.attempt(level, glance, budget);
-            }
-        }
         for &level in levels.iter().rev() {
-            if (surveys || !is_settled(self)) && self.result(level).is_none() {
+            let is_strongest = levels.last() == Some(&level);
+            let is_stronger_form = asked
+                .iter()
+                .any(|&other| level.rule() == other.rule() && level.implies(other));
+            if (is_strongest || is_stronger_form) && !self.has_decided(asked) {
                 self.attempt(level, glance, budget);
             }
         }
+
+        // Any other level may settle the question too: a stronger one that holds, or a weaker one
+        // that is broken.
+        for &level in levels.iter().rev() {
+            if (surveys || !self.has_decided(asked)) && self.result(level).is_none() {
+                self.attempt(level, glance, budget);
+            }
+        }
+
+        // Only the levels that were asked for get the whole budget.
         for &level in asked {
             self.attempt(level, u64::MAX, budget);
         }
+    }
+
+    fn has_decided(&self, levels: &[Level]) -> bool {
+        levels
+            .iter()
+            .all(|&level| self.standing(level) != Standing::Undecided)
     }
 
     /// Makes a brief attempt at each level that has not been tried.

@@ -79,10 +79,12 @@ fn search(
     if transactions.len() > Subset::BITS as usize {
         return None;
     }
-    let by_rows = transactions
+
+    let (micros, statements) = transactions
         .iter()
-        .map(|transaction| by_rows(transaction, transactions, first));
-    let (micros, statements) = by_rows.map(|micros| micros.into_iter().unzip()).unzip();
+        .map(|transaction| by_rows(transaction, transactions, first))
+        .map(|micros| micros.into_iter().unzip())
+        .unzip();
     let mut oracle = Oracle {
         all: transactions,
         first,
@@ -98,13 +100,16 @@ fn search(
             TRIES / 20
         },
     };
-    let is_garbage = |of: usize| {
-        let mut reads = oracle.micros[of].iter().enumerate();
-        reads.any(|(at, micro)| micro.verb.reads() && !oracle.is_made_of_writes(of, at))
-    };
-    if (0..transactions.len()).any(is_garbage) {
-        return Some(false);
+
+    // No order explains a read of something that was never written.
+    for (reader, micros) in oracle.micros.iter().enumerate() {
+        for (at, micro) in micros.iter().enumerate() {
+            if micro.verb.reads() && !oracle.is_made_of_writes(reader, at) {
+                return Some(false);
+            }
+        }
     }
+
     oracle.extend()
 }
 
@@ -118,38 +123,45 @@ fn by_rows(of: &Transaction, all: &[Transaction], first: &FirstValues) -> Vec<(M
             Outcome::Unknown => micro.verb.reads(),
             Outcome::Failed => micro.verb.reads() || (micro.verb == Verb::Write && micro.deletes()),
         };
-        if is_void || micro.verb != Verb::Select {
-            if !is_void {
-                micros.push((micro.clone(), at));
-            }
+        if is_void {
             continue;
         }
+        if micro.verb != Verb::Select {
+            micros.push((micro.clone(), at));
+            continue;
+        }
+
+        // Hold the predicate against every value that a row may have had.
         let mut rows = micro.rows().unwrap_or_default();
-        let possible = all
+        let values = all
             .iter()
-            .filter(|transaction| transaction.outcome != Outcome::Failed);
-        let writes = possible.flat_map(|transaction| &transaction.input);
-        let writes = writes.filter(|micro| matches!(micro.verb, Verb::Insert | Verb::Write));
-        let is_row = |(key, value): &(&Value, &Value)| {
-            let mut micros = all.iter().flat_map(|transaction| &transaction.input);
-            !matches!(value, Value::List(_))
-                || micros.any(|micro| {
-                    micro.key == **key && !micro.verb.reads() && micro.verb != Verb::Append
-                })
-        };
-        for (key, value) in writes
-            .map(|micro| (&micro.key, &micro.value))
+            .filter(|transaction| transaction.outcome != Outcome::Failed)
+            .flat_map(|transaction| &transaction.input)
+            .filter(|write| matches!(write.verb, Verb::Insert | Verb::Write))
+            .map(|write| (&write.key, &write.value))
             .chain(first)
-            .filter(is_row)
-        {
+            .filter(|(key, value)| is_row(all, key, value));
+        for (key, value) in values {
             if micro.selects(key, value) && rows.iter().all(|(found, _)| found != key) {
                 rows.push((key.clone(), Value::Null));
             }
         }
-        let read = |(key, value)| (Micro::new(Verb::Select, key, value), at);
-        micros.extend(rows.into_iter().map(read));
+
+        for (key, value) in rows {
+            micros.push((Micro::new(Verb::Select, key, value), at));
+        }
     }
     micros
+}
+
+/// Whether a key with this value is a row, and not a list that is only appended to.
+fn is_row(all: &[Transaction], key: &Value, value: &Value) -> bool {
+    if !matches!(value, Value::List(_)) {
+        return true;
+    }
+    all.iter()
+        .flat_map(|transaction| &transaction.input)
+        .any(|micro| micro.key == *key && !micro.verb.reads() && micro.verb != Verb::Append)
 }
 
 struct Oracle<'a> {
@@ -257,6 +269,8 @@ impl Oracle<'_> {
             .filter(|transaction| !self.order.contains(transaction))
             .collect();
         let all = self.all;
+
+        // Only completed transactions have to commit. Those of unknown outcome may.
         let owed = || {
             rest.iter()
                 .copied()
@@ -265,14 +279,16 @@ impl Oracle<'_> {
         if owed().next().is_none() {
             return Some(true);
         }
-        for &next in rest
-            .iter()
-            .filter(|&&transaction| all[transaction].outcome != Outcome::Failed)
-        {
+
+        for &next in &rest {
+            if all[next].outcome == Outcome::Failed {
+                continue;
+            }
             self.tries = self.tries.checked_sub(1)?;
             if owed().any(|other| self.precedes(other, next)) {
                 continue;
             }
+
             for past in self.admit(next)? {
                 self.pasts[next] = past;
                 self.order.push(next);
@@ -312,25 +328,31 @@ impl Oracle<'_> {
     fn admit(&mut self, next: usize) -> Option<Vec<Subset>> {
         let rule = self.level.rule();
         let micros = &self.micros[next];
+
+        // Read uncommitted demands only that the commits follow the order of the appends.
         if rule == Rule::ReadUncommitted {
             let is_first = self.earlier(&|other| self.appends_before(next, other)) == 0;
-            return Some(Vec::from_iter(is_first.then_some(0)));
+            return Some(if is_first { vec![0] } else { Vec::new() });
         }
+
         // Each choice holds the commits seen by earlier statements, seen by all reads, and missed.
         let mut choices = vec![(0, 0, 0)];
         let mut statement = None;
-        for (at, read) in micros
-            .iter()
-            .enumerate()
-            .filter(|(_, micro)| micro.verb.reads())
-        {
-            let is_new = statement.replace(self.statements[next][at]) != statement;
+        for (at, read) in micros.iter().enumerate() {
+            if !read.verb.reads() {
+                continue;
+            }
+            let is_new = statement != Some(self.statements[next][at]);
+            statement = Some(self.statements[next][at]);
+
             let is_phantom = rule == Rule::RepeatableRead
                 && read.verb == Verb::Select
                 && read.value == Value::Null;
             let may_miss_own = matches!(rule, Rule::ReadCommitted | Rule::ConsistentView);
             let mut views = self.views(next, at);
             views.retain(|view| view.has_own_writes || may_miss_own || is_phantom);
+
+            // Combine each choice so far with each state that this read may have seen.
             let mut longer = Vec::new();
             for (before, saw, missed) in choices {
                 let before = if is_new { saw } else { before };
@@ -342,9 +364,12 @@ impl Oracle<'_> {
                 }
             }
             choices = sorted_once(longer);
+
+            // Each further choice costs a try.
             let more = u32::try_from(choices.len().saturating_sub(1)).ok()?;
             self.tries = self.tries.checked_sub(more)?;
         }
+
         let pasts = choices
             .into_iter()
             .filter_map(|(_, saw, missed)| self.past(next, saw, missed));
@@ -356,12 +381,16 @@ impl Oracle<'_> {
     fn past(&self, next: usize, saw: Subset, missed: Subset) -> Option<Subset> {
         let rule = self.level.rule();
         let micros = &self.micros[next];
+
+        // The earlier commits that `next` saw or must follow, and those whose keys it writes too.
         let direct = saw | self.earlier(&|other| self.precedes(other, next));
         let overwritten = self.earlier(&|other| {
-            let writes = micros.iter().filter(|micro| !micro.verb.reads());
-            let mut writes = writes.filter(|write| !self.free.contains(&&write.key));
-            writes.any(|write| !written(&self.micros[other], &write.key).is_empty())
+            micros
+                .iter()
+                .filter(|micro| !micro.verb.reads() && !self.free.contains(&&micro.key))
+                .any(|write| !written(&self.micros[other], &write.key).is_empty())
         });
+
         let with_pasts = |set: Subset| {
             let members = self.order.iter().filter(|&member| set >> member & 1 == 1);
             members.fold(set, |all, &member| all | self.pasts[member])
@@ -371,17 +400,18 @@ impl Oracle<'_> {
             Rule::Causal => with_pasts(direct),
             Rule::ConsistentView => with_pasts(direct | overwritten),
             Rule::Snapshot => {
-                let is_later = |member: &&usize| (direct | overwritten) >> **member & 1 == 0;
+                // A snapshot is a prefix of the order, up to the last of those commits.
                 self.order
                     .iter()
                     .rev()
-                    .skip_while(is_later)
+                    .skip_while(|&&member| (direct | overwritten) >> member & 1 == 0)
                     .map(|member| 1 << member)
                     .sum()
             }
             Rule::RepeatableRead | Rule::Serializable => Subset::MAX,
             Rule::ReadUncommitted | Rule::ReadCommitted | Rule::MonotonicView => 0,
         };
+
         (past & missed == 0).then_some(past)
     }
 
@@ -392,6 +422,8 @@ impl Oracle<'_> {
         let shown = self.shown(read);
         let is_register = self.is_register(&read.key);
         let own = written(&self.micros[of][..at], &read.key);
+
+        // A change is the bit of its writer, or 0 for an own write, with the values written.
         let writes = |writer: usize| written(&self.micros[writer], &read.key);
         let committed = self
             .order
@@ -400,20 +432,25 @@ impl Oracle<'_> {
         let mut changes = committed
             .filter(|(_, values)| !values.is_empty())
             .chain(own.iter().map(|value| (0, vec![*value])));
+
         let mut state = self.first_state(&read.key);
         let mut views = Vec::new();
         let mut saw = 0;
         let mut missed = self.earlier(&|writer| !writes(writer).is_empty());
         loop {
             let change = changes.next();
-            let is_hidden = || state.iter().all(|value| self.hides(of, at, value));
-            if state == shown || (is_register && shown.is_empty() && is_hidden()) {
+            let gives_answer = state == shown
+                || (is_register
+                    && shown.is_empty()
+                    && state.iter().all(|value| self.hides(of, at, value)));
+            if gives_answer {
                 views.push(View {
                     saw,
                     missed,
                     has_own_writes: own.is_empty() || change.is_none(),
                 });
             }
+
             let Some((writer, values)) = change else {
                 return views;
             };
@@ -421,6 +458,7 @@ impl Oracle<'_> {
             saw |= writer;
             missed &= !writer;
             if is_register {
+                // A register shows only its last write.
                 state.drain(..state.len() - 1);
                 saw = writer;
             }

@@ -71,6 +71,7 @@ pub(super) fn verify(
     for key in keys {
         database.has_existed[key.initial as usize] = true;
     }
+
     let mut wrong = None;
     let defers_rows = history.deferred_rows() > 0;
     for &transaction in order {
@@ -82,11 +83,16 @@ pub(super) fn verify(
             break;
         }
     }
-    let is_missing = |&transaction: &u32| {
-        history.fate(transaction).happened()
-            && database.stages[transaction as usize] != ExecutionStage::Committed
-    };
-    match wrong.or_else(|| history.numbers().find(is_missing)) {
+
+    // The order must also commit every transaction that completed.
+    if wrong.is_none() {
+        wrong = history.numbers().find(|&transaction| {
+            history.fate(transaction).happened()
+                && database.stages[transaction as usize] != ExecutionStage::Committed
+        });
+    }
+
+    match wrong {
         None => Ok(()),
         Some(transaction) => Err(Reason::EvidenceFailed(format!(
             "the order for {level} fails at event {}",
@@ -106,8 +112,11 @@ impl Database<'_> {
                 .filter(|step| !step.reads())
                 .map(|step| step.key())
         };
+
         match (self.stages[transaction as usize], self.rule) {
             (ExecutionStage::Waiting, Rule::Snapshot) => {
+                // The answers are compared at the start. The writes are then undone until the
+                // commit, and their keys are locked against other writers.
                 let snapshot: Vec<_> = writes().map(|key| (key, self.current[key])).collect();
                 let is_alone = writes().all(|key| self.locks[key].is_none());
                 let is_right = self.start(transaction) && self.execute(transaction, true);
@@ -118,7 +127,9 @@ impl Database<'_> {
                 is_alone && is_right
             }
             (ExecutionStage::Started, _) => {
-                writes().for_each(|key| self.locks[key] = None);
+                for key in writes() {
+                    self.locks[key] = None;
+                }
                 self.execute(transaction, false) && self.commit(transaction)
             }
             (ExecutionStage::Waiting, _) => {
@@ -126,7 +137,7 @@ impl Database<'_> {
                     && self.execute(transaction, true)
                     && self.commit(transaction)
             }
-            _ => false,
+            (ExecutionStage::Committed, _) => false,
         }
     }
 
