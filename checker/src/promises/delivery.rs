@@ -56,7 +56,7 @@ pub(super) fn count(
 ) -> Option<Undelivered> {
     let mut sum = Undelivered::default();
     for key in keys {
-        let queue = QueueOperations::of(history, initial, promise, key).ok()?;
+        let queue = QueueOperations::gather(history, initial, promise, key).ok()?;
         let missing = queue.missing() as u64;
         let unknown = queue.unknown.len() as u64;
         sum.acknowledged += queue
@@ -141,7 +141,7 @@ struct QueueOperations<'a> {
 }
 
 impl<'a> QueueOperations<'a> {
-    fn of(
+    fn gather(
         history: &'a CompactHistory,
         initial: Option<&Value>,
         promise: Promise,
@@ -346,7 +346,7 @@ pub(super) fn decide_keys(
 ) -> Result<(), Failure> {
     let mut decided = Ok(());
     for key in keys {
-        match QueueOperations::of(history, initial, promise, key)?.decide() {
+        match QueueOperations::gather(history, initial, promise, key)?.decide() {
             Err(broken @ Failure::Broken(_)) => return Err(broken),
             other => decided = other.and(decided),
         }

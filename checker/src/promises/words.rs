@@ -131,8 +131,8 @@ pub(super) fn counterexample(
     let headline = suspects
         .headline
         .or(unwritten)
-        .or_else(|| of_lease(promise, &words, &told))
-        .or_else(|| of_cycle(cycle.as_deref()?, all, &words))
+        .or_else(|| lease_headline(promise, &words, &told))
+        .or_else(|| cycle_headline(cycle.as_deref()?, all, &words))
         .unwrap_or_else(|| headline(promise, &words, &told, missed));
     let mut sentences = by_process(all, &words, &told);
     sentences.push(if is_to_blame {
@@ -180,7 +180,7 @@ fn by_process(all: &[Recorded], words: &Words<'_>, told: &[usize]) -> Vec<String
 }
 
 /// The headline for a cycle, in the terms that are used for cycles of transactions.
-fn of_cycle(cycle: &[CycleEdge], all: &[Recorded], words: &Words<'_>) -> Option<String> {
+fn cycle_headline(cycle: &[CycleEdge], all: &[Recorded], words: &Words<'_>) -> Option<String> {
     let place = |index: u64| all.iter().position(|op| op.call.index == index);
     let mut missed = Vec::new();
     for edge in cycle.iter().filter(|edge| edge.why == Why::Missed) {
@@ -251,7 +251,7 @@ fn unwritten(
 }
 
 /// The headline for two grants of a lock: a token did not increase, or a lease had not expired.
-fn of_lease(promise: Promise, words: &Words<'_>, told: &[usize]) -> Option<String> {
+fn lease_headline(promise: Promise, words: &Words<'_>, told: &[usize]) -> Option<String> {
     let Promise::Lease(lease) = promise else {
         return None;
     };
@@ -288,7 +288,7 @@ fn of_lease(promise: Promise, words: &Words<'_>, told: &[usize]) -> Option<Strin
     };
     let one = shown_by(first)?;
     let other = shown_by(then)?;
-    of_takeover(lease, words, told, [one.min(other), one.max(other)])
+    takeover_headline(lease, words, told, [one.min(other), one.max(other)])
 }
 
 fn acquires(words: &Words<'_>, told: &[usize]) -> Vec<usize> {
@@ -299,7 +299,7 @@ fn acquires(words: &Words<'_>, told: &[usize]) -> Vec<usize> {
 }
 
 /// The headline for two operations that had a lock, where `then` contradicts the lease of `first`.
-fn of_takeover(
+fn takeover_headline(
     lease: Duration,
     words: &Words<'_>,
     told: &[usize],

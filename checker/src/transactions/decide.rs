@@ -50,7 +50,7 @@ impl<'a> LevelDecider<'a> {
     /// The versions that the answers reveal under a rule.
     pub(super) fn versions(&self, rule: Rule) -> &Versions<'a> {
         let allows_phantoms = rule == Rule::RepeatableRead && self.history.has_predicates();
-        let recover = || Versions::of(self.history, allows_phantoms);
+        let recover = || Versions::recover(self.history, allows_phantoms);
         self.versions[usize::from(allows_phantoms)].get_or_init(recover)
     }
 

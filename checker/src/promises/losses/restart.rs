@@ -41,7 +41,7 @@ pub fn lost_in_restart(
     }
 
     let keys = by_key(history, setting);
-    let survivors: Vec<_> = keys.iter().map(|key| Survivors::of(key, calm)).collect();
+    let survivors: Vec<_> = keys.iter().map(|key| Survivors::find(key, calm)).collect();
     let latest = survivors
         .iter()
         .flatten()
@@ -95,7 +95,7 @@ pub fn lost_in_restart(
 impl Survivors {
     /// Finds the survivors of a key; `None` if appends or adds give it values that no argument
     /// names.
-    fn of(key: &KeyOperations<'_>, calm: &Range<u64>) -> Option<Self> {
+    fn find(key: &KeyOperations<'_>, calm: &Range<u64>) -> Option<Self> {
         if key
             .rows()
             .any(|(_, row)| matches!(row.action, Action::Append | Action::Add))

@@ -42,7 +42,7 @@ fn is_update(row: &Row) -> bool {
 }
 
 impl LastUpdates {
-    fn of(history: &CompactHistory) -> Self {
+    fn find(history: &CompactHistory) -> Self {
         let mut last = LastUpdates::default();
         for (op, update) in operations(history).filter(|(_, row)| is_update(row)) {
             let end = Some(if update.returned == NEVER {
@@ -80,7 +80,7 @@ impl LastUpdates {
 
 /// The answered reads and polls that were invoked after the last update, by their numbers.
 pub fn last_reads(history: &CompactHistory) -> Vec<usize> {
-    let reads = LastUpdates::of(history).later_reads(history);
+    let reads = LastUpdates::find(history).later_reads(history);
     reads.into_iter().map(|op| op as usize).collect()
 }
 
@@ -98,10 +98,10 @@ impl FinalStretch {
     ///
     /// # Errors
     /// Says why there are none, and what helps.
-    pub(super) fn of(inspection: &mut Inspection<'_>) -> Result<Self, String> {
+    pub(super) fn find(inspection: &mut Inspection<'_>) -> Result<Self, String> {
         let history = inspection.history;
         let circumstances = inspection.circumstances;
-        let updates = LastUpdates::of(history);
+        let updates = LastUpdates::find(history);
         let late = updates.later_reads(history);
         let advice = "End the test with a quiet time, and then read every key at every node";
         let none = || format!("no read completed after the last update. {advice}");

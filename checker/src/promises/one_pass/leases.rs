@@ -55,7 +55,7 @@ pub(super) fn are_kept(inspection: &mut Inspection<'_>, lease: Duration) -> bool
         return false;
     }
     inspection.operations_by_key().iter().all(|operations| {
-        let lock = LeasedLock::of(history, operations, lease, slack);
+        let lock = LeasedLock::gather(history, operations, lease, slack);
         inspection.check_stop().is_ok() && lock.is_some_and(|lock| lock.has_order(lease))
     })
 }
@@ -79,7 +79,12 @@ fn times_tell_the_order(history: &CompactHistory, slack: u64) -> bool {
 impl LeasedLock {
     /// Gathers the holds and refusals of one lock. `None` if a call belongs to no hold, or its
     /// process had an unknown outcome before.
-    fn of(history: &CompactHistory, operations: &[u32], lease: u64, slack: u64) -> Option<Self> {
+    fn gather(
+        history: &CompactHistory,
+        operations: &[u32],
+        lease: u64,
+        slack: u64,
+    ) -> Option<Self> {
         let mut lock = LeasedLock::default();
         // By client: the index of its present hold.
         let mut held = FxHashMap::default();

@@ -39,7 +39,10 @@ pub(super) struct HighestBefore {
 }
 
 impl HighestBefore {
-    pub(super) fn of(history: &CompactHistory, all: &mut dyn Iterator<Item = NumberedOp>) -> Self {
+    pub(super) fn build(
+        history: &CompactHistory,
+        all: &mut dyn Iterator<Item = NumberedOp>,
+    ) -> Self {
         let mut returns = Vec::new();
         let mut own = FxHashMap::<_, Vec<NumberedOp>>::default();
         for numbered in all {
@@ -83,7 +86,10 @@ pub(super) struct LowestAfter {
 }
 
 impl LowestAfter {
-    pub(super) fn of(history: &CompactHistory, all: &mut dyn Iterator<Item = NumberedOp>) -> Self {
+    pub(super) fn build(
+        history: &CompactHistory,
+        all: &mut dyn Iterator<Item = NumberedOp>,
+    ) -> Self {
         let push = |lowest: &mut Vec<NumberedOp>, numbered: NumberedOp| {
             lowest.truncate(lowest.partition_point(|earlier| earlier.number < numbered.number));
             lowest.push(numbered);

@@ -32,7 +32,7 @@ pub(crate) fn reads(history: &Transactions) -> impl Iterator<Item = (u32, Step)>
 impl Spines {
     /// Finds the spines, and notes the flaws that it meets. O(n) in the number of steps and
     /// versions.
-    pub(super) fn of(history: &Transactions, flaws: &mut Flaws) -> Self {
+    pub(super) fn find(history: &Transactions, flaws: &mut Flaws) -> Self {
         let count = history.versions().len();
         let mut spines = Spines {
             is_committed: history

@@ -50,12 +50,12 @@ enum WriteStage {
 
 impl<'a> Versions<'a> {
     /// Recovers the versions and their flaws. O(n log m) for n steps in transactions of m steps.
-    pub(super) fn of(history: &'a Transactions, allows_phantoms: bool) -> Self {
+    pub(super) fn recover(history: &'a Transactions, allows_phantoms: bool) -> Self {
         let mut flaws = Flaws::default();
         let count = history.versions().len();
         let mut versions = Versions {
             history,
-            spines: Spines::of(history, &mut flaws),
+            spines: Spines::find(history, &mut flaws),
             flaws,
             accesses: Vec::new(),
             starts: vec![0],

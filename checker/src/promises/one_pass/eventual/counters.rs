@@ -42,7 +42,7 @@ fn seen(history: &CompactHistory, read: u32) -> i128 {
 }
 
 impl CounterEnds {
-    fn of(sure: i128, unknown: &[i128]) -> Self {
+    fn compute(sure: i128, unknown: &[i128]) -> Self {
         let least = sure + unknown.iter().filter(|amount| **amount < 0).sum::<i128>();
         let most = sure + unknown.iter().filter(|amount| **amount > 0).sum::<i128>();
         let mut is_sum = Vec::new();
@@ -165,7 +165,7 @@ pub(super) fn inspect(
     };
     let added: i128 = of_key.acknowledged().map(|op| amount(history, op)).sum();
     let unknown: Vec<i128> = of_key.unknown().map(|op| amount(history, op)).collect();
-    let ends = CounterEnds::of(initial + added, &unknown);
+    let ends = CounterEnds::compute(initial + added, &unknown);
     let finals = &of_key.finals;
 
     // If even the first answer is out of reach, the counter may have had another initial value.
@@ -261,7 +261,7 @@ fn may_differ(of_key: &KeyHistory<'_>, sure: i128, proofs: &[SeenAddition]) -> b
                 == was_seen
         };
         let amounts = of_key.unknown().filter(fits).map(|op| amount(history, op));
-        CounterEnds::of(sure, &Vec::from_iter(amounts))
+        CounterEnds::compute(sure, &Vec::from_iter(amounts))
     };
     let timely = sums_of(true, sure);
     let late = sums_of(false, 0);

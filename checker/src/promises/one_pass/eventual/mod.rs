@@ -29,7 +29,7 @@ struct KeyHistory<'a> {
 }
 
 impl<'a> KeyHistory<'a> {
-    fn of(history: &'a CompactHistory, mut updates: Vec<u32>, stretch: FinalStretch) -> Self {
+    fn gather(history: &'a CompactHistory, mut updates: Vec<u32>, stretch: FinalStretch) -> Self {
         let mut reads = Vec::new();
         let mut probes = Vec::new();
         updates.retain(|&op| {
@@ -89,7 +89,7 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     // Some violations need no final reads, so a lack of them is reported only after the keys.
     let finals = match promise {
         Promise::SetFull => Ok(FinalStretch::none()),
-        _ => FinalStretch::of(inspection),
+        _ => FinalStretch::find(inspection),
     };
     let found = finals.clone().unwrap_or_else(|_| FinalStretch::none());
 
@@ -97,7 +97,7 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     let mut unread = None;
     for operations in inspection.operations_by_key() {
         inspection.check_stop()?;
-        let of_key = KeyHistory::of(history, operations, found);
+        let of_key = KeyHistory::gather(history, operations, found);
 
         let acknowledged = of_key.acknowledged().next();
         if of_key.finals.is_empty() {

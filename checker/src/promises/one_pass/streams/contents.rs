@@ -74,7 +74,7 @@ pub(super) struct StreamContents<'a> {
 
 impl<'a> StreamContents<'a> {
     /// Places every message, and accuses those that cannot stand where they were shown.
-    pub(super) fn of(inspection: &mut Inspection<'a>) -> Result<Self, Reason> {
+    pub(super) fn gather(inspection: &mut Inspection<'a>) -> Result<Self, Reason> {
         let history = inspection.history;
         let mut streams = StreamContents {
             history,

@@ -22,7 +22,7 @@ fn final_ends(
     inspection: &mut Inspection<'_>,
 ) -> Vec<Option<NumberedOp>> {
     let history = streams.history;
-    let finals = FinalStretch::of(inspection).unwrap_or_else(|_| FinalStretch::none());
+    let finals = FinalStretch::find(inspection).unwrap_or_else(|_| FinalStretch::none());
     let mut ends: Vec<Option<NumberedOp>> = vec![None; streams.names.len()];
     for (op, operation) in operations(history) {
         if (operation.action, operation.fate) == (Action::Poll, Fate::Completed)

@@ -46,7 +46,7 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         EXCUSED,
     ];
     inspection.census.begin("messages", &names);
-    let streams = StreamContents::of(inspection)?;
+    let streams = StreamContents::gather(inspection)?;
     inspection.keys = streams.names.len();
     let mut progress = consumers::follow(&streams, inspection)?;
     ends::find_losses(&streams, &mut progress, inspection)?;

@@ -240,7 +240,7 @@ pub(super) struct WatchIndex<'a> {
 }
 
 impl<'a> WatchIndex<'a> {
-    pub(super) fn of(watches: &'a [WatchSpan]) -> Self {
+    pub(super) fn build(watches: &'a [WatchSpan]) -> Self {
         let mut by_first = Vec::from_iter(watches.iter().filter(|watch| watch.first <= watch.last));
         by_first.order_by(|watch| watch.first.cast_unsigned());
         let reach = vec![0; by_first.len()];

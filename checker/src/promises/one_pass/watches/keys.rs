@@ -18,7 +18,7 @@ pub(super) struct KeyOrder {
 }
 
 impl KeyOrder {
-    pub(super) fn of(changes: &[Revised]) -> Self {
+    pub(super) fn build(changes: &[Revised]) -> Self {
         // Keys are first numbered as they appear, so that only distinct keys have to be sorted.
         let mut seen = FxHashMap::<&str, u32>::default();
         let mut names = Vec::new();

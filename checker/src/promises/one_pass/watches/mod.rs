@@ -64,13 +64,13 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     shapes::check(inspection.history)?;
 
     // Find the changes of each revision: first from the updates, and then from watches and reads.
-    let progress = progress::RevisionProgress::of(inspection);
+    let progress = progress::RevisionProgress::track(inspection);
     let mut store = StoreChanges::acknowledged(&progress, inspection)?;
     let mut watches = readers::follow(&mut store, inspection)?;
     store.explain(&progress, inspection)?;
 
     // Each watch must have delivered all changes of its keys.
-    let keys = keys::KeyOrder::of(&store.all);
+    let keys = keys::KeyOrder::build(&store.all);
     inspection.keys = keys.names.len();
     coverage::number_keys(inspection.history, &keys, &mut watches);
     coverage::find_gaps(&store.all, &keys, &watches, inspection)?;

@@ -68,11 +68,11 @@ fn shown_revision(history: &CompactHistory, op: u32) -> Option<i64> {
 
 impl RevisionProgress {
     /// Accuses the updates and reads whose revision was past when they were invoked.
-    pub(super) fn of(inspection: &mut Inspection<'_>) -> Self {
+    pub(super) fn track(inspection: &mut Inspection<'_>) -> Self {
         let history = inspection.history;
         let mut shown = operations(history)
             .filter_map(|(op, _)| Some(NumberedOp::new(shown_revision(history, op)?, op)));
-        let progress = RevisionProgress(HighestBefore::of(history, &mut shown));
+        let progress = RevisionProgress(HighestBefore::build(history, &mut shown));
 
         for (op, operation) in operations(history) {
             let Some(before) = found_revision(history, op) else {
@@ -122,7 +122,7 @@ impl RevisionProgress {
 
     /// The removes that found nothing, which name no revision, each with its bounds. `placed` has
     /// the revisions of updates that did not report theirs.
-    pub(super) fn of_removes_of_absent_keys(
+    pub(super) fn bound_removes_of_absent_keys(
         &self,
         history: &CompactHistory,
         placed: &FxHashMap<u32, i64>,
@@ -146,7 +146,7 @@ impl RevisionProgress {
             };
             Some(NumberedOp::new(revision, op))
         });
-        let later = LowestAfter::of(history, &mut found);
+        let later = LowestAfter::build(history, &mut found);
 
         removes
             .map(|(op, _)| {

@@ -310,7 +310,7 @@ impl StoreReplay<'_> {
         let bounded = self
             .unseen
             .progress
-            .of_removes_of_absent_keys(history, placed);
+            .bound_removes_of_absent_keys(history, placed);
         let mut needs = FxHashMap::default();
         if bounded.is_empty() {
             return Ok(needs);

@@ -133,7 +133,7 @@ impl<'a> UnseenChanges<'a> {
         revisions: RangeInclusive<i64>,
         mut kept: Option<&mut KeptChanges>,
     ) -> bool {
-        let index = self.index.get_or_init(|| WatchIndex::of(self.watches));
+        let index = self.index.get_or_init(|| WatchIndex::build(self.watches));
         let taken = self.taken();
 
         // Go down from the highest revision, and skip each stretch that is ruled out.
