@@ -55,6 +55,9 @@ impl From<String> for Failure {
 }
 
 /// One attempt to decide a history of some objects within a budget.
+///
+/// Unlike the `Meter` of transactions, it counts fractions of steps and adds up memory. It does so
+/// in cells, because a search and its graph charge it through shared references.
 pub(super) struct Attempt<'a> {
     pub(super) model: Model,
     pub(super) initial: Option<&'a Value>,

@@ -39,6 +39,8 @@ impl<'a> Circumstances<'a> {
     }
 }
 
+/// The state of a one-pass check. It needs no meter as the searches do: one pass has no steps to
+/// limit, so it only asks the budget for memory and for the stop flag.
 pub(super) struct Inspection<'a> {
     pub(super) history: &'a CompactHistory,
     pub(super) promise: Promise,

@@ -18,6 +18,11 @@ impl From<Reason> for Setback {
 }
 
 /// The steps spent so far. A step visits one transaction or one edge.
+///
+/// The promises keep the same [`Budget`] by other rules, and so do not share this meter. Their
+/// `Attempt` charges a fraction of a step for a visit, and adds up the memory that a search stores,
+/// where a level only asks whether one graph fits. Their `Inspection` counts no steps. One rule for
+/// all would change which histories a budget decides.
 pub(crate) struct Meter<'a> {
     pub(super) budget: &'a Budget,
     limit: u64,
