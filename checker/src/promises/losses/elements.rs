@@ -79,7 +79,7 @@ pub(super) fn count_log(key: &KeyOperations<'_>) -> LossTally {
 fn read_one_by_one<'a>(key: &KeyOperations<'a>) -> Option<FinalReads<'a>> {
     let reads = key.completed(Action::Read);
     let reads: Vec<_> = reads
-        .filter(|(_, read)| read.called > key.quiet_from)
+        .filter(|(number, _)| key.follows_updates(*number))
         .collect();
     let empty = reads
         .iter()

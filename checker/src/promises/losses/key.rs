@@ -3,6 +3,8 @@
 use testimony_core::compact::{Action, Fate, Row, ValueId};
 use testimony_core::{CompactHistory, Position, Promise, Value};
 
+use crate::promises::one_pass::final_reads::LastUpdates;
+
 /// The context of a history, beyond its operations.
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
@@ -26,8 +28,8 @@ pub(super) struct KeyOperations<'a> {
     pub(super) history: &'a CompactHistory,
     pub(super) setting: Setting<'a>,
     pub(super) numbers: Vec<u32>,
-    /// When the last update of the whole history was called.
-    pub(super) quiet_from: Position,
+    /// Where the updates of the whole history end.
+    pub(super) last_updates: LastUpdates,
 }
 
 /// The completed reads that show how a key ended; at least one.
@@ -81,7 +83,7 @@ impl<'a> KeyOperations<'a> {
             let reads = self.completed(Action::Read).rev();
             reads.filter(|(_, row)| row.argument == ValueId::ABSENT)
         };
-        let quiet = whole().take_while(|(number, _)| self.is_at_the_end(*number));
+        let quiet = whole().filter(|(number, _)| self.is_at_the_end(*number));
         let mut reads: Vec<(u32, &Row)> = quiet.collect();
         if reads.len() < least {
             reads = whole().take(2).collect();
@@ -94,7 +96,11 @@ impl<'a> KeyOperations<'a> {
 
     /// Whether an operation was called after the last update and the last fault of the history.
     pub(super) fn is_at_the_end(&self, number: u32) -> bool {
-        self.history.rows()[number as usize].called > self.quiet_from && self.follows_faults(number)
+        self.follows_updates(number) && self.follows_faults(number)
+    }
+
+    pub(super) fn follows_updates(&self, number: u32) -> bool {
+        self.last_updates.are_before(self.history, number)
     }
 
     pub(super) fn follows_faults(&self, number: u32) -> bool {

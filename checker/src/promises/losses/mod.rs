@@ -17,9 +17,10 @@ mod restart;
 mod tests;
 
 use rustc_hash::FxHashMap;
-use testimony_core::compact::{Action, Fate, Row, ValueId};
+use testimony_core::compact::{Fate, ValueId};
 use testimony_core::{Answer, Call, CompactHistory, Contents, Operation, Promise};
 
+use crate::promises::one_pass::final_reads::LastUpdates;
 use crate::spec::partition::narrow;
 pub use key::Setting;
 use key::{KeyOperations, LossTally};
@@ -110,10 +111,7 @@ pub fn losses(history: &CompactHistory, setting: Setting<'_>) -> Option<Losses> 
 
 fn by_key<'a>(history: &'a CompactHistory, setting: Setting<'a>) -> Vec<KeyOperations<'a>> {
     let rows = history.rows();
-    let is_update = |row: &&Row| {
-        !matches!(row.action, Action::Read | Action::Contains) && row.fate != Fate::Failed
-    };
-    let quiet_from = rows.iter().rfind(is_update).map_or(0, |row| row.called);
+    let last_updates = LastUpdates::find(history);
     let mut keys: FxHashMap<ValueId, Vec<u32>> = FxHashMap::default();
     for (number, row) in rows.iter().enumerate() {
         if row.fate != Fate::Failed {
@@ -124,7 +122,7 @@ fn by_key<'a>(history: &'a CompactHistory, setting: Setting<'a>) -> Vec<KeyOpera
         history,
         setting,
         numbers,
-        quiet_from,
+        last_updates,
     };
     keys.into_values().map(of_key).collect()
 }

@@ -123,6 +123,15 @@ fn reads_before_the_last_update_or_the_last_fault_show_no_loss() {
 }
 
 #[test]
+fn a_read_that_overlaps_the_last_update_is_not_final() {
+    let overlapping = "0 add 1; 0 add 2; &1 read -> []";
+    assert_eq!(counts(Model::Set, overlapping), [2, 2, 0, 0]);
+
+    let read_again = format!("{overlapping}; 2 read -> []");
+    assert_eq!(counts(Model::Set, &read_again), [2, 0, 2, 0]);
+}
+
+#[test]
 fn a_text_has_lost_the_pieces_that_it_does_not_contain() {
     let script = r#"0 append "a"; 0 append "b"; 1 read -> "b"; 2 read -> "b""#;
     assert_eq!(counts(Model::Kv, script), [2, 0, 1, 0]);

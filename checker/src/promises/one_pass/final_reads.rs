@@ -1,4 +1,7 @@
 //! Finds the final reads of a history: those after its last update, its last heal and a quiet time.
+//!
+//! [`LastUpdates`] decides which reads follow the updates, for verdicts and for the counts of
+//! losses. [`FinalStretch`] adds the quiet time, which only the one-pass promises have.
 
 use std::time::Duration;
 
@@ -14,7 +17,7 @@ const QUIET_MIN: u64 = 1_000_000_000;
 
 /// Where the updates of a history end: at a return, or at the call of one of unknown outcome.
 #[derive(Clone, Copy, Default)]
-struct LastUpdates {
+pub(crate) struct LastUpdates {
     end: Option<Position>,
     /// The last update of the client whose updates end latest.
     own: u32,
@@ -37,12 +40,12 @@ fn is_read(row: &Row) -> bool {
 }
 
 fn is_update(row: &Row) -> bool {
-    use Action::{Add, Cas, Remove, Send, Write};
-    matches!(row.action, Add | Remove | Write | Cas | Send) && row.fate != Fate::Failed
+    use Action::{Add, Append, Cas, Remove, Send, Write};
+    matches!(row.action, Add | Append | Remove | Write | Cas | Send) && row.fate != Fate::Failed
 }
 
 impl LastUpdates {
-    fn find(history: &CompactHistory) -> Self {
+    pub(crate) fn find(history: &CompactHistory) -> Self {
         let mut last = LastUpdates::default();
         for (op, update) in operations(history).filter(|(_, row)| is_update(row)) {
             let end = Some(if update.returned == NEVER {
@@ -65,7 +68,7 @@ impl LastUpdates {
     }
 
     /// Whether all updates precede `read`, in real time or in its client's own order.
-    fn are_before(self, history: &CompactHistory, read: u32) -> bool {
+    pub(crate) fn are_before(self, history: &CompactHistory, read: u32) -> bool {
         let called = Some(row(history, read).called);
         let is_own = || read > self.own && history.client(read) == history.client(self.own);
         called > self.end || (called > self.others && is_own())

@@ -9,7 +9,7 @@ mod answers;
 mod census;
 mod eventual;
 mod excerpt;
-mod final_reads;
+pub(super) mod final_reads;
 mod inspection;
 mod leases;
 mod locks;
