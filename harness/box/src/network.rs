@@ -91,16 +91,24 @@ impl Network {
     }
 
     pub(crate) fn socket(&mut self, machine: &mut Machine, call: &mut Call) -> Answer {
-        if call.int(0) == libc::AF_NETLINK {
+        let family = call.int(0);
+        // The higher bits of the type are flags, such as `SOCK_NONBLOCK`.
+        let kind = call.int(1) & 0xf;
+        let protocol = call.int(2);
+
+        if family == libc::AF_NETLINK {
             // The kernel knows no TCP socket of the box. Without its answer, `ss` reads `/proc`.
-            if call.int(2) == libc::NETLINK_SOCK_DIAG && self.behaviours.lists_listeners {
+            if protocol == libc::NETLINK_SOCK_DIAG && self.behaviours.lists_listeners {
                 return Err(Errno::PROTONOSUPPORT);
             }
             return self.list_interfaces(machine, call);
         }
-        let is_v6 = call.int(0) == libc::AF_INET6;
-        let is_udp = match (call.int(1) & 0xf, call.int(2)) {
-            _ if !is_v6 && call.int(0) != libc::AF_INET => return Ok(Reply::Kernel),
+        let is_v6 = family == libc::AF_INET6;
+        if !is_v6 && family != libc::AF_INET {
+            return Ok(Reply::Kernel);
+        }
+
+        let is_udp = match (kind, protocol) {
             (libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => false,
             (libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => true,
             // Go asks for multipath TCP first, which not every kernel has.
@@ -110,9 +118,12 @@ impl Network {
                 return Err(Errno::PROTONOSUPPORT);
             }
         };
+
+        // The program gets a Unix socket in its place, because the kernel's TCP follows real time.
         let args = [register(libc::AF_UNIX), call.args[1], 0];
         let number = machine.execute_as(call, call.number, &args)?;
         let made = machine.descriptor(call, int(register(number)))?;
+
         let index = self.sockets.len();
         self.sockets.push(Socket {
             is_v6,

@@ -40,14 +40,17 @@ impl Network {
         if self.sockets[index].is_udp {
             return self.connect_datagrams(machine, call, &on, index);
         }
+        // An earlier `connect` has begun a handshake, whose result the program does not know yet.
         if self.sockets[index].handshake != Handshake::Reported {
             return self.report_handshake(machine, call, on, index);
         }
+
         self.note_reuse(machine, index, &on)?;
         let attempt = self.attempt_of(call, index)?;
         let socket = &mut self.sockets[index];
         let is_local = socket.host == attempt.server_host;
         socket.take_name(&on, index)?;
+
         let place = machine.thread(call.thread)?.place;
         let chance = machine.scheduler.choices(place, machine.moment);
         let connected = without_blocking(&on, || {
@@ -57,10 +60,17 @@ impl Network {
                 self.connect_by_relay(&on, index, attempt, chance)
             }
         });
-        let handshake = match connected {
+        if connected == Err(Errno::AGAIN) {
             // The listener's queue is full.
-            Err(Errno::AGAIN) => return retry_soon(machine),
-            _ if !self.behaviours.has_tcp_states => return connected.and(Reply::DONE),
+            return retry_soon(machine);
+        }
+        if !self.behaviours.has_tcp_states {
+            return connected.and(Reply::DONE);
+        }
+
+        // A Unix socket connects within the call, but TCP does not. So the result is kept until the
+        // program asks for it, or waits for it.
+        let handshake = match connected {
             Ok(()) if self.sockets[index].handshake == Handshake::AwaitsHeal => {
                 Handshake::AwaitsHeal
             }
@@ -76,6 +86,7 @@ impl Network {
         if on.blocks()? {
             return self.report_handshake(machine, call, on, index);
         }
+
         // Setting the buffer's size again wakes an edge-triggered epoll that watches the socket.
         if handshake != Handshake::AwaitsHeal {
             self.hold(&on, index)?;
@@ -130,6 +141,7 @@ impl Network {
         index: usize,
     ) -> Answer {
         match self.state(index, &on)? {
+            // The handshake is still under way.
             State::SynSent if on.blocks()? => match wait_for(machine, call, on, PollFlags::OUT) {
                 // The time of `SO_SNDTIMEO` is up.
                 Err(Errno::AGAIN) => Err(Errno::INPROGRESS),
@@ -140,20 +152,25 @@ impl Network {
                 answer => answer,
             },
             State::SynSent => Err(Errno::ALREADY),
+
+            // The handshake has failed, or the connection has ended since.
             State::Close => {
                 let error = self.take_error(index, &on);
                 let socket = &mut self.sockets[index];
                 if socket.peer.is_none() {
                     socket.handshake = Handshake::Reported;
+
+                    // `getsockname` still shows the port that the refused attempt has chosen.
                     let wildcard = address::unspecified(socket.is_v6).ip();
                     let port = socket.refused_from.map_or(0, |client| client.port());
-                    let forgotten = SocketAddr::new(wildcard, port);
-                    socket.refused_from = Some(socket.local.unwrap_or(forgotten));
+                    let unbound = SocketAddr::new(wildcard, port);
+                    socket.refused_from = Some(socket.local.unwrap_or(unbound));
                 } else if error.is_none() {
                     machine.journal.note_difference(Difference::Reuse);
                 }
                 Err(error.unwrap_or(Errno::CONNABORTED))
             }
+
             _ => {
                 self.sockets[index].handshake = Handshake::Reported;
                 Reply::DONE

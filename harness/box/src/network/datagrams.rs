@@ -189,6 +189,8 @@ impl Network {
         if self.behaviours.has_udp_states {
             self.choose_port(on, index)?;
         }
+
+        // A call that names no address sends to the socket's partner.
         let [place, length] = match call.number {
             SYS_sendto => [call.args[4], call.args[5]],
             SYS_sendmmsg if call.int(2) == 0 => return Reply::DONE,
@@ -199,6 +201,7 @@ impl Network {
             0 => self.mailbox(index)?.partner.ok_or(Errno::DESTADDRREQ)?,
             _ => address::read(call, place, crate::kernel::int(length))?,
         };
+
         let Outgoing { bytes, total } = streams::outgoing(machine, call)?;
         if total > PAYLOAD_BYTES_MAX {
             return Err(Errno::MSGSIZE);
@@ -207,6 +210,7 @@ impl Network {
         if let Some(error) = self.take_error(index, on) {
             return Err(error);
         }
+
         let packet = Packet {
             sender: index,
             from,
@@ -228,6 +232,9 @@ impl Network {
         if let Some(error) = self.take_error(index, &on) {
             return Err(error);
         }
+
+        // The mailbox has a sender for each unread datagram, so without one there is nothing to
+        // read.
         let Some(sender) = self.mailbox(index)?.senders.front().copied() else {
             if !may_block(call, &on)? {
                 return Err(Errno::AGAIN);
@@ -237,6 +244,9 @@ impl Network {
             }
             return wait_for(machine, call, on, PollFlags::IN);
         };
+
+        // The kernel would name a Unix socket as the sender. Note where the program wants that
+        // address, to overwrite it after the read.
         let slot = match call.number {
             SYS_recvfrom => Slot::of(call, call.args[4], call.args[5])?,
             SYS_recvmsg | SYS_recvmmsg => {
@@ -245,6 +255,7 @@ impl Network {
             }
             _ => None,
         };
+
         let [number, header, ..] = call.args;
         let received = match call.number {
             SYS_recvmmsg => {
@@ -258,6 +269,7 @@ impl Network {
             self.mailbox(index)?.senders.pop_front();
         }
         let received = received?;
+
         let sender = sender.ok_or(Errno::CONNREFUSED)?;
         address::write(call, slot, sender, self.sockets[index].is_v6)?;
         count_message(call, received)
@@ -329,11 +341,14 @@ impl Network {
         for datagram in std::mem::take(&mut self.datagrams) {
             let Datagram { departure, .. } = &datagram;
             let due = self.links.due_after(departure, datagram.lateness);
+
+            // Drop the datagram if its link cannot carry it in time.
             let conditions = self.links.conditions(departure.route);
             let longest_delay = nanos(conditions.delay + conditions.jitter) + datagram.lateness;
             if due > departure.at + longest_delay + QUEUE_TIME {
                 continue;
             }
+
             if due <= now && !held_up.contains(&departure.route) {
                 self.links
                     .cross(departure, datagram.packet.bytes.len(), now);
@@ -341,6 +356,7 @@ impl Network {
                 self.deliver_packet(&datagram.packet, receiver)?;
                 continue;
             }
+
             // A waiting datagram holds up the later ones on its link, unless a fault has chosen it
             // to be reordered.
             if !held_up.contains(&departure.route) {
@@ -358,37 +374,35 @@ impl Network {
     fn deliver_packet(&mut self, packet: &Packet, host: Host) -> Result<()> {
         let port = self.hosts.port(host, packet.to.port(), true);
         self.forget_closed(port)?;
+
+        // A connected socket goes before an unconnected one, and then one with an address before
+        // one with a wildcard.
         let bound = self.bound.get(&port).into_iter().flatten().copied();
-        let listens = |index: &usize| {
-            let partner = self
-                .mailboxes
-                .get(index)
-                .and_then(|mailbox| mailbox.partner);
-            self.sockets[*index].covers(packet.to.ip())
-                && partner.is_none_or(|partner| partner == packet.from)
-        };
-        let generality = |index: &usize| {
-            let partner = self
-                .mailboxes
-                .get(index)
-                .and_then(|mailbox| mailbox.partner);
-            let local = self.sockets[*index].local;
-            (
-                partner.is_none(),
-                local.map(|local| local.ip().is_unspecified()),
-            )
-        };
-        match bound.filter(listens).min_by_key(generality) {
-            Some(index) => self.mailbox(index)?.put(Some(packet.from), &packet.bytes),
+        let receiver = bound
+            .filter(|index| {
+                self.sockets[*index].covers(packet.to.ip())
+                    && self
+                        .partner(*index)
+                        .is_none_or(|partner| partner == packet.from)
+            })
+            .min_by_key(|index| {
+                let local = self.sockets[*index].local;
+                let is_wildcard = local.map(|local| local.ip().is_unspecified());
+                (self.partner(*index).is_none(), is_wildcard)
+            });
+
+        if let Some(index) = receiver {
+            self.mailbox(index)?.put(Some(packet.from), &packet.bytes);
+        } else if self.partner(packet.sender) == Some(packet.to) {
             // Only a connected socket hears that the port is closed; see udp(7).
-            None => {
-                let sender = self.mailboxes.get(&packet.sender);
-                if sender.is_some_and(|sender| sender.partner == Some(packet.to)) {
-                    self.refuse(packet.sender)?;
-                }
-            }
+            self.refuse(packet.sender)?;
         }
         Ok(())
+    }
+
+    /// The address to which the UDP socket with this index is connected.
+    fn partner(&self, index: usize) -> Option<SocketAddr> {
+        self.mailboxes.get(&index)?.partner
     }
 
     /// Gives a socket the error `ECONNREFUSED`, which its next call returns.

@@ -113,33 +113,42 @@ impl Network {
         let Some(index) = self.index(on) else {
             return Ok(Reply::Kernel);
         };
-        let room = usize::try_from(call.thread.int(call.args[4])?).map_err(|_| Errno::INVAL)?;
+
+        let [_, _, _, value_at, length_at, _] = call.args;
+        let room = usize::try_from(call.thread.int(length_at)?).map_err(|_| Errno::INVAL)?;
+
+        // The error and the state are read afresh. Any other option has the value that the program
+        // has set, or else a default.
         let socket = &self.sockets[index];
         let option = (call.int(1), call.int(2));
-        let int = |value: i32| value.to_ne_bytes().to_vec();
         let mut value = match (socket.options.0.get(&option), option) {
             (_, (SOL_SOCKET, SO_ERROR)) => {
                 self.poll_socket(index, on)?;
-                int(self.take_error(index, on).map_or(0, Errno::raw_os_error))
+                int_bytes(self.take_error(index, on).map_or(0, Errno::raw_os_error))
             }
             (_, (IPPROTO_TCP, libc::TCP_INFO)) => {
                 machine.journal.note_difference(Difference::TcpInfo);
                 tcp_info(self.state(index, on)?)
             }
             (Some(value), _) => value.clone(),
-            (_, (SOL_SOCKET, SO_DOMAIN)) if socket.is_v6 => int(libc::AF_INET6),
-            (_, (SOL_SOCKET, SO_DOMAIN)) => int(libc::AF_INET),
-            (_, (SOL_SOCKET, SO_PROTOCOL)) if socket.is_udp => int(libc::IPPROTO_UDP),
-            (_, (SOL_SOCKET, SO_PROTOCOL)) => int(IPPROTO_TCP),
+            (_, (SOL_SOCKET, SO_DOMAIN)) if socket.is_v6 => int_bytes(libc::AF_INET6),
+            (_, (SOL_SOCKET, SO_DOMAIN)) => int_bytes(libc::AF_INET),
+            (_, (SOL_SOCKET, SO_PROTOCOL)) if socket.is_udp => int_bytes(libc::IPPROTO_UDP),
+            (_, (SOL_SOCKET, SO_PROTOCOL)) => int_bytes(IPPROTO_TCP),
             (_, (SOL_SOCKET, SO_RCVBUF | SO_SNDBUF)) => BUFFER_BYTES.to_le_bytes()[..4].to_vec(),
             _ => vec![0; VALUE_BYTES_MAX],
         };
+
         value.truncate(room);
-        call.thread.write(call.args[3], &value)?;
+        call.thread.write(value_at, &value)?;
         call.thread
-            .write(call.args[4], &value.len().to_le_bytes()[..4])
-            .and(Reply::DONE)
+            .write(length_at, &value.len().to_le_bytes()[..4])?;
+        Reply::DONE
     }
+}
+
+fn int_bytes(value: i32) -> Vec<u8> {
+    value.to_ne_bytes().to_vec()
 }
 
 /// The `struct tcp_info` of Linux 5.15 for an idle connection on loopback, with counters of zero.

@@ -243,22 +243,31 @@ impl Network {
 
     /// Has the other end write as much of an end's queue as is due. Returns when to go on.
     fn deliver(&mut self, index: usize, now: u64) -> u64 {
-        let other = self.relay.ends.get(&index).and_then(|end| end.other);
-        let out =
-            other.and_then(|other| Some((other, Rc::clone(&self.relay.ends.get(&other)?.file))));
-        while let Some(((other, out), end)) = out.as_ref().zip(self.relay.ends.get_mut(&index))
+        let Some(other) = self.relay.ends.get(&index).and_then(|end| end.other) else {
+            return NEVER;
+        };
+        let Some(other_end) = self.relay.ends.get(&other) else {
+            return NEVER;
+        };
+        let out = Rc::clone(&other_end.file);
+
+        while let Some(end) = self.relay.ends.get_mut(&index)
             && let Some((departure, segment)) = end.queue.front_mut()
         {
             let due = self.links.due(departure);
+            if due > now {
+                return due;
+            }
+
             match segment {
-                _ if due > now => return due,
                 Segment::Bytes(bytes) => {
                     let offered = bytes.len().min(self.links.room(end.route));
                     // Bytes for a closed receiver are dropped. Its close will reach the sender.
-                    let taken = buffer::send(out, &bytes[..offered]).unwrap_or(offered);
+                    let taken = buffer::send(&out, &bytes[..offered]).unwrap_or(offered);
                     if taken == 0 {
                         return now + RETRY;
                     }
+
                     self.links.cross(departure, taken, now);
                     end.queued_bytes -= taken;
                     bytes.drain(..taken);
@@ -267,8 +276,8 @@ impl Network {
                     }
                 }
                 Segment::Shutdown => {
-                    self.sockets[*other].shut_write = true;
-                    let _ = net::shutdown(out, Shutdown::Write);
+                    self.sockets[other].shut_write = true;
+                    let _ = net::shutdown(&out, Shutdown::Write);
                 }
                 Segment::Close | Segment::Reset => {
                     let is_reset = matches!(segment, Segment::Reset);

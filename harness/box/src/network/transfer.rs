@@ -33,6 +33,9 @@ impl Network {
                 None => self.end_of_stream(call),
             };
         }
+
+        // The peer may have closed its socket. An error from that shows only once all bytes are
+        // read.
         let peer = self.sockets[index].peer.ok_or(Errno::NOTCONN)?;
         if self.sockets[peer].file.strong_count() == 0 {
             self.poll_socket(index, &from)?;
@@ -45,17 +48,17 @@ impl Network {
                 _ => self.take_error(index, &from).map_or(Reply::DONE, Err),
             };
         }
+
         let reply = streams::read(machine, call, from)?;
-        match (reply, sender_length(call)?) {
-            // Set the length of the sender's address to 0, as TCP does. The kernel would return the
-            // Unix socket's name.
-            (Reply::Kernel, Some(length)) => {
-                let received = machine.execute(call)?;
-                call.thread.write(length, &[0; 4])?;
-                Ok(Reply::Value(received))
-            }
-            (reply, _) => Ok(reply),
-        }
+        let (Reply::Kernel, Some(length_at)) = (&reply, sender_length(call)?) else {
+            return Ok(reply);
+        };
+
+        // Set the length of the sender's address to 0, as TCP does. The kernel would return the
+        // Unix socket's name.
+        let received = machine.execute(call)?;
+        call.thread.write(length_at, &[0; 4])?;
+        Ok(Reply::Value(received))
     }
 
     /// Answers a read with no bytes, and with no address of a sender.
@@ -85,11 +88,12 @@ impl Network {
             if let Some(error) = self.take_error(index, &to) {
                 return Err(error);
             }
-            return match flags(call) & libc::MSG_FASTOPEN {
-                0 => broken_pipe(call),
-                _ => Err(Errno::OPNOTSUPP),
-            };
+            if flags(call) & libc::MSG_FASTOPEN != 0 {
+                return Err(Errno::OPNOTSUPP);
+            }
+            return broken_pipe(call);
         };
+
         let Outgoing { bytes, total } = streams::outgoing(machine, call)?;
         if self.sockets[index].handshake == Handshake::AwaitsHeal {
             if may_block(call, &to)? {
@@ -97,11 +101,16 @@ impl Network {
             }
             return Err(Errno::AGAIN);
         }
+
+        // Most sends to another host skip the socket, and go straight into the relay's queue.
         self.sockets[index].file = Rc::downgrade(&to);
         let is_whole = bytes.len() == total && !self.sockets[index].shut_write;
         if is_whole && self.queue_at_once(peer, &bytes, machine.moment) {
             return Reply::count(total);
         }
+
+        // The kernel is faster at a send that surely succeeds in full. But it must not see an
+        // address or control messages, which a Unix socket would not ignore.
         self.expect_unread(peer);
         if !call.has_waited && self.count_send(machine, &to, index, peer, total)? {
             let has_address = call.number == SYS_sendto && call.args[4] != 0;
@@ -109,12 +118,14 @@ impl Network {
                 return Ok(Reply::Kernel);
             }
         }
+
         let sent = match buffer::send(&to, &bytes) {
             Err(_) if call.progress > 0 => return Reply::count(call.progress),
             Err(Errno::PIPE) => return self.send_to_closed_peer(machine, call, &to, index, total),
             sent => sent?,
         };
         call.progress += sent;
+
         // A partial or retried send goes out later than it was counted, so the count no longer
         // shows how full the buffer is.
         if call.progress < total || call.has_waited {
@@ -123,12 +134,17 @@ impl Network {
         if sent < bytes.len() {
             machine.journal.note_difference(Difference::FullSocket);
         }
-        match call.progress {
-            done if done == total => Reply::count(done),
-            _ if may_block(call, &to)? => wait_for(machine, call, to, PollFlags::OUT),
-            0 => Err(Errno::AGAIN),
-            done => Reply::count(done),
+
+        if call.progress == total {
+            return Reply::count(total);
         }
+        if may_block(call, &to)? {
+            return wait_for(machine, call, to, PollFlags::OUT);
+        }
+        if call.progress == 0 {
+            return Err(Errno::AGAIN);
+        }
+        Reply::count(call.progress)
     }
 
     /// Counts a send. Returns whether it will surely succeed in full, so that the kernel can carry

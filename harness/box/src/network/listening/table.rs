@@ -23,13 +23,16 @@ impl Network {
         call: &Call,
         name: &Path,
     ) -> Option<String> {
+        if !self.behaviours.lists_listeners {
+            return None;
+        }
         let is_v6 = match name.to_str()? {
-            _ if !self.behaviours.lists_listeners => return None,
             "tcp" => false,
             "tcp6" => true,
             _ => return None,
         };
         machine.journal.note_difference(Difference::SocketList);
+
         let host = machine.thread(call.thread).ok()?.host;
         let mut listeners = Vec::new();
         for ((_, inode), index) in &self.indexes {
@@ -46,6 +49,7 @@ impl Network {
         }
         // The numbers of inodes differ between runs, so they must not decide the order.
         listeners.sort();
+
         let mut text = HEADING.to_owned();
         for (row, (_, local, inode)) in listeners.into_iter().enumerate() {
             let own = in_hex(local, is_v6);

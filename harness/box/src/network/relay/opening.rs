@@ -33,13 +33,22 @@ impl Network {
     ) -> Result<()> {
         let route = (self.sockets[index].host, attempt.server_host);
         self.links.note_use(route);
+
+        // `near` is the relay's socket that faces the client. The server is dialled first, so that
+        // a refusal leaves the client unconnected.
         let near = self.sockets.len();
         self.sockets.push(Socket::on(attempt.server_host));
         let mut server_side = None;
         if !self.links.is_severed(route) {
-            let dialled = self.dial_for(index, attempt, chance);
-            server_side = Some(dialled.inspect_err(|_| self.sockets.truncate(near))?);
+            match self.dial_for(index, attempt, chance) {
+                Ok(dialled) => server_side = Some(dialled),
+                Err(error) => {
+                    self.sockets.truncate(near);
+                    return Err(error);
+                }
+            }
         }
+
         net::connect(on, &entrance_name()?)?;
         let file = Rc::new(Descriptor::of(net::accept(&self.relay.entrance)?)?);
         self.sockets[near].local = Some(attempt.server);
@@ -51,6 +60,9 @@ impl Network {
         if let Some(server_side) = server_side {
             return self.join(near, server_side);
         }
+
+        // The link is cut, so the handshake lasts until the heal. A full send buffer keeps the
+        // client's socket from polling as writable meanwhile.
         if self.behaviours.has_tcp_states {
             sockopt::set_socket_send_buffer_size(on, 1)?;
             buffer::send(on, &PLUG)?;
