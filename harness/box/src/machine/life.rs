@@ -57,6 +57,7 @@ impl Machine {
             libc::SYS_vfork => libc::CLONE_VFORK,
             _ => 0,
         };
+
         let child = call.thread.message()?;
         self.await_stop(child);
         let is_thread = flags & libc::CLONE_THREAD != 0;
@@ -64,18 +65,23 @@ impl Machine {
             let process = self.process(call.process)?.fork(child)?;
             self.processes.insert(child, process);
         }
+
         let parent = self.thread(call.thread)?;
         let has_short_delays = is_thread && parent.place.has_short_delays;
         let place = parent
             .place
             .child(parent.children_created, has_short_delays);
         parent.children_created += 1;
-        let mut thread = Thread::new(if is_thread { call.process } else { child }, place);
+
+        let process = if is_thread { call.process } else { child };
+        let mut thread = Thread::new(process, place);
         thread.host = parent.host;
         if flags & libc::CLONE_CHILD_CLEARTID != 0 && is_thread {
             thread.exit_futex = call.args[3];
         }
         self.threads.insert(child, thread);
+
+        // Both go on, except that the parent of a `vfork` waits until its child execs or exits.
         self.wake(child);
         self.wake(call.thread);
         if flags & libc::CLONE_VFORK != 0 {

@@ -66,14 +66,15 @@ impl Machine {
     /// Whichever thread runs next would take a signal of the process. Linux prefers the first
     /// thread, and Python depends on that, so the chosen thread is due at once.
     pub(crate) fn signalled(&mut self, process: Tracee) {
+        // `taken`, `pending` and `takes` are sets of signals, with one bit for each.
         let mut taken = 0;
         let mut pending = 0;
         let mut takers = Vec::new();
-        for (number, thread) in self
-            .threads
-            .iter()
-            .filter(|(_, thread)| thread.process == process)
-        {
+        for (number, thread) in &self.threads {
+            if thread.process != process {
+                continue;
+            }
+
             let signals = Signals::of(*number);
             pending |= signals.pending();
             let takes = match &thread.wait {
@@ -86,24 +87,30 @@ impl Machine {
                 }
                 None => signals.interrupting(*number, &Wait::on(Cause::Time)),
             };
+
             // A signal for the whole process goes only to the first thread that can take it.
             if takes & (signals.own | !taken) != 0 {
                 taken |= takes & signals.shared;
                 takers.push((*number, thread.due.min(self.moment)));
             }
         }
+
         for (thread, due) in takers {
             self.schedule(thread, due);
         }
-        if let Some(process) = self.processes.get_mut(&process) {
-            process.is_signalled = pending != 0;
-            for SignalFile { set, file } in process.signal_files.values() {
-                let _ = if pending & set == 0 {
-                    file.lower()
-                } else {
-                    file.raise()
-                };
-            }
+
+        let Some(process) = self.processes.get_mut(&process) else {
+            return;
+        };
+        process.is_signalled = pending != 0;
+
+        // A signalfd is readable for as long as one of its signals is pending.
+        for SignalFile { set, file } in process.signal_files.values() {
+            let _ = if pending & set == 0 {
+                file.lower()
+            } else {
+                file.raise()
+            };
         }
     }
 

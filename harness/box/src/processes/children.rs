@@ -30,6 +30,7 @@ pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
         libc::SYS_wait4 => (call.int(2), call.args[3]),
         _ => (call.int(3), call.args[4]),
     };
+
     let may_wait = options & libc::WNOHANG == 0;
     if may_wait || options & (libc::WSTOPPED | libc::WCONTINUED) != 0 {
         let wanted = wanted(machine, call)?;
@@ -39,27 +40,33 @@ pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
             Wanted::Process(process) => child.0 == process,
             Wanted::Group(group) => group_of(*child) == Some(group),
         });
-        let mut changes = children.iter().filter_map(|child| {
-            let change = machine.processes.get(child)?.change?;
-            (options & option_for(change) != 0).then_some((*child, change))
-        });
-        if let Some((child, change)) = changes.next() {
+
+        // The box emulates stops and continuations, so the kernel cannot report them.
+        for &child in &children {
+            let Some(change) = machine.processes.get(&child).and_then(|child| child.change) else {
+                continue;
+            };
+            if options & option_for(change) == 0 {
+                continue;
+            }
             if options & libc::WNOWAIT == 0 {
                 machine.process(child)?.change = None;
             }
             call.thread.put(usage, &USAGE)?;
             return report(call, child, change);
         }
+
+        // The kernel would block unless a child has ended and the call asks for exits.
         let alive = children
             .iter()
-            .filter(|child| machine.processes.contains_key(child));
-        let alive = alive.count();
+            .filter(|child| machine.processes.contains_key(child))
+            .count();
         let wants_exits = call.number == libc::SYS_wait4 || options & libc::WEXITED != 0;
-        // The kernel would block unless a child has ended and the call asks for exits.
         if may_wait && alive > 0 && (alive == children.len() || !wants_exits) {
             return Ok(Reply::Wait(Wait::on(Cause::Children)));
         }
     }
+
     let result = machine.execute(call)?;
     // The kernel measured the child's resource usage in real time, so it is replaced.
     call.thread.put(usage, &USAGE)?;

@@ -25,38 +25,44 @@ const UNAME_FIELD_BYTES: usize = 65;
 pub(crate) fn time(machine: &mut Machine, call: &Call) -> Answer {
     let day = machine.process(call.process)?.day;
     let now = machine.clock.read();
-    let of_day = day.reading(libc::CLOCK_REALTIME, now);
+    let time_of_day = day.reading(libc::CLOCK_REALTIME, now);
+    let [process_time, thread_time] = machine.clock.busy();
+
     let [first, second, ..] = call.args;
-    let [of_process, of_thread] = machine.clock.busy();
-    let put = |address, words: &[u64], result: u64| {
-        call.thread.put(address, words)?;
-        Ok(Reply::Value(result.cast_signed()))
-    };
     match call.number {
         libc::SYS_clock_gettime => {
             let reading = match call.int(0) {
-                libc::CLOCK_PROCESS_CPUTIME_ID => of_process,
-                libc::CLOCK_THREAD_CPUTIME_ID => of_thread,
+                libc::CLOCK_PROCESS_CPUTIME_ID => process_time,
+                libc::CLOCK_THREAD_CPUTIME_ID => thread_time,
+                // A negative clock names the process or thread whose time it counts.
                 clock @ ..0 => processor_time(machine, call, clock).ok_or(Errno::INVAL)?,
                 clock => day.reading(clock, now),
             };
-            put(second, &span_words(reading, 1), 0)
+            answer_at(call, second, &span_words(reading, 1), 0)
         }
-        libc::SYS_clock_getres => put(second, &[0, 1], 0),
-        libc::SYS_gettimeofday => put(first, &span_words(of_day, MICROSECOND), 0),
-        libc::SYS_times => put(first, &[of_process / TICK, 0, 0, 0], now / TICK),
+        libc::SYS_clock_getres => answer_at(call, second, &[0, 1], 0),
+        libc::SYS_gettimeofday => answer_at(call, first, &span_words(time_of_day, MICROSECOND), 0),
+        libc::SYS_times => answer_at(call, first, &[process_time / TICK, 0, 0, 0], now / TICK),
         libc::SYS_getrusage => {
             let busy = match call.int(0) {
-                libc::RUSAGE_SELF => of_process,
-                libc::RUSAGE_THREAD => of_thread,
+                libc::RUSAGE_SELF => process_time,
+                libc::RUSAGE_THREAD => thread_time,
                 _ => 0,
             };
+            // A `struct rusage` begins with the user time. All else stays zero.
             let mut usage = USAGE;
             usage[..2].copy_from_slice(&span_words(busy, MICROSECOND));
-            put(second, &usage, 0)
+            answer_at(call, second, &usage, 0)
         }
-        _ => put(first, &[of_day / SECOND], of_day / SECOND),
+        // Only `time` is left, which both stores and returns the seconds.
+        _ => answer_at(call, first, &[time_of_day / SECOND], time_of_day / SECOND),
     }
+}
+
+/// Writes `words` to the caller's `address` unless that is null, and has the call return `result`.
+fn answer_at(call: &Call, address: u64, words: &[u64], result: u64) -> Answer {
+    call.thread.put(address, words)?;
+    Ok(Reply::Value(result.cast_signed()))
 }
 
 /// Reads a clock from `clock_getcpuclockid` or `pthread_getcpuclockid`. It holds the complement of

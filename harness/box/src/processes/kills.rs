@@ -23,9 +23,12 @@ pub(crate) fn kill(machine: &mut Machine, call: &mut Call) -> Answer {
     if receivers.is_empty() || signal == 0 {
         return Ok(Reply::Kernel);
     }
+
+    // The supervisor carries out these three signals itself. The kernel sends all others.
     if !matches!(signal, SIGKILL | SIGSTOP | SIGCONT) {
         machine.execute(call)?;
     }
+
     for process in receivers {
         match signal {
             // Each process is reaped before the next is killed, so that sockets close in order.

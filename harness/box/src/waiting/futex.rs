@@ -14,29 +14,33 @@ const ANY: u32 = u32::MAX;
 pub(crate) fn futex(machine: &mut Machine, call: &mut Call) -> Answer {
     let operation = call.int(1) & libc::FUTEX_CMD_MASK;
     let bits = call.int(5).cast_unsigned();
-    let count = |index| usize::try_from(call.int(index)).unwrap_or(usize::MAX);
+    let wake_max = usize::try_from(call.int(2)).unwrap_or(usize::MAX);
+    // Some operations name a second futex in argument 4, and limit its waiters in argument 3.
+    let second_max = usize::try_from(call.int(3)).unwrap_or(usize::MAX);
+
     match operation {
         libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET if bits == 0 => Err(Errno::INVAL),
         libc::FUTEX_WAIT => wait(machine, call, ANY, false),
         libc::FUTEX_WAIT_BITSET => wait(machine, call, bits, true),
-        libc::FUTEX_WAKE => Reply::count(wake(machine, &key(call, 0), ANY, count(2).max(1))),
+        libc::FUTEX_WAKE => Reply::count(wake(machine, &key(call, 0), ANY, wake_max.max(1))),
         libc::FUTEX_WAKE_BITSET => {
-            Reply::count(wake(machine, &key(call, 0), bits, count(2).max(1)))
+            Reply::count(wake(machine, &key(call, 0), bits, wake_max.max(1)))
         }
         libc::FUTEX_CMP_REQUEUE if call.thread.int(call.args[0])? != call.int(5) => {
             Err(Errno::AGAIN)
         }
         libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
-            let woken = wake(machine, &key(call, 0), ANY, count(2));
-            Reply::count(woken + requeue(machine, &key(call, 0), &key(call, 4), count(3)))
+            let woken = wake(machine, &key(call, 0), ANY, wake_max);
+            let moved = requeue(machine, &key(call, 0), &key(call, 4), second_max);
+            Reply::count(woken + moved)
         }
         libc::FUTEX_WAKE_OP => {
-            let second = if operate(call)? {
-                wake(machine, &key(call, 4), ANY, count(3))
-            } else {
-                0
-            };
-            Reply::count(second + wake(machine, &key(call, 0), ANY, count(2)))
+            let mut woken = 0;
+            if operate(call)? {
+                woken += wake(machine, &key(call, 4), ANY, second_max);
+            }
+            woken += wake(machine, &key(call, 0), ANY, wake_max);
+            Reply::count(woken)
         }
         _ => Ok(Reply::Unknown(format!("futex operation {operation}"))),
     }
@@ -48,9 +52,12 @@ pub(crate) fn wake_exit_futex(machine: &mut Machine, process: Tracee, address: u
 }
 
 fn wait(machine: &mut Machine, call: &mut Call, bits: u32, is_absolute: bool) -> Answer {
+    // A call that has waited is tried again from here. Its progress says that it was woken.
     if call.progress > 0 {
         return Reply::DONE;
     }
+
+    let timeout_at = call.args[3];
     let now = machine.clock.now();
     let day = machine.process(call.process)?.day;
     let until = call.deadline(|call| {
@@ -58,21 +65,28 @@ fn wait(machine: &mut Machine, call: &mut Call, bits: u32, is_absolute: bool) ->
             0 => CLOCK_MONOTONIC,
             _ => CLOCK_REALTIME,
         };
-        Ok(match call.args[3] {
-            0 => NEVER,
-            at if is_absolute => day.instant(clock, read_span(call.thread, at, 1)?, now),
-            at => now.saturating_add(read_span(call.thread, at, 1)?),
-        })
+        if timeout_at == 0 {
+            return Ok(NEVER);
+        }
+        let timeout = read_span(call.thread, timeout_at, 1)?;
+        if is_absolute {
+            Ok(day.instant(clock, timeout, now))
+        } else {
+            Ok(now.saturating_add(timeout))
+        }
     })?;
     if call.has_waited && now >= until {
         return Err(Errno::TIMEDOUT);
     }
+
+    // The thread sleeps only if the word still has the value that it expects.
     if call.thread.int(call.args[0])? != call.int(2) {
         return Err(Errno::AGAIN);
     }
+
     let key = key(call, 0);
     let since = machine.moment;
-    let on_signal = match call.args[3] {
+    let on_signal = match timeout_at {
         0 => OnSignal::Kernel,
         _ => OnSignal::Fail,
     };
@@ -132,6 +146,7 @@ fn requeue(machine: &mut Machine, from: &FutexKey, to: &FutexKey, count: usize) 
 fn operate(call: &Call) -> Result<bool> {
     let code = call.int(5);
     let old = call.thread.int(call.args[4])?;
+
     // The fields of the code, from the highest bit down; see futex(2). The operands have a sign.
     let operation = code >> 28 & 0xf;
     let comparison = code >> 24 & 0xf;
@@ -140,6 +155,7 @@ fn operate(call: &Call) -> Result<bool> {
     if operation & libc::FUTEX_OP_OPARG_SHIFT != 0 {
         operand = 1_i32.wrapping_shl(operand.cast_unsigned());
     }
+
     let new = match operation & !libc::FUTEX_OP_OPARG_SHIFT {
         libc::FUTEX_OP_SET => operand,
         libc::FUTEX_OP_ADD => old.wrapping_add(operand),
@@ -149,6 +165,7 @@ fn operate(call: &Call) -> Result<bool> {
         _ => return Err(Errno::NOSYS),
     };
     call.thread.write(call.args[4], &new.to_ne_bytes())?;
+
     match comparison {
         libc::FUTEX_OP_CMP_EQ => Ok(old == compared),
         libc::FUTEX_OP_CMP_NE => Ok(old != compared),

@@ -88,6 +88,8 @@ fn holder(machine: &mut Machine, call: &Call) -> Result<Option<Tracee>> {
     };
     let file = machine.descriptor(call, call.int(0))?;
     let wanted: Lock = call.thread.words(call.args[2])?;
+
+    // The kernel overwrites `found` with a lock that is in the way, or else marks it as unlocked.
     let mut found = wanted;
     if kind(&wanted) == F_UNLCK
         || test_lock(&file.file, question, &mut found).is_err()
@@ -95,21 +97,23 @@ fn holder(machine: &mut Machine, call: &Call) -> Result<Option<Tracee>> {
     {
         return Ok(None);
     }
-    let owner = Tracee(int(found[3]));
+    let [.., owner] = found;
+    let owner = Tracee(int(owner));
     if question == libc::F_OFD_GETLK || owner != call.process {
         return Ok(Some(owner));
     }
+
     // The lock that the supervisor found is the caller's own. It may hide another process's lock,
     // as when two readers both want to write, so search `/proc`.
     let (first, last) = range(&file, &wanted)?;
-    let locks = machine
+    let conflicting = machine
         .processes
         .keys()
-        .flat_map(|process| held(*process, &file));
-    let conflicting = locks.filter(|lock| {
-        let excludes = lock.is_exclusive || kind(&wanted) == F_WRLCK;
-        lock.owner != call.process && excludes && lock.first <= last && first <= lock.last
-    });
+        .flat_map(|process| held(*process, &file))
+        .filter(|lock| {
+            let excludes = lock.is_exclusive || kind(&wanted) == F_WRLCK;
+            lock.owner != call.process && excludes && lock.first <= last && first <= lock.last
+        });
     Ok(conflicting.map(|lock| lock.owner).min())
 }
 

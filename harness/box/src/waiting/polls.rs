@@ -37,13 +37,18 @@ pub(crate) fn epoll_wait(
     call: &mut Call,
     translate: Translate<'_>,
 ) -> Answer {
-    let room = usize::try_from(call.int(2)).ok().filter(|room| *room > 0);
-    let room = room.ok_or(Errno::INVAL)?.min(EVENTS_MAX);
+    let room = match usize::try_from(call.int(2)) {
+        Ok(room @ 1..) => room.min(EVENTS_MAX),
+        _ => return Err(Errno::INVAL),
+    };
     let until = match call.number {
         SYS_epoll_pwait2 => after_span(machine, call, 3, 1)?,
         _ => after_milliseconds(machine, call, 3)?,
     };
     let file = machine.descriptor(call, call.int(0))?;
+
+    // Poll the supervisor's copy of the epoll without blocking. Events that the program would not
+    // get outside the box are hidden, and the others are encoded for it.
     let mut buffer = [MaybeUninit::uninit(); EVENTS_MAX];
     let mut bytes = Vec::new();
     let mut hidden = BTreeSet::new();
@@ -63,11 +68,13 @@ pub(crate) fn epoll_wait(
                 });
                 flags = shown.reduce(PollFlags::union).unwrap_or(flags);
             } else if flags.contains(PollFlags::OUT) && has_unwritable(machine, call) {
+                // A signalfd or a timerfd is never writable, but the eventfd in its place is.
                 let info = info.get_or_insert_with(|| file.info());
                 if let [interest] = interests::with_data(info, data.u64())[..] {
                     flags &= possible_events(machine, call, interest.number);
                 }
             }
+
             if flags.is_empty() {
                 hidden.insert(data.u64());
             } else {
@@ -75,23 +82,27 @@ pub(crate) fn epoll_wait(
                 bytes.extend(data.u64().to_ne_bytes());
             }
         }
+
         // Poll again if suppressed hang-ups have filled the whole buffer. The kernel then returns
         // the other events.
         if !bytes.is_empty() || events.len() < room || hidden.len() == hidden_before {
             break;
         }
     }
+
     if bytes.is_empty() && machine.clock.now() < until {
         let mask = match call.number {
             SYS_epoll_wait => 0,
             _ => call.args[4],
         };
+        // A hidden event would wake the thread again and again, so in that case retry on a timer.
         return if hidden.is_empty() {
             wait(vec![(file, PollFlags::IN)], until, mask)
         } else {
             wait(Vec::new(), until.min(next_try(machine)), mask)
         };
     }
+
     call.thread.write(call.args[1], &bytes)?;
     Reply::count(bytes.len() / EVENT_BYTES)
 }
@@ -125,31 +136,40 @@ fn possible_events(machine: &Machine, call: &Call, number: i32) -> PollFlags {
 
 /// `poll` and `ppoll`.
 pub(crate) fn poll(machine: &mut Machine, call: &mut Call, translate: Translate<'_>) -> Answer {
-    let count = Some(size(call.args[1])).filter(|count| *count <= DESCRIPTORS_MAX);
-    let mut bytes = call
-        .thread
-        .read(call.args[0], 8 * count.ok_or(Errno::INVAL)?)?;
+    let count = size(call.args[1]);
+    if count > DESCRIPTORS_MAX {
+        return Err(Errno::INVAL);
+    }
+    let mut bytes = call.thread.read(call.args[0], 8 * count)?;
     let (until, mask) = match call.number {
         SYS_poll => (after_milliseconds(machine, call, 2)?, 0),
         _ => (after_span(machine, call, 2, 1)?, call.args[3]),
     };
+
     // `struct pollfd`: the descriptor, the events asked for, the events found.
     let (entries, _) = bytes.as_chunks_mut::<8>();
     let mut watched = Vec::new();
     let mut places = Vec::new();
-    for (place, [a, b, c, d, e, f, found @ ..]) in entries.iter_mut().enumerate() {
-        let number = i32::from_ne_bytes([*a, *b, *c, *d]);
+    for (place, entry) in entries.iter_mut().enumerate() {
+        let [number @ .., asked_low, asked_high, _, _] = *entry;
+        let number = i32::from_ne_bytes(number);
+        let [_, _, _, _, _, _, found @ ..] = entry;
         *found = [0; 2];
         match machine.descriptor(call, number) {
             Ok(file) => {
-                let asked = PollFlags::from_bits_retain(u16::from_ne_bytes([*e, *f]));
+                let asked =
+                    PollFlags::from_bits_retain(u16::from_ne_bytes([asked_low, asked_high]));
                 watched.push((file, asked & possible_events(machine, call, number)));
                 places.push(place);
             }
+            // `poll` ignores a negative descriptor.
             Err(_) if number < 0 => {}
             Err(_) => *found = PollFlags::NVAL.bits().to_ne_bytes(),
         }
     }
+
+    // A Unix socket hangs up earlier than the TCP socket that it stands for, so a hang-up is
+    // translated.
     let found = events(&watched)?;
     for ((place, found), (file, asked)) in places.into_iter().zip(&found).zip(&watched) {
         let shown = if found.contains(PollFlags::HUP) {
@@ -159,6 +179,7 @@ pub(crate) fn poll(machine: &mut Machine, call: &mut Call, translate: Translate<
         };
         entries[place][6..].copy_from_slice(&shown.bits().to_ne_bytes());
     }
+
     let ready = entries.iter().filter(|entry| entry[6..] != [0, 0]).count();
     if ready == 0 && machine.clock.now() < until {
         // A hang-up that is hidden from the program would wake it again and again, so in that case
@@ -169,26 +190,32 @@ pub(crate) fn poll(machine: &mut Machine, call: &mut Call, translate: Translate<
             wait(Vec::new(), until.min(next_try(machine)), mask)
         };
     }
+
     call.thread.write(call.args[0], &bytes)?;
     Reply::count(ready)
 }
 
 /// `select` and `pselect6`.
 pub(crate) fn select(machine: &mut Machine, call: &mut Call) -> Answer {
-    let count = usize::try_from(call.int(0)).map_err(|_| Errno::INVAL)?;
-    let count = count.min(DESCRIPTORS_MAX);
+    let count = usize::try_from(call.int(0))
+        .map_err(|_| Errno::INVAL)?
+        .min(DESCRIPTORS_MAX);
+    // `pselect6` counts in nanoseconds, and may point to the address of a signal mask.
     let (unit, mask) = match (call.number, call.args[5]) {
         (SYS_select, _) => (MICROSECOND, 0),
         (_, 0) => (1, 0),
         (_, pair) => (1, call.thread.words::<1>(pair)?[0]),
     };
     let until = after_span(machine, call, 4, unit)?;
+
     // The event that each of the three sets polls for, and those that also count; see fs/select.c.
     let kinds = [
         (PollFlags::IN, PollFlags::HUP | PollFlags::ERR),
         (PollFlags::OUT, PollFlags::ERR),
         (PollFlags::PRI, PollFlags::empty()),
     ];
+
+    // Each set has a bit for each descriptor. Its answer keeps the bits of those that are ready.
     let mut watched = Vec::new();
     let mut answers = Vec::new();
     let mut ready = 0;
@@ -203,28 +230,33 @@ pub(crate) fn select(machine: &mut Machine, call: &mut Call) -> Answer {
             if *byte & bit == 0 {
                 continue;
             }
+
             let number = crate::kernel::int(number as u64);
             let file = machine.descriptor(call, number)?;
             let polled = vec![(file, asked & possible_events(machine, call, number))];
-            match events(&polled)?[0] {
-                found if found.intersects(asked | besides) => ready += 1,
-                found => {
-                    *byte &= !bit;
-                    // Do not wait on a descriptor with a hang-up that `select` does not report
-                    // here, since it would wake the thread again and again.
-                    if found.is_empty() {
-                        watched.extend(polled);
-                    }
-                }
+            let found = events(&polled)?[0];
+            if found.intersects(asked | besides) {
+                ready += 1;
+                continue;
+            }
+
+            *byte &= !bit;
+            // Do not wait on a descriptor with a hang-up that `select` does not report here, since
+            // it would wake the thread again and again.
+            if found.is_empty() {
+                watched.extend(polled);
             }
         }
         answers.push((*address, set));
     }
+
+    // Linux writes the remaining time back into the timeout.
     let left = until.saturating_sub(machine.clock.now());
     call.thread.put(call.args[4], &span_words(left, unit))?;
     if ready == 0 && left > 0 {
         return wait(watched, until, mask);
     }
+
     for (address, set) in answers {
         call.thread.write(address, &set)?;
     }

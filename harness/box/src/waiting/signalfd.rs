@@ -70,14 +70,17 @@ pub(crate) fn read(machine: &mut Machine, call: &mut Call, from: &Descriptor, se
             Err(Errno::AGAIN)
         };
     }
-    let set = machine.clock.page.fill(SCRATCH, &set.to_ne_bytes());
-    machine.execute_as(
-        call,
-        libc::SYS_rt_sigtimedwait,
-        &[set, set + WORD_BYTES, 0, WORD_BYTES],
-    )?;
+
+    // The thread itself has to take the signal from the kernel. The scratch space holds the set,
+    // and behind it the `siginfo_t` that the kernel fills in.
+    let set_at = machine.clock.page.fill(SCRATCH, &set.to_ne_bytes());
+    let taken_at = set_at + WORD_BYTES;
+    let args = [set_at, taken_at, 0, WORD_BYTES];
+    machine.execute_as(call, libc::SYS_rt_sigtimedwait, &args)?;
     machine.signalled(call.process);
-    let taken = call.thread.read(set + WORD_BYTES, VALUE.end)?;
+    let taken = call.thread.read(taken_at, VALUE.end)?;
+
+    // A `signalfd_siginfo` has the same fields at other offsets.
     let mut info = [0; INFO_BYTES];
     for (to, from) in [
         (
@@ -91,7 +94,6 @@ pub(crate) fn read(machine: &mut Machine, call: &mut Call, from: &Descriptor, se
     ] {
         info[to..to + from.len()].copy_from_slice(&taken[from]);
     }
-    call.thread
-        .write(call.args[1], &info)
-        .and(Reply::count(INFO_BYTES))
+    call.thread.write(call.args[1], &info)?;
+    Reply::count(INFO_BYTES)
 }

@@ -60,21 +60,16 @@ pub(crate) fn expire(machine: &mut Machine, process: Tracee, timer_id: TimerId) 
         every => timer.due.saturating_add(every.max(MICROSECOND)),
     };
     cell.set(timer);
+
     match (timer_id, timer.notice) {
+        // A timerfd sends no signal. The eventfd in its place becomes readable.
         (TimerId::Descriptor(number), _) => {
             let file = pidfd_getfd(&owner.handle, number, PidfdGetfdFlags::empty())?;
             return Descriptor::of(file)?.raise();
         }
         (TimerId::Alarm, _) => process.kill(libc::SIGALRM)?,
-        (
-            TimerId::Posix(number),
-            Some(Notice {
-                signal,
-                value,
-                thread,
-            }),
-        ) => {
-            process.signal_timer(thread, signal, number, value)?;
+        (TimerId::Posix(number), Some(notice)) => {
+            process.signal_timer(notice.thread, notice.signal, number, notice.value)?;
         }
         (TimerId::Posix(_), None) => {}
     }
@@ -83,36 +78,46 @@ pub(crate) fn expire(machine: &mut Machine, process: Tracee, timer_id: TimerId) 
 }
 
 pub(crate) fn timer_create(machine: &mut Machine, call: &Call) -> Answer {
+    let clock = call.int(0);
     if !matches!(
-        call.int(0),
+        clock,
         libc::CLOCK_REALTIME | CLOCK_MONOTONIC | libc::CLOCK_BOOTTIME
     ) {
         return Ok(Reply::Unknown("timer_create for processor time".to_owned()));
     }
+
     let timers = &mut machine.process(call.process)?.timers;
-    let number = (0..i32::MAX).find(|number| !timers.contains_key(&TimerId::Posix(*number)));
-    let number = number.ok_or(Errno::AGAIN)?;
+    let number = (0..i32::MAX)
+        .find(|number| !timers.contains_key(&TimerId::Posix(*number)))
+        .ok_or(Errno::AGAIN)?;
+
     // `struct sigevent`: a value, the signal and how to notify, then a thread.
     let [value, how, thread] = match call.args[1] {
         0 => [register(number), register(libc::SIGALRM), 0],
         event => call.thread.words(event)?,
     };
-    let thread = (upper_int(how) == libc::SIGEV_THREAD_ID).then_some(Tracee(int(thread)));
-    let notice = Notice {
-        signal: int(how),
-        value,
-        thread,
-    };
-    let notice = (upper_int(how) != libc::SIGEV_NONE).then_some(notice);
-    call.thread.write(call.args[2], &number.to_ne_bytes())?;
-    timers.insert(
-        TimerId::Posix(number),
-        shared(Timer {
-            clock: call.int(0),
-            notice,
-            ..IDLE
+    let signal = int(how);
+    let notice = match upper_int(how) {
+        libc::SIGEV_NONE => None,
+        libc::SIGEV_THREAD_ID => Some(Notice {
+            signal,
+            value,
+            thread: Some(Tracee(int(thread))),
         }),
-    );
+        _ => Some(Notice {
+            signal,
+            value,
+            thread: None,
+        }),
+    };
+
+    call.thread.write(call.args[2], &number.to_ne_bytes())?;
+    let timer = Timer {
+        clock,
+        notice,
+        ..IDLE
+    };
+    timers.insert(TimerId::Posix(number), shared(timer));
     Reply::DONE
 }
 
@@ -211,6 +216,7 @@ fn set(
     old: u64,
     is_absolute: bool,
 ) -> Answer {
+    // `setitimer` counts in microseconds, and the other timers in nanoseconds.
     let unit = if timer_id == TimerId::Alarm {
         MICROSECOND
     } else {
@@ -221,20 +227,21 @@ fn set(
     let process = machine.process(call.process)?;
     let cell = process.timers.get(&timer_id).ok_or(Errno::INVAL)?;
     let mut timer = cell.get();
+
     let mut left = time_left(timer, now);
     // Linux starts the next period of `setitimer` only when its signal is delivered.
-    let is_undelivered = || Signals::of(call.thread).pending() & set_of(libc::SIGALRM) != 0;
-    if follows_itimer && timer.has_expired && is_undelivered() {
+    if follows_itimer
+        && timer.has_expired
+        && Signals::of(call.thread).pending() & set_of(libc::SIGALRM) != 0
+    {
         left = 0;
     }
     let previous = [timer.every, left].map(|span| span_words(span, unit));
+
     if new != 0 {
         timer.has_expired = false;
-        let first = read_span(
-            call.thread,
-            new.wrapping_add(size_of::<libc::timespec>() as u64),
-            unit,
-        )?;
+        let first_at = new.wrapping_add(size_of::<libc::timespec>() as u64);
+        let first = read_span(call.thread, first_at, unit)?;
         timer.every = read_span(call.thread, new, unit)?;
         if follows_itimer && first == 0 {
             // `do_setitimer` drops the interval of a timer that it switches off.
@@ -247,6 +254,7 @@ fn set(
         };
         cell.set(timer);
     }
+
     call.thread.put(old, previous.as_flattened())?;
     Reply::DONE
 }
