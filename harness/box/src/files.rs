@@ -119,22 +119,26 @@ impl Files {
             },
             _ => machine.execute(call)?,
         };
+
         let number = int(register(opened));
         let file = machine.descriptor(call, number)?;
         if matches!(origin, Origin::Project | Origin::System)
             && file.kind() == FileType::RegularFile
         {
             self.note(machine, &path);
+            // The file may be a library, so the cached mappings may be out of date.
             machine.process(call.process)?.mappings = None;
             if machine.behaviours.seeds_random_device && is_cpp_library(&path) {
                 let path = path.clone();
                 machine.process(call.process)?.cpp_library = Some(OpenFile { number, path });
             }
         }
+
         if opens_to_write(call) {
             self.inodes.create(&file.stat, machine.clock.now());
-            self.written
-                .extend((origin == Origin::Project).then_some(path));
+            if origin == Origin::Project {
+                self.written.insert(path);
+            }
         } else if origin != Origin::Run && !self.written.contains(&path) {
             machine.process(call.process)?.unchanging.insert(number);
         }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::mem::MaybeUninit;
+use std::os::fd::OwnedFd;
 
 use rustix::fs::{FileType, RawDir, tell};
 use rustix::io::Errno;
@@ -31,32 +32,19 @@ impl Files {
     pub(crate) fn getdents64(&mut self, machine: &mut Machine, call: &Call) -> Answer {
         let folder = machine.descriptor(call, call.int(0))?;
         let key = (call.process, call.int(0));
+
         // Reading the whole folder moves its offset, so an offset of 0 means that the descriptor is
         // new or rewound.
         if tell(&folder.file)? == 0 {
-            let mut buffer = vec![MaybeUninit::uninit(); BUFFER_BYTES];
-            let mut reader = RawDir::new(&folder.file, &mut buffer);
-            let mut entries = BTreeMap::new();
-            while let Some(entry) = reader.next().transpose()? {
-                let kind = match entry.file_type() {
-                    FileType::Unknown => libc::DT_UNKNOWN,
-                    known => (known.as_raw_mode() >> TYPE_SHIFT).to_le_bytes()[0],
-                };
-                entries.insert(
-                    entry.file_name().to_bytes().to_vec(),
-                    FolderEntry {
-                        inode: entry.ino(),
-                        kind,
-                    },
-                );
-            }
+            let mut entries = read_entries(&folder.file)?;
             if self.origin(&path_of_descriptor(call, call.int(0))?) == Origin::Project {
                 entries.remove(PYTHON_CACHE.as_bytes());
             }
             self.listings.insert(key, entries);
         }
-        let mut entries = self.listings.remove(&key).unwrap_or_default();
+
         // Encode as many entries as fit: inode, next offset, record length, type and name.
+        let mut entries = self.listings.remove(&key).unwrap_or_default();
         let mut bytes = Vec::new();
         while let Some(entry) = entries.first_entry() {
             let length = (HEAD + entry.key().len() + 1).next_multiple_of(8);
@@ -65,24 +53,42 @@ impl Files {
                 break;
             }
             let (name, FolderEntry { inode, kind }) = entry.remove_entry();
-            bytes.extend(
-                self.inodes
-                    .number((folder.stat.st_dev, inode))
-                    .to_ne_bytes(),
-            );
+            let number = self.inodes.number((folder.stat.st_dev, inode));
+            bytes.extend(number.to_ne_bytes());
             bytes.extend(end.to_ne_bytes());
             bytes.extend(&length.to_le_bytes()[..2]);
-            bytes.extend([kind].into_iter().chain(name));
+            bytes.push(kind);
+            bytes.extend(name);
             bytes.resize(end, 0);
         }
+
+        // The rest waits for the next call. An empty answer would mean the end of the folder, so a
+        // buffer that is too small for one entry is an error.
         if !entries.is_empty() {
             self.listings.insert(key, entries);
             if bytes.is_empty() {
                 return Err(Errno::INVAL);
             }
         }
-        call.thread
-            .write(call.args[1], &bytes)
-            .and(Reply::count(bytes.len()))
+
+        call.thread.write(call.args[1], &bytes)?;
+        Reply::count(bytes.len())
     }
+}
+
+/// Reads an open folder to its end, and returns its entries by name.
+fn read_entries(folder: &OwnedFd) -> Result<BTreeMap<Vec<u8>, FolderEntry>, Errno> {
+    let mut buffer = vec![MaybeUninit::uninit(); BUFFER_BYTES];
+    let mut reader = RawDir::new(folder, &mut buffer);
+    let mut entries = BTreeMap::new();
+    while let Some(entry) = reader.next().transpose()? {
+        let name = entry.file_name().to_bytes().to_vec();
+        let inode = entry.ino();
+        let kind = match entry.file_type() {
+            FileType::Unknown => libc::DT_UNKNOWN,
+            known => (known.as_raw_mode() >> TYPE_SHIFT).to_le_bytes()[0],
+        };
+        entries.insert(name, FolderEntry { inode, kind });
+    }
+    Ok(entries)
 }

@@ -65,27 +65,17 @@ impl Files {
         if origin == Origin::Project && is_hidden(&path) {
             return Err(Errno::NOENT);
         }
+
+        // The kernel fills in the `struct stat` first. The fields that could differ between runs or
+        // file systems are then replaced.
         machine.execute(call)?;
         let real: [u64; STAT_WORDS] = call.thread.words(address)?;
-        let [
-            device,
-            inode,
-            links,
-            mode,
-            _,
-            special,
-            size,
-            _,
-            _,
-            _,
-            _,
-            seconds,
-            nanos,
-            ..,
-        ] = real;
-        let mode = mode & u64::from(u32::MAX);
+        let [device, inode, links, mode_and_user, _, special, size, ..] = real;
+        let [.., seconds, nanos, _changed_seconds, _changed_nanos] = real;
+        let mode = mode_and_user & u64::from(u32::MAX);
         let is_folder = mode & u64::from(libc::S_IFMT) == u64::from(libc::S_IFDIR);
         let (links, size) = if is_folder { (1, BLOCK) } else { (links, size) };
+
         let modified = match self.inodes.modified.get(&(device, inode)) {
             Some(modified) => *modified,
             None if is_folder && origin == Origin::Run => self.inodes.renamed.max(START),
@@ -97,6 +87,9 @@ impl Files {
             Origin::System if !is_folder => [seconds, nanos],
             _ => span_words(Day::default().reading(libc::CLOCK_REALTIME, modified), 1),
         };
+
+        // All files lie on device 1 and belong to the box's user and group. One time stands for
+        // those of access, modification and change.
         let number = self.inodes.number((device, inode));
         let user = u64::from(USER);
         let blocks = size.div_ceil(BLOCK) * (BLOCK / SECTOR);

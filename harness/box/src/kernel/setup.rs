@@ -73,6 +73,7 @@ pub(crate) fn never_preempt() -> Result<()> {
 pub(crate) fn reset_inherited_state() -> Result<()> {
     // `struct sigaction` with the default handler, and an empty set of signals.
     let zeros = [0_u64; 4];
+
     // SAFETY: the kernel reads at most the four words of `zeros`. Descriptors stay open until the
     // exec.
     unsafe {
@@ -85,20 +86,23 @@ pub(crate) fn reset_inherited_state() -> Result<()> {
                 WORD_BYTES,
             );
         }
-        let set = libc::SIG_SETMASK;
-        let all = u32::MAX;
+
         libc::syscall(
             libc::SYS_rt_sigprocmask,
-            set,
+            libc::SIG_SETMASK,
             zeros.as_ptr(),
             0_u64,
             WORD_BYTES,
         );
+
         let first = libc::STDERR_FILENO + 1;
+        let last = u32::MAX;
         let at_exec = libc::CLOSE_RANGE_CLOEXEC;
-        checked(libc::syscall(libc::SYS_close_range, first, all, at_exec))?;
+        checked(libc::syscall(libc::SYS_close_range, first, last, at_exec))?;
+
         checked(libc::personality(register(libc::ADDR_NO_RANDOMIZE)))?;
     }
+
     allow_counting_cycles(false)
 }
 

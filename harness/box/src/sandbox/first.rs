@@ -70,6 +70,7 @@ const GO_POLL: [(usize, u32); 5] = [
 /// Starts the first process, and returns it stopped. It will stop at every call except the `free`
 /// ones.
 pub(crate) fn start(order: &Order, free: &[i64]) -> io::Result<Tracee> {
+    // The child waits at the gate until the supervisor traces it.
     let (mut gate, mut opener) = io::pipe()?;
     let Some(first) = fork()? else {
         drop(opener);
@@ -79,26 +80,27 @@ pub(crate) fn start(order: &Order, free: &[i64]) -> io::Result<Tracee> {
         }
         std::process::exit(CANNOT_START);
     };
+
     // A container may allow ptrace itself, and forbid the call that copies descriptors.
     let process = Pid::from_raw(first.0).ok_or(io::ErrorKind::InvalidData)?;
-    let copy = || {
-        pidfd_getfd(
-            pidfd_open(process, PidfdFlags::empty())?,
-            0,
-            PidfdGetfdFlags::empty(),
-        )
-    };
-    first.seize().and_then(|()| copy()).map_err(|error| {
-        let advice = "kernel.yama.ptrace_scope, a container's profile or a debugger is in the way";
-        refusal("ptrace is forbidden", error, advice)
-    })?;
+    first
+        .seize()
+        .and_then(|()| pidfd_open(process, PidfdFlags::empty()))
+        .and_then(|handle| pidfd_getfd(handle, 0, PidfdGetfdFlags::empty()))
+        .map_err(|error| {
+            let advice =
+                "kernel.yama.ptrace_scope, a container's profile or a debugger is in the way";
+            refusal("ptrace is forbidden", error, advice)
+        })?;
     if !Path::new("/proc/thread-self/children").exists() {
         return Err(io::Error::other(
             "this kernel was built without CONFIG_PROC_CHILDREN",
         ));
     }
+
     next_stop(None)?;
     opener.write_all(b"!")?;
+
     // Raise the limit of open files, because the supervisor holds a copy of every descriptor that a
     // thread waits for.
     let most = getrlimit(Resource::Nofile).maximum;
@@ -113,66 +115,68 @@ pub(crate) fn start(order: &Order, free: &[i64]) -> io::Result<Tracee> {
 }
 
 fn become_command(order: &Order, free: &[i64]) -> io::Error {
-    let prepare = || {
-        let output = Path::new(paths::FOLDER).join(paths::OUTPUT);
-        let output = File::options().create(true).append(true).open(output)?;
-        rustix::stdio::dup2_stdin(File::open("/dev/null")?)?;
-        rustix::stdio::dup2_stdout(&output)?;
-        rustix::stdio::dup2_stderr(&output)?;
-        let start = order.project.as_ref().map(|project| project.start.clone());
-        std::env::set_current_dir(Path::new(paths::PROJECT).join(start.unwrap_or_default()))?;
-        rustix::process::setsid()?;
-        for (resource, limit) in LIMITS {
-            let limit = Some(limit.min(getrlimit(resource).maximum.unwrap_or(limit)));
-            setrlimit(
-                resource,
-                Rlimit {
-                    current: limit,
-                    maximum: limit,
-                },
-            )?;
-        }
-        let [program, args @ ..] = &order.command[..] else {
-            return Err(io::Error::other("the command is empty"));
-        };
-        #[expect(clippy::disallowed_methods, reason = "the box starts its command")]
-        let mut command = Command::new(program);
-        command
-            .args(args)
-            .env_clear()
-            .envs(&order.environment)
-            .env(INSIDE, "1");
-        reset_inherited_state()?;
-        install_filter(&filter(free, order.behaviours().is_lean))?;
-        Ok(command)
+    match prepare_command(order, free) {
+        Ok(mut command) => command.exec(),
+        Err(error) => error,
+    }
+}
+
+/// Gives this process the streams, folder, limits and filter that the order's command inherits.
+fn prepare_command(order: &Order, free: &[i64]) -> io::Result<Command> {
+    let output = Path::new(paths::FOLDER).join(paths::OUTPUT);
+    let output = File::options().create(true).append(true).open(output)?;
+    rustix::stdio::dup2_stdin(File::open("/dev/null")?)?;
+    rustix::stdio::dup2_stdout(&output)?;
+    rustix::stdio::dup2_stderr(&output)?;
+
+    let start = order.project.as_ref().map(|project| project.start.clone());
+    std::env::set_current_dir(Path::new(paths::PROJECT).join(start.unwrap_or_default()))?;
+    rustix::process::setsid()?;
+
+    // Programs size their stacks and tables by these limits, so they are the same in every run.
+    for (resource, limit) in LIMITS {
+        let limit = Some(limit.min(getrlimit(resource).maximum.unwrap_or(limit)));
+        setrlimit(
+            resource,
+            Rlimit {
+                current: limit,
+                maximum: limit,
+            },
+        )?;
+    }
+
+    let [program, args @ ..] = &order.command[..] else {
+        return Err(io::Error::other("the command is empty"));
     };
-    prepare().map_or_else(|error| error, |mut command| command.exec())
+    #[expect(clippy::disallowed_methods, reason = "the box starts its command")]
+    let mut command = Command::new(program);
+    command
+        .args(args)
+        .env_clear()
+        .envs(&order.environment)
+        .env(INSIDE, "1");
+
+    reset_inherited_state()?;
+    install_filter(&filter(free, order.behaviours().is_lean))?;
+    Ok(command)
 }
 
 /// Lets the free calls pass and stops all others. Numbers of another architecture mean other calls,
 /// so 32-bit code ends its process with `SIGSYS`.
 fn filter(free: &[i64], is_lean: bool) -> Vec<sock_filter> {
-    #[expect(clippy::cast_possible_truncation, reason = "opcodes have eight bits")]
-    let instruction = |code: u32, k, jt, jf| sock_filter {
-        code: code as u16,
-        jt,
-        jf,
-        k,
-    };
-    #[expect(clippy::cast_possible_truncation, reason = "the structure is small")]
-    let load = |offset: usize| instruction(BPF_LD | BPF_W | BPF_ABS, offset as u32, 0, 0);
-    // Skips `equal` instructions if the loaded value equals this one, and `other` if not.
-    let compare = |value, equal, other| instruction(BPF_JMP | BPF_JEQ | BPF_K, value, equal, other);
-    let end = |verdict| instruction(BPF_RET | BPF_K, verdict, 0, 0);
     let mut filter = vec![
         load(offset_of!(seccomp_data, arch)),
         compare(ARCHITECTURE, 1, 0),
         end(libc::SECCOMP_RET_KILL_PROCESS),
         load(offset_of!(seccomp_data, nr)),
     ];
+
     for number in free.iter().filter_map(|number| u32::try_from(*number).ok()) {
         filter.extend([compare(number, 0, 1), end(libc::SECCOMP_RET_ALLOW)]);
     }
+
+    // These calls stop only with a certain argument. Any other call skips the four instructions
+    // that test it.
     let stop = end(libc::SECCOMP_RET_TRACE);
     for rule in STOPPED_FORMS {
         filter.extend([
@@ -183,12 +187,40 @@ fn filter(free: &[i64], is_lean: bool) -> Vec<sock_filter> {
             end(libc::SECCOMP_RET_ALLOW),
         ]);
     }
+
+    // The idle poll of Go passes if all its words match.
     if is_lean {
         for (offset, word) in GO_POLL {
             filter.extend([load(offset), compare(word, 1, 0), stop]);
         }
         filter.push(end(libc::SECCOMP_RET_ALLOW));
     }
+
     filter.push(stop);
     filter
+}
+
+/// Loads the word at this offset of `seccomp_data`.
+#[expect(clippy::cast_possible_truncation, reason = "the structure is small")]
+fn load(offset: usize) -> sock_filter {
+    instruction(BPF_LD | BPF_W | BPF_ABS, offset as u32, 0, 0)
+}
+
+/// Skips `equal` instructions if the loaded value equals this one, and `other` if not.
+fn compare(value: u32, equal: u8, other: u8) -> sock_filter {
+    instruction(BPF_JMP | BPF_JEQ | BPF_K, value, equal, other)
+}
+
+fn end(verdict: u32) -> sock_filter {
+    instruction(BPF_RET | BPF_K, verdict, 0, 0)
+}
+
+#[expect(clippy::cast_possible_truncation, reason = "opcodes have eight bits")]
+fn instruction(code: u32, k: u32, jt: u8, jf: u8) -> sock_filter {
+    sock_filter {
+        code: code as u16,
+        jt,
+        jf,
+        k,
+    }
 }

@@ -18,45 +18,56 @@ use facts::{HOST, USER};
 /// Enters new namespaces and forks. Returns true in the child, which is their first process, once
 /// they are set up. Returns false in the parent once the child has ended.
 pub(crate) fn enter(order: &Order) -> io::Result<bool> {
-    let user = geteuid().as_raw();
-    let group = getegid().as_raw();
-    let own = UnshareFlags::NEWUSER
-        | UnshareFlags::NEWNS
-        | UnshareFlags::NEWPID
-        | UnshareFlags::NEWNET
-        | UnshareFlags::NEWIPC
-        | UnshareFlags::NEWUTS;
-    let refused = |error: io::Error| {
+    unshare_as_box_user().map_err(|error| {
         let advice = "user.max_user_namespaces, kernel.apparmor_restrict_unprivileged_userns or a \
                       container's profile forbids them";
         refusal("no user namespaces", error, advice)
-    };
-    #[expect(
-        deprecated,
-        reason = "the replacement is unsafe for the sake of other flags"
-    )]
-    rustix::thread::unshare(own).map_err(|error| refused(error.into()))?;
-    fs::write("/proc/self/setgroups", "deny").map_err(refused)?;
-    fs::write("/proc/self/uid_map", format!("{USER} {user} 1")).map_err(refused)?;
-    fs::write("/proc/self/gid_map", format!("{USER} {group} 1")).map_err(refused)?;
+    })?;
+
+    // Only the children of this process enter the new PID namespace.
     if setup::fork()?.is_some() {
         rustix::io::retry_on_intr(|| rustix::process::wait(WaitOptions::empty()))?;
         return Ok(false);
     }
     set_parent_process_death_signal(Some(Signal::KILL))?;
+
     rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o022));
     mounts::build(order)?;
     rustix::system::sethostname(HOST.as_bytes())?;
     setup::raise_loopback(&socket(AddressFamily::INET, SocketType::DGRAM, None)?)?;
+
     // Pin everything to one core. The supervisor and the programs take turns, and a switch across
     // cores takes three times as long.
     let mut core = CpuSet::new();
     core.set(sched_getcpu());
     sched_setaffinity(None, &core)?;
+
     // The supervisor and a program each block right after waking the other, so a preemption only
     // adds a context switch. If the kernel refuses this policy, the box is only slower.
     let _ = setup::never_preempt();
     Ok(true)
+}
+
+/// Makes new namespaces, in which the caller's user and group have the number [`USER`].
+fn unshare_as_box_user() -> io::Result<()> {
+    let user = geteuid().as_raw();
+    let group = getegid().as_raw();
+
+    let namespaces = UnshareFlags::NEWUSER
+        | UnshareFlags::NEWNS
+        | UnshareFlags::NEWPID
+        | UnshareFlags::NEWNET
+        | UnshareFlags::NEWIPC
+        | UnshareFlags::NEWUTS;
+    #[expect(
+        deprecated,
+        reason = "the replacement is unsafe for the sake of other flags"
+    )]
+    rustix::thread::unshare(namespaces)?;
+
+    fs::write("/proc/self/setgroups", "deny")?;
+    fs::write("/proc/self/uid_map", format!("{USER} {user} 1"))?;
+    fs::write("/proc/self/gid_map", format!("{USER} {group} 1"))
 }
 
 /// One line that says why this machine cannot run the box.

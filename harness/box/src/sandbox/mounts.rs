@@ -32,22 +32,18 @@ const OLD: &str = "/.outside";
 const DEVICES: [&str; 5] = ["full", "null", "random", "urandom", "zero"];
 
 pub(super) fn build(order: &Order) -> io::Result<()> {
-    let real = |path: &Path| {
-        fs::canonicalize(path)
-            .map(|path| outside(&path))
-            .map_err(error_at(path))
+    // Links are resolved first, while they still lead to the machine's files.
+    let folder = resolve_outside(&order.folder)?;
+    let program = order.program.as_deref().map(resolve_outside).transpose()?;
+    let source = match &order.project {
+        Some(project) => Some(resolve_outside(&project.source)?),
+        None => None,
     };
-    let folder = real(&order.folder)?;
-    let program = order.program.as_deref().map(real).transpose()?;
-    let source = order
-        .project
-        .as_ref()
-        .map(|project| real(&project.source))
-        .transpose()?;
     change_root().map_err(|error| {
         let advice = "the virtual lab needs Linux 5.12, and in a container an unmasked /proc";
         refusal("no mounts in user namespaces", error, advice)
     })?;
+
     for name in DEVICES {
         let device = Path::new("/dev").join(name);
         bind(&outside(&device), &device)?;
@@ -56,6 +52,8 @@ pub(super) fn build(order: &Order) -> io::Result<()> {
     for (name, number) in ["stdin", "stdout", "stderr"].into_iter().zip(0..) {
         symlink(format!("/proc/self/fd/{number}"), format!("/dev/{name}"))?;
     }
+
+    // Every run finds the same empty folders, and the same files about the machine.
     for own in ["/dev/shm", "/run", "/tmp", paths::HOME, SUPERVISOR_FOLDER] {
         fs::create_dir_all(own)?;
     }
@@ -68,6 +66,8 @@ pub(super) fn build(order: &Order) -> io::Result<()> {
     for (path, text) in FILES {
         replace(Path::new(path), text)?;
     }
+
+    // A run can read these files of the machine, but cannot change them.
     for path in order.shown.iter().filter(|path| outside(path).exists()) {
         bind_read_only(&outside(path), path)?;
     }
@@ -78,14 +78,23 @@ pub(super) fn build(order: &Order) -> io::Result<()> {
     if let Some((project, source)) = order.project.as_ref().zip(source) {
         mount_project(project, &source)?;
     }
+
     bind(&folder, Path::new(paths::FOLDER))?;
     for (own, kept) in kept_in_memory(order) {
         fs::create_dir_all(&kept)?;
         in_memory(&kept)?;
         bind(&kept, &own)?;
     }
+
+    // Without the old root, programs reach only what was mounted above.
     unmount(OLD, UnmountFlags::DETACH)?;
     fs::remove_dir(OLD)
+}
+
+/// Resolves the links in a path of the machine, and returns where it is after [`change_root`].
+fn resolve_outside(path: &Path) -> io::Result<PathBuf> {
+    let real = fs::canonicalize(path).map_err(error_at(path))?;
+    Ok(outside(&real))
 }
 
 /// Writes what was kept in memory to the order's folder.
@@ -168,6 +177,7 @@ fn change_root() -> io::Result<()> {
         "/",
         MountPropagationFlags::REC | MountPropagationFlags::PRIVATE,
     )?;
+
     // Mount the new root on `/dev`. Any folder would do, because `pivot_root` moves the mount away
     // again.
     in_memory(Path::new("/dev"))?;
@@ -175,9 +185,12 @@ fn change_root() -> io::Result<()> {
     fs::create_dir(&old)?;
     rustix::process::pivot_root("/dev", old)?;
     std::env::set_current_dir("/")?;
+
     fs::create_dir("/proc")?;
     let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
     mount("proc", "/proc", "proc", flags, None::<&CStr>)?;
+
+    // The machine's folders are shown read-only, except those that the box makes itself.
     for entry in fs::read_dir(OLD)? {
         let entry = entry?;
         let path = Path::new("/").join(entry.file_name());
@@ -188,12 +201,14 @@ fn change_root() -> io::Result<()> {
         {
             continue;
         }
-        match entry.file_type()? {
-            kind if kind.is_symlink() => symlink(fs::read_link(entry.path())?, path)?,
-            // Skip a folder that cannot be bound, such as a stale network mount, so that the
-            // sandbox still starts.
-            kind if kind.is_dir() && bind(&entry.path(), &path).is_ok() => make_read_only(&path)?,
-            _ => {}
+
+        // Skip a folder that cannot be bound, such as a stale network mount, so that the sandbox
+        // still starts.
+        let kind = entry.file_type()?;
+        if kind.is_symlink() {
+            symlink(fs::read_link(entry.path())?, path)?;
+        } else if kind.is_dir() && bind(&entry.path(), &path).is_ok() {
+            make_read_only(&path)?;
         }
     }
     Ok(())
