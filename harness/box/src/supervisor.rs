@@ -46,8 +46,10 @@ struct Supervisor {
 pub(crate) fn serve() -> io::Result<()> {
     let order: Order = serde_json::from_slice(&first_line()?)?;
     if !sandbox::enter(&order)? {
+        // This is the parent. Its child has done the run, and has ended.
         return Ok(());
     }
+
     let clock = Clock::new()?;
     let first = sandbox::first::start(&order, calls::FREE)?;
     let mut supervisor = Supervisor {
@@ -59,6 +61,7 @@ pub(crate) fn serve() -> io::Result<()> {
         survey: Survey::new(&order),
         watchdog: Watchdog::start(order.patience, order.grace)?,
     };
+
     // Switching between threads that differ in whether `rdtsc` faults writes a control register,
     // which takes a tenth of a run's time in a virtual machine. Of the supervisor's threads, only
     // the watchdog needs `rdtsc`.
@@ -67,6 +70,8 @@ pub(crate) fn serve() -> io::Result<()> {
     setup::allow_counting_cycles(true)?;
     let ending = ending?;
     supervisor.watchdog.rest();
+
+    // A run that has reached its breakpoint leaves its programs stopped, for a debugger.
     if supervisor.survey.reached_by.is_some() {
         Note::Stopped(supervisor.hand_over()?).send();
         // Sleep forever. The watchdog thread ends this process when the caller closes stdin.
@@ -74,9 +79,11 @@ pub(crate) fn serve() -> io::Result<()> {
             std::thread::park();
         }
     }
+
     if !matches!(ending, Ending::Interrupted | Ending::FoundLoop(_)) && !order.survey {
         sandbox::mounts::save_memory_folders(&order)?;
     }
+
     let Machine { journal, clock, .. } = supervisor.machine;
     let Survey {
         landmarks, point, ..
@@ -116,16 +123,20 @@ impl Supervisor {
             if let Some(code) = self.machine.exit_code {
                 return Ok(Ending::Exited(code));
             }
+
+            // The command gets the caller's interrupt, so that it can end by itself.
             if self.watchdog.is_interrupted() {
                 let first = self.machine.first_process;
                 first.kill(libc::SIGINT)?;
                 self.machine.signalled(first);
             }
+
             let thread = self.machine.next();
             let timer = timers::next(&self.machine);
             let thread_due = thread.map_or(NEVER, |next| next.due);
             let timer_due = timer.map_or(NEVER, |expiry| expiry.due);
             let due = thread_due.min(timer_due);
+
             if next_poll <= due && next_poll != NEVER {
                 self.advance(next_poll);
                 next_poll = match self.network.carry(self.machine.moment)? {
@@ -135,6 +146,7 @@ impl Supervisor {
                 waiting::wake_ready_threads(&mut self.machine)?;
                 continue;
             }
+
             if due == NEVER {
                 return Ok(Ending::Stalled(self.deadlock()));
             }
@@ -147,6 +159,8 @@ impl Supervisor {
                 }
                 _ => {}
             }
+
+            // The turn or the timer may have sent bytes, or made a descriptor ready.
             next_poll = next_poll.min(waiting::next_poll(self.machine.moment));
         }
     }

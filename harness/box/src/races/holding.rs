@@ -118,6 +118,7 @@ impl Holding {
         let Some(index) = indexes.find(|index| self.instructions[*index] == reached) else {
             return Ok(None);
         };
+
         let moment = machine.moment;
         let record = machine.thread(thread)?;
         let usage = self.usage.entry(record.host).or_default();
@@ -125,16 +126,20 @@ impl Holding {
         *hits += 1;
         let all_hits = self.all_hits.entry(record.host).or_default();
         *all_hits += 1;
+
         // The draw does not depend on the other breakpoints, so that shrinking can take those away.
         let place = record.place.key ^ reached.offset;
         let mut chance = self.chance.at(place, Nanos(moment + *hits));
         let is_held = match self.only_hit {
             Some(only_hit) => *all_hits == only_hit,
+            // The chance falls with each hit, so that a rare instruction gets nearly as many holds
+            // as a frequent one.
             None => chance.below(EARLY_HITS + *hits) < EARLY_HITS,
         };
         if !is_held {
             return Ok(None);
         }
+
         let duration = chance.between(MILLISECOND, HOLD_MAX);
         usage.held += duration;
         Ok(Some(duration))

@@ -54,13 +54,19 @@ pub(super) fn decode(code: &[u8]) -> Instruction {
 }
 
 fn try_decode(code: &[u8]) -> Option<Instruction> {
-    let prefixes = code.iter().take_while(|byte| PREFIXES.contains(byte));
-    let (prefixes, mut rest) = code.split_at(prefixes.count());
+    // An instruction begins with its prefixes, of which the REX byte is the last.
+    let prefix_count = code
+        .iter()
+        .take_while(|byte| PREFIXES.contains(byte))
+        .count();
+    let (prefixes, mut rest) = code.split_at(prefix_count);
     let mut rex = 0;
     if let [prefix @ 0x40..=0x4f, after @ ..] = rest {
         rex = *prefix;
         rest = after;
     }
+
+    // The opcode follows, and then the ModRM byte, which describes the operands.
     let (opcode, rest) = match rest {
         [ESCAPE, second, rest @ ..] => (u16::from_be_bytes([ESCAPE, *second]), rest),
         [first, rest @ ..] => (u16::from(*first), rest),
@@ -71,25 +77,31 @@ fn try_decode(code: &[u8]) -> Option<Instruction> {
         // Both operands are registers.
         return None;
     }
+
     // An exchange with memory is atomic without a prefix.
     if prefixes.contains(&LOCK) || matches!(opcode, 0x86 | 0x87) {
         return Some(Instruction::Atomic);
     }
+
     let word_bytes = if prefixes.contains(&OPERAND_SIZE) {
         2
     } else {
         4
     };
-    let effect = effect_of(opcode, modrm >> 3 & 7, word_bytes)?;
+    let extension = modrm >> 3 & 7;
+    let effect = effect_of(opcode, extension, word_bytes)?;
     let (mut operand, rest) = operand_of(*modrm, rex, rest)?;
     match operand.base {
+        // An access through the stack pointer is taken for a local variable.
         Base::Register(RSP) => return None,
+        // Such an address counts from the end of the instruction.
         Base::Instruction => {
             let length = code.len() - rest.len() + effect.constant_bytes;
             operand.displacement += i64::try_from(length).ok()?;
         }
         Base::None | Base::Register(_) => {}
     }
+
     Some(if effect.is_store {
         Instruction::Store(operand)
     } else {
@@ -133,6 +145,7 @@ fn operand_of(modrm: u8, rex: u8, mut rest: &[u8]) -> Option<(Operand, &[u8])> {
     const NO_REGISTER: u8 = 4;
     /// In place of a base without a displacement, this announces a displacement of four bytes.
     const NO_BASE: u8 = 5;
+
     let mode = modrm >> 6;
     let mut base = modrm & 7;
     let mut operand = Operand {
@@ -141,6 +154,9 @@ fn operand_of(modrm: u8, rex: u8, mut rest: &[u8]) -> Option<(Operand, &[u8])> {
         scale: 1,
         displacement: 0,
     };
+
+    // A SIB byte has the scale, the index and the base. The REX byte adds the fourth bit to the
+    // numbers of both registers.
     if base == NO_REGISTER {
         let sib = *rest.split_off_first()?;
         let index = (sib >> 3 & 7) | (rex & 2) << 2;
@@ -153,6 +169,8 @@ fn operand_of(modrm: u8, rex: u8, mut rest: &[u8]) -> Option<(Operand, &[u8])> {
     if has_base {
         operand.base = Base::Register(base | (rex & 1) << 3);
     }
+
+    // The mode says whether a displacement of one byte or of four follows.
     if mode == 1 {
         operand.displacement = rest.split_off_first()?.cast_signed().into();
     } else if mode == 2 || !has_base {

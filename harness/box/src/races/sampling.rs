@@ -113,6 +113,9 @@ impl Sampler {
         let (Some(time), Some(record)) = (searched_for, machine.threads.get(&thread)) else {
             return Ok(());
         };
+
+        // Steps are spent in bursts that are long enough for a whole request. A burst lasts until
+        // no step is left.
         let steps_left = self.steps_due(time).saturating_sub(self.steps);
         self.is_in_burst = steps_left >= BURST_STEPS || (self.is_in_burst && steps_left > 0);
         if !self.is_in_burst
@@ -121,22 +124,27 @@ impl Sampler {
         {
             return Ok(());
         }
+
+        // A place from which many turns have shown no new code is probably an idle loop. A turn
+        // counts as fruitless until it shows some.
         let registers = thread.registers()?;
         let start = TurnStart {
             address: registers.rip,
             stack_in_page: registers.rsp % PAGE_BYTES,
         };
         let fruitless = self.fruitless_turns.entry(start).or_default();
-        if *fruitless < FRUITLESS_TURNS_MAX {
-            *fruitless += 1;
-            self.turns += 1;
-            self.turn = Some(Turn {
-                start,
-                process: record.process,
-                steps: 0,
-                loads: VecDeque::new(),
-            });
+        if *fruitless >= FRUITLESS_TURNS_MAX {
+            return Ok(());
         }
+        *fruitless += 1;
+
+        self.turns += 1;
+        self.turn = Some(Turn {
+            start,
+            process: record.process,
+            steps: 0,
+            loads: VecDeque::new(),
+        });
         Ok(())
     }
 
@@ -158,6 +166,7 @@ impl Sampler {
         let Some(mut turn) = self.turn.take() else {
             return Ok(None);
         };
+
         while turn.steps < TURN_STEPS_MAX {
             turn.steps += 1;
             self.steps += 1;
@@ -165,10 +174,13 @@ impl Sampler {
             let registers = match machine.step_instruction(thread)? {
                 Stepped::To(registers) => registers,
                 Stepped::Stopped(stop) => {
+                    // The turn may go on once the caller has handled the stop.
                     self.turn = Some(turn);
                     return Ok(Some(stop));
                 }
             };
+
+            // The first step also finds out whether breakpoints fire on this machine.
             if self.has_debug_registers.is_none() {
                 let missed = machine.try_breakpoint(thread, registers.rip)?;
                 self.has_debug_registers = Some(missed.is_none());
@@ -176,6 +188,7 @@ impl Sampler {
                     return Ok(missed);
                 }
             }
+
             self.note_instruction(machine, thread, &mut turn, &registers)?;
         }
         Ok(None)
@@ -193,6 +206,7 @@ impl Sampler {
             // This is the box's own code for reading the clock.
             return Ok(());
         }
+
         let location = Location {
             process: turn.process,
             address: registers.rip,
@@ -207,10 +221,12 @@ impl Sampler {
                 unknown.insert(decoded)
             }
         };
+        // Code without a file was compiled at run time.
         if at.file.is_empty() {
             self.generated_steps += 1;
             return Ok(());
         }
+
         let address = match instruction {
             Instruction::Load(operand) | Instruction::Store(operand) => operand.address(registers),
             Instruction::Atomic => {
@@ -219,9 +235,12 @@ impl Sampler {
             }
             Instruction::Other => return Ok(()),
         };
+        // Memory close to the stack pointer is taken for local variables.
         if address.abs_diff(registers.rsp) < FRAME_BYTES {
             return Ok(());
         }
+
+        // A word that a second turn uses is shared, and has no single user any more.
         let word = Location {
             process: turn.process,
             address: address - address % WORD_BYTES,
@@ -230,6 +249,8 @@ impl Sampler {
         if *user != Some(self.turns) {
             *user = None;
         }
+
+        // A store after a load of the same word is an update, which a race could lose.
         if matches!(instruction, Instruction::Load(_)) {
             turn.loads.push_front(word.address);
             turn.loads.truncate(LOADS_REMEMBERED);

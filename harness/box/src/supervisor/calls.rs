@@ -104,8 +104,10 @@ impl Supervisor {
         if let Some(reply) = interceptions::hold(machine, call)? {
             return Ok(reply);
         }
+
         let translate = &mut |file, found| self.network.translate_hang_up(file, found);
         match call.number {
+            // Waits and locks
             SYS_futex => futex::futex(machine, call),
             SYS_epoll_wait | SYS_epoll_pwait | SYS_epoll_pwait2 => {
                 polls::epoll_wait(machine, call, translate)
@@ -125,6 +127,8 @@ impl Supervisor {
                 F_DUPFD | F_DUPFD_CLOEXEC => duplicates::duplicate(machine, call),
                 _ => Ok(Reply::Kernel),
             },
+
+            // Descriptors, timers, signals and children
             SYS_dup | SYS_dup2 | SYS_dup3 => duplicates::duplicate(machine, call),
             SYS_rt_sigaction => children::sigaction(machine, call),
             SYS_alarm => timers::alarm(machine, call),
@@ -141,6 +145,8 @@ impl Supervisor {
             | SYS_pidfd_send_signal
             | SYS_rt_sigqueueinfo
             | SYS_rt_tgsigqueueinfo => kills::kill(machine, call),
+
+            // Files
             SYS_open | SYS_openat | SYS_creat => {
                 let network = &mut self.network;
                 self.files.open(machine, call, &mut |machine, call, name| {
@@ -150,9 +156,11 @@ impl Supervisor {
             SYS_stat | SYS_lstat | SYS_fstat | SYS_newfstatat => self.files.stat(machine, call),
             SYS_statfs | SYS_fstatfs => files::statfs(machine, call),
             SYS_getdents64 => self.files.getdents64(machine, call),
+
             // The filter stops only the `ioctl` that lists the interfaces.
             SYS_ioctl => self.network.list_interfaces(machine, call),
             SYS_socket => self.network.socket(machine, call),
+
             SYS_read | SYS_readv | SYS_pread64 | SYS_preadv | SYS_preadv2 | SYS_recvfrom
             | SYS_recvmsg | SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev | SYS_pwritev2
             | SYS_sendto | SYS_sendmsg | SYS_sendfile | SYS_ftruncate | SYS_fallocate
@@ -164,6 +172,7 @@ impl Supervisor {
                     .note_call(machine, &self.network, call, &descriptor);
                 self.decide_on(call, descriptor)
             }
+
             _ => self.decide_the_rest(call),
         }
     }
@@ -173,10 +182,12 @@ impl Supervisor {
         let machine = &mut self.machine;
         let network = &mut self.network;
         match call.number {
+            // An eventfd stands in for a signalfd or a timerfd, so the kernel cannot answer these.
             SYS_read if let Some(set) = signalfd::set_of(machine, call) => {
                 signalfd::read(machine, call, &on, set)
             }
             SYS_write | SYS_writev if machine.is_read_only(call, call.int(0)) => Err(Errno::INVAL),
+
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg
                 if let Some(index) = network.udp(&on) =>
             {
@@ -187,9 +198,11 @@ impl Supervisor {
             {
                 network.send_datagram(machine, call, &on, index)
             }
+
             SYS_recvmmsg => streams::messages(machine, call, on),
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg => network.receive(machine, call, on),
             SYS_pread64 | SYS_preadv | SYS_preadv2 => streams::read(machine, call, on),
+
             SYS_bind => network.bind(machine, call, &on),
             SYS_listen => network.listen(machine, &on),
             SYS_connect => network.connect(machine, call, on),
@@ -198,6 +211,8 @@ impl Supervisor {
             SYS_getsockname | SYS_getpeername => network.name(call, &on),
             SYS_setsockopt => network.setsockopt(machine, call, &on),
             SYS_getsockopt => network.getsockopt(machine, call, &on),
+
+            // All remaining calls write. To a file, that sets its time of modification.
             writing => {
                 if !on.may_wait() {
                     self.files.inodes.modify(&on.stat, machine.clock.now());
@@ -218,23 +233,28 @@ impl Supervisor {
 
     fn decide_the_rest(&mut self, call: &Call) -> Answer {
         let machine = &mut self.machine;
-        if call.number == SYS_close {
-            random_device::replace_at_close(machine, call)?;
-        }
-        let mut close = |first, last| {
-            machine.process(call.process)?.close(&(first..=last));
-            Ok(Reply::Kernel)
-        };
         match call.number {
-            SYS_close => close(call.int(0), call.int(0)),
+            // The kernel closes descriptors, but the process's record has to forget them too.
+            SYS_close => {
+                random_device::replace_at_close(machine, call)?;
+                let closed = call.int(0)..=call.int(0);
+                machine.process(call.process)?.close(&closed);
+                Ok(Reply::Kernel)
+            }
             SYS_close_range if call.args[2] & u64::from(CLOSE_RANGE_CLOEXEC) != 0 => {
                 Ok(Reply::Kernel)
             }
-            SYS_close_range => close(call.int(0), call.int(1) & i32::MAX),
+            SYS_close_range => {
+                let closed = call.int(0)..=(call.int(1) & i32::MAX);
+                machine.process(call.process)?.close(&closed);
+                Ok(Reply::Kernel)
+            }
             SYS_set_tid_address => {
                 machine.thread(call.thread)?.exit_futex = call.args[0];
                 Ok(Reply::Kernel)
             }
+
+            // The kernel's answers to these would differ between runs or machines.
             SYS_clock_gettime | SYS_clock_getres | SYS_gettimeofday | SYS_time | SYS_times
             | SYS_getrusage => inquiries::time(machine, call),
             SYS_getrandom => inquiries::getrandom(machine, call),
@@ -243,18 +263,22 @@ impl Supervisor {
             SYS_sched_getaffinity => inquiries::sched_getaffinity(call),
             SYS_sched_getparam => call.thread.write(call.args[1], &[0; 4]).and(Reply::DONE),
             SYS_getcpu => inquiries::getcpu(call),
+            SYS_getpriority => Ok(Reply::Value(NICE_ZERO)),
+
+            // These two are the box's own calls, which no kernel has.
             REQUEST_CALL => self.answer_request(call),
             CLOCK_CALL => {
                 self.survey.start_clock(machine.clock.now());
                 Reply::DONE
             }
-            SYS_getpriority => Ok(Reply::Value(NICE_ZERO)),
+
             // Fail `splice` as for a file that does not support it. Go and Rust then fall back to
             // `read` and `write`.
             SYS_splice => Err(Errno::INVAL),
             SYS_clone if escapes(call.int(0)) => Ok(Reply::Unknown(
                 "clone out of the supervisor's sight".to_owned(),
             )),
+
             number if RENAMING.contains(&number) => {
                 self.files.inodes.renamed = machine.clock.now();
                 Ok(Reply::Kernel)

@@ -15,31 +15,38 @@ impl Supervisor {
     /// which only the caller can translate.
     pub(super) fn hand_over(&mut self) -> Result<Standstill> {
         // A debugger sets breakpoints of its own.
-        for thread in Vec::from_iter(self.machine.threads.keys().copied()) {
+        let all_threads: Vec<Tracee> = self.machine.threads.keys().copied().collect();
+        for thread in all_threads {
             self.machine.set_breakpoints(thread, &[])?;
         }
+
         let machine = &self.machine;
         let survey = &mut self.survey;
         let focus = match survey.breakpoint {
             Some(Breakpoint::Point(_)) => survey.reached_by,
             _ => None,
         };
-        let mut threads = Vec::from_iter(&machine.threads);
-        threads.retain(|(_, thread)| {
-            thread.host != Host::FIRST && thread.process != machine.first_process
-        });
+        let mut threads: Vec<_> = machine
+            .threads
+            .iter()
+            .filter(|(_, thread)| {
+                thread.host != Host::FIRST && thread.process != machine.first_process
+            })
+            .collect();
         // The thread at the breakpoint comes first, and then those of servers.
         threads.sort_by_key(|(number, thread)| {
             let serves = survey.servers.contains(&thread.process);
             (Some(**number) != focus, !serves, thread.host)
         });
+
+        // Each process is listed once, with its first thread in that order.
         let mut processes = Vec::<StoppedProcess>::new();
         let mut stopped = Vec::new();
         for (number, thread) in threads {
-            if processes
+            let is_listed = processes
                 .iter()
-                .all(|listed| listed.process != thread.process.0)
-            {
+                .any(|listed| listed.process == thread.process.0);
+            if !is_listed {
                 processes.push(StoppedProcess {
                     host: thread.host,
                     process: thread.process.0,
@@ -48,10 +55,12 @@ impl Supervisor {
                 });
             }
             if can_stop(thread) {
-                release(*number, stopped.contains(&thread.process))?;
+                let has_stopped_sibling = stopped.contains(&thread.process);
+                release(*number, has_stopped_sibling)?;
                 stopped.push(thread.process);
             }
         }
+
         Ok(Standstill {
             point: survey.point,
             landmarks: std::mem::take(&mut survey.landmarks),

@@ -19,14 +19,17 @@ const REQUEST_BYTES_MAX: usize = 32 << 20;
 
 impl Supervisor {
     pub(super) fn answer_request(&mut self, call: &Call) -> Answer {
+        // The call's arguments are the address and the length of a request in JSON.
         let length = size(call.args[1]);
         if length > REQUEST_BYTES_MAX {
             return Err(Errno::TOOBIG);
         }
-        let request = serde_json::from_slice(&call.thread.read(call.args[0], length)?);
+        let bytes = call.thread.read(call.args[0], length)?;
+        let request = serde_json::from_slice(&bytes).map_err(|_| Errno::INVAL)?;
+
         let machine = &mut self.machine;
         let network = &mut self.network;
-        match request.map_err(|_| Errno::INVAL)? {
+        match request {
             Request::Skew {
                 process,
                 jump_ms,
@@ -40,6 +43,7 @@ impl Supervisor {
                 machine.thread(call.thread)?.host = host;
                 self.survey.note_logs(call.process);
             }
+
             Request::SetLinks(links) => network.set_links(links)?,
             Request::Reset(links) => return Reply::count(network.reset(&links)),
             Request::Count(what, links) => return Reply::count(network.links.count(what, &links)),
@@ -48,12 +52,14 @@ impl Supervisor {
                 network.links.watcher.begin(socket, machine.moment);
             }
             Request::AnnounceSends => network.links.watcher.reports_sends = true,
+
             Request::Intercept { socket, calls } => {
                 let socket = machine.descriptor(call, socket)?;
                 let interceptor = Rc::new(Interceptor { socket, calls });
                 machine.process(call.process)?.interceptor = Some(interceptor);
             }
             Request::Decide { id, error } => interceptions::decide(machine, id, error),
+
             Request::Remount {
                 folder,
                 bytes,

@@ -121,10 +121,16 @@ impl Survey {
         if !self.is_full {
             return;
         }
+
         let is_command = call.process == machine.first_process;
         let ends = network.ends(on);
         match call.number {
-            SYS_listen => self.servers.extend([call.process]),
+            SYS_listen => {
+                self.servers.insert(call.process);
+            }
+
+            // An answer has arrived when the command reads it. Any other reader may be a client
+            // program, which has yet to pass it on.
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg
                 if rustix::io::ioctl_fionread(on).is_ok_and(|bytes| bytes > 0) =>
             {
@@ -134,10 +140,12 @@ impl Survey {
                     if is_command {
                         self.note(source, Act::Answer(self.point.time));
                     } else {
-                        self.received.extend([(call.thread, source)]);
+                        self.received.insert(call.thread, source);
                     }
                 }
             }
+
+            // A write that has made progress was noted at its first try.
             SYS_write | SYS_writev | SYS_sendto | SYS_sendmsg | SYS_sendfile
                 if !is_command && call.progress == 0 =>
             {

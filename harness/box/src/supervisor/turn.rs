@@ -90,10 +90,12 @@ impl Supervisor {
     ) -> Result<()> {
         let began = self.machine.clock.now();
         let mut signal = 0;
-        let mut timeless = 0;
+        let mut timeless_calls = 0;
         let mut program = None;
+
         loop {
             let stop = if let Some(call) = last.as_ref().filter(|call| is_exec(call)) {
+                // The path is read now, because the exec replaces the memory that holds it.
                 program = files::path_of(call).ok();
                 self.execute_program(thread, std::mem::take(&mut signal))?
             } else {
@@ -103,11 +105,14 @@ impl Supervisor {
                 }
             };
             self.watchdog.count_stop();
+
             match stop {
                 Stop::Call => {
+                    // A call that takes virtual time ends the turn. So do too many that take none,
+                    // since the thread may be waiting in a loop.
                     let call = Call::of(thread, process)?;
-                    timeless += 1;
-                    if timeless > TIMELESS_MAX || !self.is_timeless(&call) {
+                    timeless_calls += 1;
+                    if timeless_calls > TIMELESS_MAX || !self.is_timeless(&call) {
                         return self.queue_call(call, self.machine.clock.now() - began);
                     }
                     last = self.carry_out(call, false)?;
@@ -117,6 +122,7 @@ impl Supervisor {
                 }
                 Stop::Spawn => return self.machine.register_child(&*last.ok_or(Errno::INVAL)?),
                 Stop::Exec => {
+                    // A thread that execs takes the number of its process.
                     self.machine.register_exec(thread, process)?;
                     thread = process;
                     last = None;
@@ -126,6 +132,7 @@ impl Supervisor {
                     exec::prepare(&mut self.machine, process)?;
                 }
                 Stop::Gone(code) => return self.end(thread, code),
+                // `rdtsc` faults in the box, and is answered from the virtual clock.
                 Stop::Signal(libc::SIGSEGV) if inquiries::count_cycles(&self.machine, thread)? => {}
                 Stop::Step | Stop::Notice => {}
                 // The watchdog has interrupted a thread whose exec has failed.
@@ -158,30 +165,31 @@ impl Supervisor {
     /// Answers a call or parks it. Returns the call if its thread keeps running. `is_ordered` says
     /// that the call has waited for its turn, and so may be followed by a delay.
     fn carry_out(&mut self, mut call: Box<Call>, is_ordered: bool) -> Result<Option<Box<Call>>> {
-        let answer = match self.decide(&mut call) {
-            Ok(Reply::Wait(wait))
-                if self
-                    .machine
-                    .is_interrupted(call.thread, call.process, &wait) =>
-            {
-                self.interrupt(&mut call, &wait)
-            }
-            answer => answer,
-        };
+        // A pending signal ends a wait before it begins.
+        let mut answer = self.decide(&mut call);
+        if let Ok(Reply::Wait(wait)) = &answer
+            && self.machine.is_interrupted(call.thread, call.process, wait)
+        {
+            answer = self.interrupt(&mut call, wait);
+        }
+
+        // The scheduler may hold the thread after its call. The call then has to be executed now,
+        // and not when the thread goes on.
         let place = self.machine.thread(call.thread)?.place;
         let hold = if is_ordered && may_be_held(&call) {
             self.machine.scheduler.hold(place, self.machine.moment)
         } else {
             None
         };
-        let answer = match answer {
-            Ok(Reply::Kernel) if hold.is_some() => {
-                self.machine.execute(&mut call).map(Reply::Value)
-            }
-            answer => answer,
-        };
+        if hold.is_some() && matches!(answer, Ok(Reply::Kernel)) {
+            answer = self.machine.execute(&mut call).map(Reply::Value);
+        }
+
         match answer {
-            Ok(Reply::Wait(wait)) => return self.park(call, wait).map(|()| None),
+            Ok(Reply::Wait(wait)) => {
+                self.park(call, wait)?;
+                return Ok(None);
+            }
             Ok(Reply::Kernel) => {}
             Ok(Reply::Value(value)) => call.answer(value)?,
             Ok(Reply::Unknown(name)) => {
@@ -190,6 +198,7 @@ impl Supervisor {
             }
             Err(error) => call.answer(-i64::from(error.raw_os_error()))?,
         }
+
         Ok(match self.finish_call(&call, hold)? {
             Next::Runs => Some(call),
             Next::Rests => None,

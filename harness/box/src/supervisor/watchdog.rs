@@ -124,13 +124,17 @@ impl Watchdog {
         let mut quiet = Quiet::default();
         let mut lag = Lag::default();
         let began = Instant::now();
+
         for round in 0_u64.. {
+            // Listening paces the loop. After an interrupt the command gets some time to end by
+            // itself, and less after a second one.
             if self.listen() {
                 end_at = Some(match end_at {
                     Some(earlier) => earlier.min(Instant::now() + LAST_GRACE),
                     None => Instant::now() + grace,
                 });
             }
+
             let now = self.elapsed_nanos.load(Relaxed);
             if round % 4 == 0 {
                 Note::Elapsed(Duration::from_nanos(now)).send();
@@ -139,6 +143,8 @@ impl Watchdog {
             if self.is_resting.load(Relaxed) {
                 continue;
             }
+
+            // End the run if an interrupted command is late, or if virtual time stands still.
             if end_at.is_some_and(|time| Instant::now() >= time) {
                 self.end(thread, Ending::Interrupted);
             } else if now != elapsed {
@@ -147,6 +153,8 @@ impl Watchdog {
             } else if advanced.elapsed() >= patience {
                 self.end(thread, Ending::Stalled(stalled(thread, patience)));
             }
+
+            // Also end it if virtual time passes, but too slowly.
             let running = (thread, Host(self.host.load(Relaxed)));
             let progress = Progress {
                 real: began.elapsed(),
@@ -154,16 +162,17 @@ impl Watchdog {
                 stops: self.stops.load(Relaxed),
             };
             if let Some((busy, host)) = lag.note(progress, running, patience) {
-                let thread_in_words = describe(busy);
-                self.end(
-                    thread,
-                    Ending::Overrun {
-                        host,
-                        thread: thread_in_words,
-                    },
-                );
+                let overrun = Ending::Overrun {
+                    host,
+                    thread: describe(busy),
+                };
+                self.end(thread, overrun);
             }
+
             self.look_for_a_loop(thread, &mut quiet);
+
+            // Only one thread runs at a time, so a turn that uses up its processor time is
+            // interrupted.
             let latest = self.turn.load(Relaxed);
             if latest != turn {
                 turn = latest;
