@@ -69,11 +69,16 @@ pub async fn run(
     let folder = &options.folder;
     let program = launcher.program.clone();
     let spawner = Spawner::for_plan(launcher, &RunSpec::of(plan)).map_err(LabError::Network)?;
-    let commands = Commands::new(spawner, file.compose.clone(), &file.project.name, folder);
-    let commands = Arc::new(commands.map_err(LabError::write(folder))?);
+    let commands = Commands::new(spawner, file.compose.clone(), &file.project.name, folder)
+        .map(Arc::new)
+        .map_err(LabError::write(folder))?;
+
+    // The copies may hold secrets. They are deleted when this guard is dropped.
     let copies = FileCopies(folder.join(FILE_COPIES));
-    let copied = file.project.copy_files(&copies.0);
-    copied.map_err(LabError::write(&copies.0))?;
+    file.project
+        .copy_files(&copies.0)
+        .map_err(LabError::write(&copies.0))?;
+
     // Build and pull images before the run's clock starts, because the run's time limits depend on
     // how long the first start takes.
     let provided = async {
@@ -87,6 +92,7 @@ pub async fn run(
         provided = provided => provided.map_err(LabError::Containers)?,
         Some(()) = options.interrupts.recv() => return Err(LabError::Interrupted),
     }
+
     let deadline = options.start_deadline;
     let build: BuildLab = Box::new(move |plan, launcher, folder, notes| {
         Box::pin(async move {
@@ -99,6 +105,7 @@ pub async fn run(
                 folder,
                 notes.fatal_errors.clone(),
             )?;
+
             let system = plan.description();
             let context = Arc::new(ContainerContext {
                 commands,
@@ -107,9 +114,10 @@ pub async fn run(
                 has_served: AtomicBool::new(false),
                 asks_nodes: system.is_some_and(|system| system.ready.is_some() || system.is_led()),
             });
-            let cluster = ContainerCluster::new(plan, target, file.project, context, folder);
-            let mut cluster = cluster.map_err(LabError::Network)?;
+            let mut cluster = ContainerCluster::new(plan, target, file.project, context, folder)
+                .map_err(LabError::Network)?;
             cluster.upgrade = file.upgrade;
+
             let shell = Arc::clone(&host.shell);
             Ok(BuiltLab {
                 lab: Arc::new(ComposeLab {

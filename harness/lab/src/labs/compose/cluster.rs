@@ -52,11 +52,14 @@ impl ContainerCluster {
     ) -> io::Result<Self> {
         let names = plan.node_names();
         let services = plan.service_names();
+
+        // The project lists the nodes' services first, in the order of the nodes.
         let mut containers = Vec::new();
         let mut nodes = Vec::new();
         for (place, service) in project.services.iter().enumerate() {
+            let node = names.get(place);
             for replica in 1..=service.replicas {
-                let output = match (names.get(place), replica) {
+                let output = match (node, replica) {
                     (Some(node), _) => folder.node(node),
                     (None, 1) => folder.file(&format!("services/{}", service.name)),
                     (None, _) => folder.file(&format!("services/{}.{replica}", service.name)),
@@ -64,8 +67,9 @@ impl ContainerCluster {
                 let name = project.container(&service.name, replica);
                 let mut container = Container::new(&context, name, service.clone(), output);
                 let listed = services.iter().find(|name| name.as_str() == service.name);
-                container.linked_as = names.get(place).or(listed).cloned();
-                if let Some(node) = names.get(place) {
+                container.linked_as = node.or(listed).cloned();
+
+                if let Some(node) = node {
                     let inner = service.client_port;
                     let port = ClientPort::new()?;
                     nodes.push(cluster_node(node, port.address(), folder));
@@ -75,6 +79,7 @@ impl ContainerCluster {
                 containers.push(Arc::new(container));
             }
         }
+
         for container in &containers {
             if container.node.is_some() && context.commands.spawner.unbuffers_nodes() {
                 project.unbuffer(&container.service.name);
@@ -83,6 +88,7 @@ impl ContainerCluster {
                 project.mount_assertion_file(&container.service.name, &file);
             }
         }
+
         Ok(ContainerCluster {
             cluster: Cluster { nodes },
             target,
@@ -98,40 +104,46 @@ impl ContainerCluster {
 
     /// Has Compose start the project, and takes over its network and its containers.
     pub(super) async fn bring_up(&self, deadline: Duration) -> Result<(), String> {
-        let late = || format!("that took longer than {}", span::format(deadline));
         let started = timeout(deadline, self.compose_up()).await;
-        if let Err(why) = started.unwrap_or_else(|_| Err(late())) {
-            let causes =
-                join_all(self.containers.iter().map(|container| container.examine())).await;
-            let causes = causes
+        if let Err(why) = started.unwrap_or_else(|_| Err(took_too_long(deadline))) {
+            let examinations = self.containers.iter().map(|container| container.examine());
+            let causes: String = join_all(examinations)
+                .await
                 .into_iter()
                 .flatten()
-                .map(|cause| format!("\n  {cause}"));
+                .map(|cause| format!("\n  {cause}"))
+                .collect();
             return Err(format!(
-                "Compose cannot start the services ({LOG} has its output): {why}{}",
-                String::from_iter(causes)
+                "Compose cannot start the services ({LOG} has its output): {why}{causes}"
             ));
         }
-        let sidecar = |container: &Arc<Container>| {
-            let name = self
-                .project
-                .container(&sidecar_of(&container.service.name), 1);
-            Some((container.linked_as.clone()?, name))
+
+        // Each container that faults can hit has a sidecar, which carries its packets.
+        let mut sidecars = Vec::new();
+        for container in &self.containers {
+            if let Some(node) = &container.linked_as {
+                let service = sidecar_of(&container.service.name);
+                sidecars.push((node.clone(), self.project.container(&service, 1)));
+            }
+        }
+
+        let connecting = Sidecars::connect(
+            &self.context.commands,
+            &sidecars,
+            self.cluster.nodes.len(),
+            self.seed,
+            &self.context.notes.fatal_errors,
+        );
+        let connected = match timeout(deadline, connecting).await {
+            Ok(result) => result.map_err(text),
+            Err(_) => Err(took_too_long(deadline)),
         };
-        let sidecars = Vec::from_iter(self.containers.iter().filter_map(sidecar));
-        let ContainerContext {
-            commands, notes, ..
-        } = &*self.context;
-        let nodes = self.cluster.nodes.len();
-        let connected =
-            Sidecars::connect(commands, &sidecars, nodes, self.seed, &notes.fatal_errors);
-        let connected = timeout(deadline, connected).await;
-        let connected = connected.map_or_else(|_| Err(late()), |result| result.map_err(text));
-        let sidecars = connected.map_err(at("cannot take over the nodes' network"))?;
-        let links = Arc::new(PacketLinks::new(sidecars));
+        let network = connected.map_err(at("cannot take over the nodes' network"))?;
+        let links = Arc::new(PacketLinks::new(network));
         self.context.links.get_or_init(|| links);
-        let adopted = try_join_all(self.containers.iter().map(Container::adopt)).await;
-        adopted.map(drop)
+
+        try_join_all(self.containers.iter().map(Container::adopt)).await?;
+        Ok(())
     }
 
     async fn compose_up(&self) -> Result<(), String> {
@@ -247,6 +259,10 @@ impl ContainerCluster {
         let upgrading = self.upgrading.lock();
         upgrading.unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn took_too_long(deadline: Duration) -> String {
+    format!("that took longer than {}", span::format(deadline))
 }
 
 /// Describes a container as a node. Only its client address is valid outside the containers.

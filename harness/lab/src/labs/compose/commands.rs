@@ -97,9 +97,10 @@ impl Commands {
     ) -> Result<(), String> {
         // The folder keeps its own owner and mode only if it is copied by the target's name.
         let place = Path::new(target);
-        let parent = Path::new(target).parent().unwrap_or(Path::new("/"));
+        let parent = place.parent().unwrap_or(Path::new("/"));
         let scratch = self.log.with_file_name(".copying");
         let link = scratch.join(place.file_name().unwrap_or_default());
+
         let from = link.to_string_lossy();
         let to = format!("{container}:{}", parent.display());
         let linked = fs::create_dir_all(&scratch).and_then(|()| symlink(source, &link));
@@ -113,6 +114,7 @@ impl Commands {
         if is_copied {
             return Ok(());
         }
+
         // A container with a read-only root refuses a copy to the parent folder, so copy the
         // content into the volume itself.
         let from = format!("{}/.", source.display());

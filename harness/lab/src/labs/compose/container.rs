@@ -289,6 +289,7 @@ impl Container {
         awaits_health: bool,
     ) -> BoxFuture<'static, ()> {
         Box::pin(async move {
+            // `docker wait` prints the exit code when the container has ended.
             let wait = ["wait", &self.name];
             let ended = tokio::select! {
                 ended = docker(&wait) => ended,
@@ -299,6 +300,8 @@ impl Container {
                 Ok(code) => code,
                 Err(why) => return self.break_off(format!("cannot watch {}: {why}", self.name)),
             };
+
+            // The exit is published only after the engine has had time to hand over the last lines.
             let _ = timeout(OUTPUT_PATIENCE, output.ended()).await;
             output.destroy();
             let mut asked = None;
@@ -307,6 +310,7 @@ impl Container {
                 life.exit_code = code;
                 asked = life.asked;
             });
+
             // After a kill, an exit code other than `KILLED` shows that the container exited by
             // itself first.
             let was_asked = asked.is_some_and(|how| how == Shutdown::Graceful || code == KILLED);

@@ -67,18 +67,17 @@ pub(super) enum CallError {
 impl Engine {
     /// The engine that `docker` talks to. The error says what to do about it.
     pub(super) fn find() -> Result<Self, String> {
-        let ask = |format| {
-            let said = call(&[DOCKER, "version", "--format", format], &[])?;
-            parsed::<Option<Engine>>(&said).map_err(CallError::Failed)
-        };
         // A local Podman has no server.
-        let engine = match ask("{{json .Server}}") {
-            Ok(None) => ask("{{json .Client}}"),
+        let answer = match Self::ask_version("{{json .Server}}") {
+            Ok(None) => Self::ask_version("{{json .Client}}"),
             answer => answer,
         };
-        let no_version = || unreachable_engine(&CallError::Failed("it names no version".into()));
-        let engine = engine.map_err(|error| unreachable_engine(&error))?;
-        let mut engine = engine.ok_or_else(no_version)?;
+        let Some(mut engine) = answer.map_err(|error| unreachable_engine(&error))? else {
+            let error = CallError::Failed("it names no version".into());
+            return Err(unreachable_engine(&error));
+        };
+
+        // Podman reports the system and the architecture in one field.
         if let Some((os, arch)) = engine.os_arch.split_once('/') {
             engine.os = os.to_owned();
             engine.arch = arch.to_owned();
@@ -89,6 +88,7 @@ impl Engine {
                 "the engine runs containers of {os}; switch it to Linux containers"
             ));
         }
+
         let format = "{{.Endpoints.docker.Host}}";
         let endpoint = call(&[DOCKER, "context", "inspect", "--format", format], &[]);
         if endpoint.is_ok_and(|endpoint| is_remote(endpoint.trim())) {
@@ -100,6 +100,12 @@ impl Engine {
             );
         }
         Ok(engine)
+    }
+
+    /// Reads the part of `docker version` that `format` selects.
+    fn ask_version(format: &str) -> Result<Option<Self>, CallError> {
+        let said = call(&[DOCKER, "version", "--format", format], &[])?;
+        parsed(&said).map_err(CallError::Failed)
     }
 
     /// Whether the engine's containers can run this very program.

@@ -23,17 +23,10 @@ pub(super) fn prepare(
     cluster: &Arc<ContainerCluster>,
     action: &Action,
 ) -> Result<Prepared, String> {
-    let links = cluster.context.links.get().ok_or("no container runs")?;
-    let links = Arc::clone(links);
+    let links = Arc::clone(cluster.context.links.get().ok_or("no container runs")?);
     let fault = LinkFault::of(action);
     let cluster = Arc::clone(cluster);
-    let outage = |cluster, nodes, how| {
-        Prepared::lasting(ContainerOutage {
-            cluster,
-            nodes,
-            how,
-        })
-    };
+
     Ok(match action.clone() {
         Action::Cut { .. } => packet_faults::cut(links, fault),
         Action::Slow { .. }
@@ -44,13 +37,22 @@ pub(super) fn prepare(
         Action::Kill { nodes } => outage(cluster, nodes, Shutdown::Kill),
         Action::Stop { nodes } => outage(cluster, nodes, Shutdown::Graceful),
         Action::Upgrade { nodes } => {
-            nodes
-                .iter()
-                .try_for_each(|node| cluster.plan_upgrade(node))?;
+            // An upgrade is a kill whose heal starts the nodes from the new image.
+            for node in &nodes {
+                cluster.plan_upgrade(node)?;
+            }
             outage(cluster, nodes, Shutdown::Kill)
         }
         Action::Pause { nodes } => Prepared::lasting(ContainerPause { cluster, nodes }),
         _ => return Err(UNSUPPORTED.to_owned()),
+    })
+}
+
+fn outage(cluster: Arc<ContainerCluster>, nodes: BTreeSet<NodeName>, how: Shutdown) -> Prepared {
+    Prepared::lasting(ContainerOutage {
+        cluster,
+        nodes,
+        how,
     })
 }
 

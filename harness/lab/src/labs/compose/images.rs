@@ -64,21 +64,32 @@ pub(super) async fn provide(
     upgrade: Option<&str>,
 ) -> Result<(), String> {
     if entries(&project.model["services"]).any(|(_, service)| !service["build"].is_null()) {
-        let built = commands.compose(project, &["build"]).await;
-        built.map_err(|why| format!("the images cannot be built: {why}; {LOG} has the rest"))?;
+        commands
+            .compose(project, &["build"])
+            .await
+            .map_err(|why| format!("the images cannot be built: {why}; {LOG} has the rest"))?;
     }
-    let mut declared = BTreeMap::new();
-    for name in Vec::from_iter(project.services.iter().map(|service| service.name.clone())) {
-        let image = project.image(&name);
-        if !declared.contains_key(&image) {
-            let volumes = fetch(commands, &image, project.service(&name)).await;
-            let volumes = volumes.map_err(|why| format!("service `{name}`: {why}"))?;
-            declared.insert(image.clone(), volumes);
+
+    let names: Vec<String> = project
+        .services
+        .iter()
+        .map(|service| service.name.clone())
+        .collect();
+    let mut volumes_by_image = BTreeMap::new();
+    for name in &names {
+        let image = project.image(name);
+        if !volumes_by_image.contains_key(&image) {
+            let volumes = fetch(commands, &image, project.service(name))
+                .await
+                .map_err(|why| format!("service `{name}`: {why}"))?;
+            volumes_by_image.insert(image.clone(), volumes);
         }
-        if !nodes.contains(&name) {
+        if !nodes.contains(name) {
             continue;
         }
-        let has_volume = project.name_volumes(&name, &declared[&image]);
+
+        // An upgrade replaces only the nodes that have the first node's image.
+        let has_volume = project.name_volumes(name, &volumes_by_image[&image]);
         if upgrade.is_some() && !has_volume && image == project.image(&nodes[0]) {
             return Err(format!(
                 "service `{name}` has no volume, so it would lose its data in an upgrade, which \
@@ -86,12 +97,16 @@ pub(super) async fn provide(
             ));
         }
     }
+
     if let Some(image) = upgrade {
-        let fetched = fetch(commands, image, project.service(&nodes[0])).await;
-        fetched.map_err(|why| format!("[system.upgrade]: {why}"))?;
+        fetch(commands, image, project.service(&nodes[0]))
+            .await
+            .map_err(|why| format!("[system.upgrade]: {why}"))?;
     }
-    for service in project.services.clone() {
-        project.service(&service.name)["pull_policy"] = "never".into();
+
+    // The engine has every image now, so Compose need not pull any.
+    for name in &names {
+        project.service(name)["pull_policy"] = "never".into();
     }
     Ok(())
 }
@@ -159,6 +174,7 @@ pub(super) async fn provide_for_sidecars(
         }
         return Ok(());
     }
+
     let listed = call(&["ldd", &program.to_string_lossy()], &[]);
     // A program that is linked statically has no libraries, and `ldd` may fail on it.
     let mut files = libraries(&listed.unwrap_or_default());
@@ -168,18 +184,23 @@ pub(super) async fn provide_for_sidecars(
         r#"ENTRYPOINT ["/testimony"]"#.to_owned()
     };
     files.insert("testimony".to_owned(), program.to_owned());
+
+    // The image is imported from a tar archive, which ends with two empty blocks.
     let mut archive = Vec::new();
     for (name, path) in files {
-        let content = std::fs::read(&path);
-        let content = content.map_err(|error| format!("{}: {error}", path.display()))?;
+        let content =
+            std::fs::read(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         append(&mut archive, &name, &content);
     }
     archive.extend([0; 2 * BLOCK]);
+
     let label = format!("LABEL {LABEL}={}", project.name);
     let image = sidecar_image(&project.name);
     let import = [DOCKER, "import", "-c", &entry, "-c", &label, "-", &image];
-    let imported = commands.run(&import, &archive).await;
-    imported.map_err(|why| format!("the sidecars' image cannot be made: {why}"))
+    commands
+        .run(&import, &archive)
+        .await
+        .map_err(|why| format!("the sidecars' image cannot be made: {why}"))
 }
 
 const LOADER: &str = "ld.so";

@@ -5,6 +5,7 @@ use std::hash::{BuildHasher, RandomState};
 
 use serde_json::json;
 use testimony_engine::RunSpec;
+use testimony_engine::scenario::secrets::Secrets;
 
 use super::engine::{ComposeProgram, Engine};
 use super::images::{self, SidecarSource};
@@ -45,26 +46,31 @@ impl ResolvedFile {
     /// If the engine or Compose is missing, or the file cannot run apart from the machine's other
     /// containers and files.
     pub fn of(plan: &RunSpec) -> Result<Self, PreflightError> {
-        let table = plan.keys().compose.as_ref().zip(plan.description());
-        let missing = || PreflightError::File("the plan lacks [compose] or [system]".to_owned());
-        let (table, system) = table.ok_or_else(missing)?;
+        let (Some(table), Some(system)) = (&plan.keys().compose, plan.description()) else {
+            let why = "the plan lacks [compose] or [system]";
+            return Err(PreflightError::File(why.to_owned()));
+        };
         let secrets = secrets_of(plan).map_err(|error| PreflightError::File(error.to_string()))?;
-        let of_file = |why: String| PreflightError::File(secrets.redact(&why).into_owned());
         let variables = plan.variables_with(&secrets);
+
         let engine = Engine::find().map_err(PreflightError::Machine)?;
         let compose = ComposeProgram::find().map_err(PreflightError::Machine)?;
-        let model = compose.resolve(&table.file, &variables).map_err(of_file)?;
+        let model = compose
+            .resolve(&table.file, &variables)
+            .map_err(|why| redacted_error(&why, &secrets))?;
+
         // The project's name is random, because separate processes may start runs of one seed at
         // the same moment.
         let number = RandomState::new().hash_one(std::process::id()) >> 16;
-        let names = plan.node_names();
-        let is_called = |place| {
-            names
+        let name = format!("testimony-{number:012x}");
+        let nodes = plan.node_names();
+        let project = Project::new(&name, model, table, |place| {
+            nodes
                 .get(place)
                 .is_some_and(|node| system.serves_clients(node))
-        };
-        let project = Project::new(&format!("testimony-{number:012x}"), model, table, is_called);
-        let project = project.map_err(|problems| of_file(refusal(&table.file, &problems)))?;
+        })
+        .map_err(|problems| redacted_error(&refusal(&table.file, &problems), &secrets))?;
+
         let upgrade = system
             .upgrade
             .as_ref()
@@ -101,6 +107,11 @@ impl ResolvedFile {
         }
         notes
     }
+}
+
+/// An error about the compose file, whose text may quote the value of a secret.
+fn redacted_error(why: &str, secrets: &Secrets) -> PreflightError {
+    PreflightError::File(secrets.redact(why).into_owned())
 }
 
 fn refusal(files: &[String], problems: &[String]) -> String {

@@ -82,29 +82,41 @@ impl Project {
         has_client_port: impl Fn(usize) -> bool,
     ) -> Result<Self, Vec<String>> {
         let mut problems = refusals::of(&model, compose);
-        let others = entries(&model["services"]).map(|(name, _)| name);
-        let others = others.filter(|name| !compose.nodes.contains(name));
-        let service = |name: &String| Service::of(name, &model["services"][name]);
+
+        // The nodes come first, so that a node's place is also that of its service.
+        let others = entries(&model["services"])
+            .map(|(name, _)| name)
+            .filter(|name| !compose.nodes.contains(name));
+        let services = compose
+            .nodes
+            .iter()
+            .chain(others)
+            .map(|name| Service::of(name, &model["services"][name]))
+            .collect();
         let file = std::path::absolute(&compose.file[0]).unwrap_or_default();
         let mut project = Project {
             name: name.to_owned(),
-            services: compose.nodes.iter().chain(others).map(service).collect(),
+            services,
             folder: file.parent().map(PathBuf::from).unwrap_or_default(),
             model,
             copies: Vec::new(),
             copied_files: BTreeSet::new(),
             notes: Vec::new(),
         };
+
         problems.extend(project.replace_bind_mounts());
         if !problems.is_empty() {
             return Err(problems);
         }
+
         project.note_privileges();
         project.drop_absent_dependencies();
         project.keep_names();
         project.isolate_networks_and_volumes();
         project.share_builds();
         project.isolate_services();
+
+        // Faults of links need a sidecar beside each node, and beside each service that they hit.
         for (place, node) in compose.nodes.iter().enumerate() {
             let port = has_client_port(place).then(|| compose.port_of(place));
             project.services[place].client_port = port;
@@ -114,6 +126,7 @@ impl Project {
             project.add_sidecar(service, None, &compose.linked());
             project.start_before(service, &compose.nodes);
         }
+
         project.model["name"] = name.into();
         Ok(project)
     }
@@ -311,6 +324,8 @@ impl Project {
             "cap_add": ["NET_ADMIN", "NET_RAW"],
             "logging": { "driver": "none" },
         });
+
+        // The sidecar owns the network namespace, so it gets all settings that belong to that.
         let service = self.service(node);
         for key in OF_THE_NAMESPACE {
             if let Some(value) = take(service, key) {
@@ -328,16 +343,20 @@ impl Project {
         // A peer's packets arrive on another device than the route to it uses, so reverse-path
         // filtering has to be loose.
         sidecar["sysctls"]["net.ipv4.conf.all.rp_filter"] = "2".into();
+
         take(service, "ports");
         take(service, "expose");
         if let Some(port) = port {
             sidecar["ports"] = json!([{ "target": port, "host_ip": "127.0.0.1" }]);
         }
+
         service["network_mode"] = format!("service:{node}").into();
         for other in nodes {
             service["depends_on"][sidecar_of(other)] = json!({ "condition": "service_started" });
         }
         *self.service(&sidecar_of(node)) = sidecar;
+
+        // The node, and every service that has shared its network, now share the sidecar's.
         for (_, service) in entries_mut(&mut self.model["services"]) {
             if service["network_mode"] == format!("service:{node}") {
                 service["network_mode"] = format!("service:{}", sidecar_of(node)).into();

@@ -69,21 +69,25 @@ impl Sidecars {
         seed: u64,
         fatal_errors: &mpsc::UnboundedSender<LabError>,
     ) -> io::Result<Self> {
-        let inspections =
-            try_join_all(containers.iter().map(|(_, container)| inspect(container))).await;
-        let inspections = inspections.map_err(io::Error::other)?;
-        let nodes = || containers.iter().zip(&inspections);
-        let owners = nodes().flat_map(|((node, _), inspection)| {
-            let addresses = interfaces(inspection).into_values();
-            addresses.map(|interface| (interface.address, node.clone()))
-        });
+        let inspections = try_join_all(containers.iter().map(|(_, container)| inspect(container)))
+            .await
+            .map_err(io::Error::other)?;
+
+        // A sidecar's reports name a receiver by its address.
+        let mut owners = BTreeMap::new();
+        for ((node, _), inspection) in containers.iter().zip(&inspections) {
+            for interface in interfaces(inspection).into_values() {
+                owners.insert(interface.address, node.clone());
+            }
+        }
         let listener = Arc::new(ReportListener {
-            owners: owners.collect(),
+            owners,
             heard: Mutex::default(),
             sink: OnceLock::new(),
         });
+
         let mut all = BTreeMap::new();
-        for ((node, container), inspection) in nodes() {
+        for ((node, container), inspection) in containers.iter().zip(&inspections) {
             let end = SidecarEnd {
                 orders: attach(commands, node, container, &listener, fatal_errors).await?,
                 interfaces: interfaces(inspection),
@@ -92,10 +96,9 @@ impl Sidecars {
             };
             all.insert(node.clone(), end);
         }
-        let probes = AtomicU64::new(0);
         let mut sidecars = Sidecars {
             all,
-            probes,
+            probes: AtomicU64::new(0),
             nodes: containers[..node_count]
                 .iter()
                 .map(|(name, _)| name.clone())
@@ -103,6 +106,8 @@ impl Sidecars {
             probes_of_nodes: AtomicU64::new(0),
             listener,
         };
+
+        // Each sidecar learns of its peers, and answers with the port on which it takes probes.
         let orders = containers.iter().zip(0..).map(|((node, _), place)| {
             let order = Order::Connect {
                 version: VERSION,
@@ -348,25 +353,28 @@ async fn attach(
     let (child, pipes) = commands.talk(DOCKER, &words).await?;
     let mut input = pipe::Sender::from_owned_fd(pipes.stdin)?;
     let output = pipe::Receiver::from_owned_fd(pipes.stdout)?;
+
     let (orders, mut queue) = mpsc::unbounded_channel::<(Order, Answer)>();
     let commands = Arc::clone(commands);
     let listener = Arc::clone(listener);
     let node = node.clone();
     let fatal_errors = fatal_errors.clone();
     tokio::spawn(async move {
-        let waiting = Mutex::default();
-        let tell = async {
+        // The sidecar answers in order, so each answer goes to the oldest waiting request.
+        let waiting = Mutex::new(VecDeque::new());
+        let send_orders = async {
             loop {
                 let (order, answer) = queue.recv().await?;
                 let line = serde_json::to_string(&order).ok()? + "\n";
-                VecDeque::push_back(&mut locked(&waiting), answer);
+                locked(&waiting).push_back(answer);
                 input.write_all(line.as_bytes()).await.ok()?;
             }
         };
         let _: Option<()> = tokio::select! {
-            ended = tell => ended,
+            ended = send_orders => ended,
             ended = listener.listen(&node, output, &waiting) => ended,
         };
+
         drop(child);
         if !commands.is_over() {
             let why = format!("the sidecar of {node} has ended, or the engine has; see {LOG}");

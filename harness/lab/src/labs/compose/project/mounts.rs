@@ -31,29 +31,31 @@ impl Project {
     /// A writable folder becomes a volume with a copy of it, and a writable file is noted for
     /// [`copy_files`](Self::copy_files). Returns a sentence for each mount that can be neither.
     pub(super) fn replace_bind_mounts(&mut self) -> Vec<String> {
-        let services = entries(&self.model["services"]);
-        let mounts = services.flat_map(|(_, service)| items(&service["volumes"]));
-        let written = mounts.filter(|mount| mount["type"] == "bind" && mount["read_only"] != true);
-        let written =
-            BTreeSet::from_iter(written.map(|mount| PathBuf::from(plain(&mount["source"]))));
+        let written: BTreeSet<PathBuf> = entries(&self.model["services"])
+            .flat_map(|(_, service)| items(&service["volumes"]))
+            .filter(|mount| mount["type"] == "bind" && mount["read_only"] != true)
+            .map(|mount| PathBuf::from(plain(&mount["source"])))
+            .collect();
         let mut problems = self.nested_mounts(&written);
+
         let mut volumes = Vec::new();
         for (name, service) in entries_mut(&mut self.model["services"]) {
             let mounts = service.get_mut("volumes").into_iter().flat_map(items_mut);
             for mount in mounts.filter(|mount| mount["type"] == "bind") {
                 let source = PathBuf::from(plain(&mount["source"]));
                 let path = source.display();
-                let is_written = written.contains(&source);
-                let refused = |why: &str| format!("service `{name}` mounts {path}, {why}");
-                if !is_written {
+                if !written.contains(&source) {
                     // The engine would create a missing source, as root.
-                    let is_missing = source.try_exists().is_ok_and(|exists| !exists);
-                    problems.extend(is_missing.then(|| refused("which does not exist")));
+                    if source.try_exists().is_ok_and(|exists| !exists) {
+                        problems.push(refusal(name, &source, "which does not exist"));
+                    }
                     // A read-only mount does not keep a container from connecting.
-                    let is_socket = source
+                    if source
                         .metadata()
-                        .is_ok_and(|metadata| metadata.file_type().is_socket());
-                    problems.extend(is_socket.then(|| refused(SOCKET)));
+                        .is_ok_and(|metadata| metadata.file_type().is_socket())
+                    {
+                        problems.push(refusal(name, &source, SOCKET));
+                    }
                 } else if is_small_file(&source) {
                     self.notes
                         .push(format!("containers write to a copy of {path}"));
@@ -66,7 +68,7 @@ impl Project {
                     let is_copied = self.copies.iter().any(|copy| copy.source == source);
                     if mount["read_only"] != true && !is_copied {
                         match has_content(&source) {
-                            Err(why) => problems.push(refused(&why)),
+                            Err(why) => problems.push(refusal(name, &source, &why)),
                             Ok(false) => {}
                             Ok(true) => self.copies.push(FolderCopy {
                                 source: source.clone(),
@@ -75,15 +77,21 @@ impl Project {
                             }),
                         }
                     }
+
+                    // All mounts of one folder share a volume, which is named after the folder's
+                    // place.
                     let place = written.iter().take_while(|other| **other != source).count();
                     *mount = as_volume(mount, place);
                     volumes.push(place);
                 }
             }
         }
-        let copied = self.copies.iter().map(|copy| copy.source.display());
-        let notes = copied.map(|path| format!("containers write to a copy of {path}"));
-        self.notes.extend(notes);
+
+        for copy in &self.copies {
+            let path = copy.source.display();
+            self.notes
+                .push(format!("containers write to a copy of {path}"));
+        }
         for place in volumes {
             self.model["volumes"][volume_name(place)] = json!({});
         }
@@ -166,30 +174,30 @@ impl Project {
     pub(crate) fn name_volumes(&mut self, node: &str, declared: &[String]) -> bool {
         let project = self.name.clone();
         let service = self.service(node);
-        let borrows = items(&service["volumes_from"]).next().is_some();
+
         // With `volumes_from`, another service may provide the declared volumes.
-        let unprovided = if borrows { &[] } else { declared };
-        for target in unprovided {
-            let is_there = |path: &Value| {
-                let path = plain(path);
-                Path::new(path.split(':').next().unwrap_or_default()) == Path::new(target)
-            };
-            let mounted = items(&service["volumes"]).map(|mount| &mount["target"]);
-            if !mounted.chain(items(&service["tmpfs"])).any(is_there) {
-                let mount = json!({ "type": "volume", "target": escaped(target) });
-                push(&mut service["volumes"], mount);
+        let borrows = items(&service["volumes_from"]).next().is_some();
+        if !borrows {
+            for target in declared {
+                if !has_mount_at(service, target) {
+                    let mount = json!({ "type": "volume", "target": escaped(target) });
+                    push(&mut service["volumes"], mount);
+                }
             }
         }
+
         let mut names = Vec::new();
         let mut has_writable = borrows;
         let mounts = service.get_mut("volumes").into_iter().flat_map(items_mut);
         for mount in mounts.filter(|mount| mount["type"] == "volume") {
             has_writable |= mount["read_only"] != true;
             if plain(&mount["source"]).is_empty() {
-                names.push(format!("testimony-{node}-{}", names.len() + 1));
-                mount["source"] = names.last().cloned().into();
+                let name = format!("testimony-{node}-{}", names.len() + 1);
+                mount["source"] = name.clone().into();
+                names.push(name);
             }
         }
+
         for name in names {
             let volume =
                 json!({ "name": format!("{project}_{name}"), "labels": { LABEL: project } });
@@ -197,6 +205,19 @@ impl Project {
         }
         has_writable
     }
+}
+
+fn refusal(service: &str, source: &Path, why: &str) -> String {
+    format!("service `{service}` mounts {}, {why}", source.display())
+}
+
+/// Whether the service has a volume or a tmpfs at this path in its container.
+fn has_mount_at(service: &Value, target: &str) -> bool {
+    items(&service["volumes"])
+        .map(|mount| &mount["target"])
+        .chain(items(&service["tmpfs"]))
+        .map(plain)
+        .any(|path| Path::new(path.split(':').next().unwrap_or_default()) == Path::new(target))
 }
 
 fn pairs<T>(all: &BTreeSet<T>) -> impl Iterator<Item = (&T, &T)> {
@@ -230,6 +251,7 @@ fn as_volume(mount: &Value, place: usize) -> Value {
 /// Whether there is anything to copy, or why the path cannot be copied.
 fn has_content(source: &Path) -> Result<bool, String> {
     const ADVICE: &str = "add `:ro` to the mount, or use a named volume";
+
     if source.try_exists().is_ok_and(|exists| !exists) {
         return Ok(false);
     }
@@ -237,6 +259,7 @@ fn has_content(source: &Path) -> Result<bool, String> {
     if !fs::metadata(source).map_err(unreadable)?.is_dir() {
         return Err(SOCKET.to_owned());
     }
+
     let mut folders = vec![source.to_owned()];
     let mut files = 0;
     let mut bytes = 0;
@@ -244,7 +267,10 @@ fn has_content(source: &Path) -> Result<bool, String> {
         for entry in fs::read_dir(folder).map_err(unreadable)? {
             let entry = entry.map_err(unreadable)?;
             let status = entry.metadata().map_err(unreadable)?;
-            folders.extend(status.is_dir().then(|| entry.path()));
+            if status.is_dir() {
+                folders.push(entry.path());
+            }
+
             files += 1;
             bytes += status.len();
             if files > COPY_FILES_MAX || bytes > COPY_BYTES_MAX {

@@ -14,29 +14,37 @@ pub(super) fn of(model: &Value, compose: &Compose) -> Vec<String> {
     let linked = compose.linked();
     let services = &model["services"];
     let mut found = Vec::new();
+
     for node in linked.iter().filter(|node| services[node].is_null()) {
-        let known = Vec::from_iter(entries(services).map(|(name, _)| name.as_str())).join(", ");
+        let known = entries(services)
+            .map(|(name, _)| name.as_str())
+            .collect::<Vec<_>>()
+            .join(", ");
         found.push(format!(
             "there is no service `{node}`, which [compose] lists; the file has {known}. A service \
              with `profiles` needs COMPOSE_PROFILES in [variables]"
         ));
     }
+
     for (name, service) in entries(services) {
         let mut problems = of_service(service);
         if linked.contains(name) && problems.is_empty() {
             problems.extend(of_linked(model, name, &compose.nodes));
         }
-        found.extend(
-            problems
-                .iter()
-                .map(|problem| format!("service `{name}` {problem}")),
-        );
+        for problem in problems {
+            found.push(format!("service `{name}` {problem}"));
+        }
     }
+
     for (name, volume) in entries(&model["volumes"]) {
-        found.extend(of_volume(volume).map(|problem| format!("volume `{name}` {problem}")));
+        if let Some(problem) = of_volume(volume) {
+            found.push(format!("volume `{name}` {problem}"));
+        }
     }
     for (name, network) in entries(&model["networks"]) {
-        found.extend(of_network(network).map(|problem| format!("network `{name}` {problem}")));
+        if let Some(problem) = of_network(network) {
+            found.push(format!("network `{name}` {problem}"));
+        }
     }
     found
 }
@@ -71,29 +79,49 @@ fn of_linked(model: &Value, name: &str, nodes: &[String]) -> Option<String> {
     } else {
         "a service that faults hit"
     };
-    let networks =
-        |node: &str| entries(&model["services"][node]["networks"]).map(|(network, _)| network);
-    let is_apart = |other: &&String| {
-        networks(other).next().is_some()
-            && (!is_node || other.as_str() > name)
-            && !networks(other).any(|theirs| networks(name).any(|own| own == theirs))
-    };
+
     let service = &model["services"][name];
-    Some(if let Some(mode) = service["network_mode"].as_str() {
-        format!("has `network_mode: {mode}`, and {role} needs a network of the file")
-    } else if replicas(service) != 1 {
-        let count = replicas(service);
-        format!("has {count} replicas, and {role} is one container: write a service for each")
-    } else if is_node
-        && networks(name).all(|network| model["networks"][network]["internal"] == true)
-    {
-        "is only in networks with `internal: true`, where no port can be published".to_owned()
-    } else if !model["services"][sidecar_of(name)].is_null() {
-        format!("needs the name `{}` for its sidecar", sidecar_of(name))
-    } else {
-        let other = nodes.iter().find(is_apart)?;
-        format!("shares no network with the node `{other}`, so there is no link to cut")
-    })
+    if let Some(mode) = service["network_mode"].as_str() {
+        return Some(format!(
+            "has `network_mode: {mode}`, and {role} needs a network of the file"
+        ));
+    }
+    let count = replicas(service);
+    if count != 1 {
+        return Some(format!(
+            "has {count} replicas, and {role} is one container: write a service for each"
+        ));
+    }
+    if is_node && networks(service).all(|network| model["networks"][network]["internal"] == true) {
+        return Some(
+            "is only in networks with `internal: true`, where no port can be published".to_owned(),
+        );
+    }
+    let sidecar = sidecar_of(name);
+    if !model["services"][&sidecar].is_null() {
+        return Some(format!("needs the name `{sidecar}` for its sidecar"));
+    }
+
+    for other in nodes {
+        // A pair of nodes is reported only once.
+        if is_node && other.as_str() <= name {
+            continue;
+        }
+        let peer = &model["services"][other];
+        let has_network = networks(peer).next().is_some();
+        let shares_one = networks(peer).any(|theirs| networks(service).any(|own| own == theirs));
+        if has_network && !shares_one {
+            return Some(format!(
+                "shares no network with the node `{other}`, so there is no link to cut"
+            ));
+        }
+    }
+    None
+}
+
+/// The names of the networks that a service is in.
+fn networks(service: &Value) -> impl Iterator<Item = &String> {
+    entries(&service["networks"]).map(|(network, _)| network)
 }
 
 fn of_volume(volume: &Value) -> Option<&'static str> {

@@ -88,13 +88,17 @@ impl Suggestion {
     /// `None` if the file has no service. `exposed` gives the ports that a service's image exposes.
     pub(crate) fn of(model: &Value, exposed: &dyn Fn(&Value) -> Vec<u16>) -> Option<Self> {
         let services = &model["services"];
-        let is_job = |name: &str| {
-            let awaited =
-                entries(services).map(|(_, service)| &service["depends_on"][name]["condition"]);
-            Vec::from_iter(awaited).contains(&&"service_completed_successfully".into())
-        };
+
         let mut groups: Vec<Vec<NamedService<'_>>> = Vec::new();
-        for (name, service) in entries(services).filter(|(name, _)| !is_job(name)) {
+        for (name, service) in entries(services) {
+            // A service whose end another one waits for is a job, and no replica.
+            let is_job = entries(services).any(|(_, other)| {
+                other["depends_on"][name]["condition"] == "service_completed_successfully"
+            });
+            if is_job {
+                continue;
+            }
+
             let service = NamedService { name, service };
             match groups
                 .iter_mut()
@@ -104,24 +108,30 @@ impl Suggestion {
                 None => groups.push(vec![service]),
             }
         }
+
+        // Shorter names come first, so that `node2` stands before `node10`.
         for group in &mut groups {
             group.sort_by_key(|member| (member.name.len(), member.name));
         }
+
+        // The group with the highest rank is taken for the nodes.
         let all = groups.clone();
         groups.sort_by_cached_key(|group| Reverse(rank(group, &all)));
-        let names = |group: &Vec<NamedService<'_>>| {
-            Vec::from_iter(group.iter().map(|member| member.name.clone()))
-        };
         let (nodes, rest) = groups.split_first()?;
+
         let others = entries(services).map(|(name, _)| name.clone());
         Some(Suggestion {
             name: plain(&model["name"]),
             ports: port::of_each(nodes, services, exposed),
             others: others.filter(|name| !names(nodes).contains(name)).collect(),
-            other_groups: rest.iter().map(names).collect(),
+            other_groups: rest.iter().map(|group| names(group)).collect(),
             nodes: names(nodes),
         })
     }
+}
+
+fn names(group: &[NamedService<'_>]) -> Vec<String> {
+    group.iter().map(|member| member.name.clone()).collect()
 }
 
 /// Ranks a group among `all` groups. The one with the highest rank is taken for the nodes.
