@@ -49,6 +49,7 @@ pub fn info() -> TargetInfo {
         KillSite, LossyLinks, MajoritiesRing, OneWay, PauseOne, RollingRestart, SlowLinks,
         Throttle,
     };
+
     let workload = WorkloadDraft {
         name: Some(WorkloadKind::CasRegister),
         mix: Some(Mix {
@@ -59,6 +60,7 @@ pub fn info() -> TargetInfo {
         }),
         ..WorkloadDraft::default()
     };
+
     TargetInfo {
         name: LAB.to_owned(),
         summary: "any program that speaks Maelstrom's protocol: `--lab maelstrom -- ./node`"

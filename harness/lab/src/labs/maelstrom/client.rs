@@ -98,36 +98,35 @@ impl MaelstromClient {
     /// The outcome of a call, given its reply. `success` is the type of a successful reply. An
     /// invalid reply breaks the run.
     fn ending(&self, call: &Call, success: &str, reply: &MaelstromMessage) -> Ending {
-        let ending = match reply.kind() {
-            _ if self.has_registers() => ending(call, &reply.body),
-            "error" => Some(refusal(call, &reply.body)),
-            kind if kind == success => {
-                workloads::answer(self.workload, call, &reply.body).map(Ending::Ok)
-            }
-            _ => None,
+        let understood = if self.has_registers() {
+            ending(call, &reply.body)
+        } else if reply.kind() == "error" {
+            Some(refusal(call, &reply.body))
+        } else if reply.kind() == success {
+            workloads::answer(self.workload, call, &reply.body).map(Ending::Ok)
+        } else {
+            None
         };
-        match ending {
-            Some(ending) => ending,
-            None => {
-                let problem = if reply.kind() == success {
-                    format!("a field of this `{success}` is missing or of the wrong type")
-                } else {
-                    format!(
-                        "this is not a reply to `{}`",
-                        success.trim_end_matches("_ok")
-                    )
-                };
-                let error = LabError::Protocol {
-                    node: reply.src.as_str().into(),
-                    place: String::new(),
-                    problem,
-                    text: reply.line(),
-                };
-                // This ends the run. The send fails only if the run is over already.
-                let _ = self.fatal_errors.send(error);
-                unknown(call, "no reply that can be understood")
-            }
+        if let Some(ending) = understood {
+            return ending;
         }
+
+        let problem = if reply.kind() == success {
+            format!("a field of this `{success}` is missing or of the wrong type")
+        } else {
+            let request = success.trim_end_matches("_ok");
+            format!("this is not a reply to `{request}`")
+        };
+        let error = LabError::Protocol {
+            node: reply.src.as_str().into(),
+            place: String::new(),
+            problem,
+            text: reply.line(),
+        };
+
+        // This ends the run. The send fails only if the run is over already.
+        let _ = self.fatal_errors.send(error);
+        unknown(call, "no reply that can be understood")
     }
 }
 

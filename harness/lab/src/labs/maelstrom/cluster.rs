@@ -50,22 +50,23 @@ impl MaelstromLab {
         let names = plan.node_names();
         let settings = RouterSettings::of(plan).map_err(LabError::Form)?;
         let network = MessageRouter::new(plan.seed, names.clone(), settings);
+
         let command = plan.program.clone().unwrap_or_default();
-        let node = |(place, name): (usize, &NodeName)| {
-            let network = Arc::clone(&network);
-            let folder = folder.node(name);
+        let mut nodes = BTreeMap::new();
+        for (place, name) in names.iter().enumerate() {
             let node = MaelstromNode::new(
                 place,
                 name.clone(),
                 command.clone(),
-                folder,
-                network,
+                folder.node(name),
+                Arc::clone(&network),
                 notes.clone(),
             );
-            (name.clone(), node)
-        };
+            nodes.insert(name.clone(), node);
+        }
+
         Ok(MaelstromLab {
-            nodes: names.iter().enumerate().map(node).collect(),
+            nodes,
             spawner: Spawner::for_plan(launcher, plan).map_err(LabError::Network)?,
             link_faults: LinkFaults::default(),
             delivery: tokio::spawn(Arc::clone(&network).deliver()),

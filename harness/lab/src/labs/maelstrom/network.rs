@@ -314,10 +314,13 @@ impl RouterState {
         now: Nanos,
         place: impl Fn(&str) -> Option<usize>,
     ) {
-        let is_lost = |passage| !self.links.arrives(passage);
-        if in_flight.passage.is_some_and(is_lost) {
+        // A fault of its link may have ended the message on its way.
+        if let Some(passage) = in_flight.passage
+            && !self.links.arrives(passage)
+        {
             return;
         }
+
         match in_flight.to {
             Addressee::Node(place, line) => {
                 if let Some(inbox) = &self.inboxes[place] {

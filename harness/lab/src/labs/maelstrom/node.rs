@@ -84,8 +84,12 @@ impl MaelstromNode {
         let mut started = spawner.start_asserting(self.command()?).await?;
         let pipes = started.pipes.take();
         let child = Arc::new(Child::new(started)?);
-        let pipes = pipes.ok_or_else(|| io::Error::other("the process has no standard streams"))?;
-        let Pipes { stdin, stdout } = pipes;
+        let Some(Pipes { stdin, stdout }) = pipes else {
+            return Err(io::Error::other("the process has no standard streams"));
+        };
+
+        // After `init`, the writer holds other messages back until the reader has seen the node's
+        // first output. The node might otherwise answer some before it knows its name.
         let (lines, inbox) = mpsc::unbounded_channel();
         let (is_ready, ready) = watch::channel(false);
         let mut streams = JoinSet::new();
@@ -96,6 +100,7 @@ impl MaelstromNode {
             inbox,
         };
         streams.spawn(writer.write(sender(stdin)?));
+
         let reader = Reader {
             name: self.name.clone(),
             place: self.place,
@@ -106,6 +111,7 @@ impl MaelstromNode {
         };
         streams.spawn(reader.read(receiver(stdout)?));
         self.network.set_inbox(self.place, Some(lines));
+
         let stderr = self.folder.join("stderr");
         let deaths = self.notes.deaths.clone();
         tokio::spawn(watch_over(
@@ -116,6 +122,7 @@ impl MaelstromNode {
             stderr,
             deaths,
         ));
+
         self.is_paused.store(false, Ordering::SeqCst);
         *self.present() = Some(NodeProcess {
             child,

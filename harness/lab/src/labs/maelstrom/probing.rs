@@ -87,6 +87,7 @@ impl MaelstromLab {
         if !loses && !doubles {
             return Err("the fault neither loses, duplicates nor delays messages".to_owned());
         }
+
         let mut sent = 0;
         let mut missing = 0;
         let mut doubled = 0;
@@ -95,12 +96,15 @@ impl MaelstromLab {
             if open.is_empty() {
                 return Err(ALL_CUT.to_owned());
             }
-            let volley = open
-                .iter()
-                .flat_map(|link| std::iter::repeat_n(*link, VOLLEY));
-            let mut probes: Vec<ProbeMessage> =
-                volley.map(|link| self.network.probe(link, 1)).collect();
+
+            let mut probes: Vec<ProbeMessage> = Vec::new();
+            for link in open {
+                for _ in 0..VOLLEY {
+                    probes.push(self.network.probe(link, 1));
+                }
+            }
             sleep(WATCH).await;
+
             for probe in &mut probes {
                 match probe.arrived() {
                     0 => missing += 1,
@@ -110,6 +114,7 @@ impl MaelstromLab {
             }
             sent += probes.len();
         }
+
         Ok(Some(format!(
             "of {sent} probes {missing} were lost or late, {doubled} doubled"
         )))

@@ -145,42 +145,52 @@ impl Store {
     /// Evaluates a request on the store as it was after `as_of` changes. Returns the reply and the
     /// update to make, without applying it.
     fn evaluate(&self, request: &Map<String, Json>, as_of: u64) -> (Json, Option<KeyUpdate>) {
-        let part = |name: &str| request.get(name).cloned();
-        let Some(key) = part("key").map(|key| key.to_string()) else {
+        let Some(key) = request.get("key").map(Json::to_string) else {
             return (error(MALFORMED, "the request needs a `key`"), None);
         };
         let actual = self.read(&key, as_of);
-        let put =
-            |value: Json| (actual.as_ref() != Some(&value)).then_some(KeyUpdate { key, value });
-        let kind = request.get("type").and_then(Json::as_str);
-        match (kind, part("value"), part("from"), part("to")) {
-            (Some("read"), ..) => match actual {
-                Some(value) => (json!({ "type": "read_ok", "value": value }), None),
-                None => (error(NO_SUCH_KEY, "there is no such key"), None),
-            },
-            (Some("write"), Some(value), ..) => (json!({ "type": "write_ok" }), put(value)),
-            (Some("cas"), _, Some(from), Some(to)) => {
+
+        let (reply, value) = match request.get("type").and_then(Json::as_str) {
+            Some("read") => {
+                let reply = match actual {
+                    Some(value) => json!({ "type": "read_ok", "value": value }),
+                    None => error(NO_SUCH_KEY, "there is no such key"),
+                };
+                return (reply, None);
+            }
+            Some("write") if let Some(value) = request.get("value") => {
+                (json!({ "type": "write_ok" }), value)
+            }
+            Some("cas")
+                if let (Some(from), Some(to)) = (request.get("from"), request.get("to")) =>
+            {
                 let creates = request.get("create_if_not_exists") == Some(&Json::Bool(true));
-                match &actual {
-                    None if !creates => (error(NO_SUCH_KEY, "there is no such key"), None),
-                    Some(actual) if *actual != from => {
-                        let text = format!("expected {from}, but had {actual}");
-                        (error(PRECONDITION_FAILED, &text), None)
-                    }
-                    _ => (json!({ "type": "cas_ok" }), put(to)),
+                if actual.is_none() && !creates {
+                    return (error(NO_SUCH_KEY, "there is no such key"), None);
                 }
+                if let Some(actual) = &actual
+                    && actual != from
+                {
+                    let text = format!("expected {from}, but had {actual}");
+                    return (error(PRECONDITION_FAILED, &text), None);
+                }
+                (json!({ "type": "cas_ok" }), to)
             }
-            (Some("write" | "cas"), ..) => {
-                (error(MALFORMED, "a part of the request is missing"), None)
+            Some("write" | "cas") => {
+                return (error(MALFORMED, "a part of the request is missing"), None);
             }
-            _ => (
-                error(
-                    NOT_SUPPORTED,
-                    "the service supports only `read`, `write` and `cas`",
-                ),
-                None,
-            ),
+            _ => {
+                let text = "the service supports only `read`, `write` and `cas`";
+                return (error(NOT_SUPPORTED, text), None);
+            }
+        };
+
+        // A write of the value that the key already has is no change.
+        if actual.as_ref() == Some(value) {
+            return (reply, None);
         }
+        let value = value.clone();
+        (reply, Some(KeyUpdate { key, value }))
     }
 
     fn read(&self, key: &str, as_of: u64) -> Option<Json> {

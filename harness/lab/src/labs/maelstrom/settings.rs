@@ -52,7 +52,7 @@ impl RouterSettings {
     pub(super) fn of(plan: &Plan) -> Result<Self, String> {
         let [latency, distribution, topology, first] =
             DEFAULTS.map(|(name, usual)| plan.settings.get(name).map_or(usual, String::as_str));
-        let refuse = |name, value, known| format!("the {name} `{value}` is unknown: use {known}");
+
         let topology = match topology {
             "grid" => Topology::Grid,
             "total" => Topology::Total,
@@ -60,30 +60,34 @@ impl RouterSettings {
             "tree" | "tree2" => Topology::Tree(2),
             "tree3" => Topology::Tree(3),
             "tree4" => Topology::Tree(4),
-            other => Err(refuse(
-                "topology",
-                other,
-                "grid, line, total, tree2, tree3 or tree4",
-            ))?,
+            other => {
+                let known = "grid, line, total, tree2, tree3 or tree4";
+                return Err(unknown_value("topology", other, known));
+            }
         };
+
+        // The plan applies this setting, so it is only checked here.
         if !matches!(first, "n0" | "n1") {
-            return Err(refuse(FIRST_NODE, first, "n0 or n1"));
+            return Err(unknown_value(FIRST_NODE, first, "n0 or n1"));
         }
-        let mean = span::parse(latency)
-            .ok()
-            .filter(|mean| *mean <= LATENCY_MAX);
+
+        let latency = match span::parse(latency) {
+            Ok(mean) if mean <= LATENCY_MAX => mean,
+            _ => return Err(unknown_value("latency", latency, "a duration up to 1h")),
+        };
+        let distribution = match distribution {
+            "constant" => Distribution::Constant,
+            "uniform" => Distribution::Uniform,
+            "exponential" => Distribution::Exponential,
+            other => {
+                let known = "constant, uniform or exponential";
+                return Err(unknown_value("latency-dist", other, known));
+            }
+        };
+
         Ok(RouterSettings {
-            latency: mean.ok_or_else(|| refuse("latency", latency, "a duration up to 1h"))?,
-            distribution: match distribution {
-                "constant" => Distribution::Constant,
-                "uniform" => Distribution::Uniform,
-                "exponential" => Distribution::Exponential,
-                other => Err(refuse(
-                    "latency-dist",
-                    other,
-                    "constant, uniform or exponential",
-                ))?,
-            },
+            latency,
+            distribution,
             topology: (plan.workload.name == WorkloadKind::Broadcast).then_some(topology),
         })
     }
@@ -124,6 +128,10 @@ impl RouterSettings {
         };
         Some((0..count).map(neighbours).collect())
     }
+}
+
+fn unknown_value(name: &str, value: &str, known: &str) -> String {
+    format!("the {name} `{value}` is unknown: use {known}")
 }
 
 #[cfg(test)]

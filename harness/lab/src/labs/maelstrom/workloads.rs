@@ -52,9 +52,12 @@ fn stream(call: &Call) -> String {
 
 /// The body of the request with which the client of that name makes a call.
 pub(super) fn request(workload: WorkloadKind, call: &Call, client: &str) -> Option<Json> {
+    if workload == WorkloadKind::Watch {
+        return watches::request(call);
+    }
+
     let value = call.value.as_ref().map(from_value);
     Some(match &call.f {
-        _ if workload == WorkloadKind::Watch => watches::request(call)?,
         Function::Echo => json!({ "type": "echo", "echo": value }),
         Function::Read | Function::Generate => json!({ "type": call.f.name() }),
         Function::Add => match workload {
@@ -71,11 +74,11 @@ pub(super) fn request(workload: WorkloadKind, call: &Call, client: &str) -> Opti
             json!({ "type": "list_committed_offsets", "keys": [stream(call)] })
         }
         Function::Txn => {
-            let step = |micro: &Micro| {
-                json!([micro.verb.name(), key(&micro.key), from_value(&micro.value)])
-            };
-            let micros = Micro::decode(call.value.as_ref()?)?;
-            json!({ "type": "txn", "txn": Json::from_iter(micros.iter().map(step)) })
+            let steps: Json = Micro::decode(call.value.as_ref()?)?
+                .iter()
+                .map(|micro| json!([micro.verb.name(), key(&micro.key), from_value(&micro.value)]))
+                .collect();
+            json!({ "type": "txn", "txn": steps })
         }
         Function::Acquire | Function::Release | Function::Renew => {
             json!({ "type": call.f.name(), "key": key(call.key.as_ref()?), "owner": client })
@@ -90,39 +93,63 @@ pub(super) fn answer(
     call: &Call,
     body: &Map<String, Json>,
 ) -> Option<Answer> {
-    let part = |name: &str, fits: fn(&Json) -> bool| body.get(name).filter(|field| fits(field));
-    // Go writes an empty slice as null, and Maelstrom's schemas take that for an empty sequence.
-    let empty = json!([]);
-    let list =
-        |name: &str| part(name, Json::is_array).or(part(name, Json::is_null).map(|_| &empty));
-    let of_stream = |name: &str| Some(part(name, Json::is_object)?[stream(call)].clone());
-    let (value, result) = match (&call.f, workload) {
-        (_, WorkloadKind::Watch) => return watches::answer(call, body),
-        (Function::Txn, _) => return transaction(call, body.get("txn")?.as_array()?),
-        (Function::Read, WorkloadKind::Broadcast) => (Some(list("messages")?), None),
-        (Function::Read, WorkloadKind::GSet) => (Some(list("value")?), None),
-        (Function::Read, _) => (Some(part("value", Json::is_i64)?), None),
-        (Function::Generate, _) => (Some(body.get("id")?), None),
-        (Function::Echo, _) => (None, Some(body.get("echo")?.clone())),
-        (Function::Send, _) => {
-            let offset = part("offset", |field| {
-                field.as_i64().is_some_and(|offset| offset >= 0)
-            })?;
-            (None, Some(offset.clone()))
+    if workload == WorkloadKind::Watch {
+        return watches::answer(call, body);
+    }
+
+    let mut answer = Answer::default();
+    match &call.f {
+        Function::Txn => return transaction(call, body.get("txn")?.as_array()?),
+        Function::Read => {
+            answer.value = Some(match workload {
+                WorkloadKind::Broadcast => list(body.get("messages")?)?,
+                WorkloadKind::GSet => list(body.get("value")?)?,
+                _ => integer(body.get("value")?)?,
+            });
         }
-        (Function::Poll, _) => match of_stream("msgs")? {
-            Json::Null => (None, Some(json!([]))),
-            pairs => (None, Some(Some(pairs).filter(is_batch)?)),
-        },
-        (Function::CommittedOffset, _) => (None, Some(of_stream("offsets")?).filter(Json::is_i64)),
-        (Function::Acquire, _) => (None, part("token", Json::is_i64).cloned()),
-        _ => (None, None),
-    };
-    Some(Answer {
-        value: value.map(to_value),
-        result: result.as_ref().map(to_value),
-        ..Answer::default()
-    })
+        Function::Generate => answer.value = Some(to_value(body.get("id")?)),
+        Function::Echo => answer.result = Some(to_value(body.get("echo")?)),
+        Function::Send => {
+            let offset = body.get("offset")?;
+            if offset.as_i64()? < 0 {
+                return None;
+            }
+            answer.result = Some(to_value(offset));
+        }
+        Function::Poll => {
+            let pairs = stream_entry(body.get("msgs")?, call)?;
+            if !pairs.is_null() && !is_batch(pairs) {
+                return None;
+            }
+            answer.result = Some(list(pairs)?);
+        }
+
+        // These two replies are valid without a number.
+        Function::CommittedOffset => {
+            answer.result = integer(stream_entry(body.get("offsets")?, call)?);
+        }
+        Function::Acquire => answer.result = body.get("token").and_then(integer),
+        _ => {}
+    }
+    Some(answer)
+}
+
+fn integer(field: &Json) -> Option<Value> {
+    field.is_i64().then(|| to_value(field))
+}
+
+/// Go writes an empty slice as null, and Maelstrom's schemas take that for an empty sequence.
+fn list(field: &Json) -> Option<Value> {
+    match field {
+        Json::Array(_) => Some(to_value(field)),
+        Json::Null => Some(to_value(&json!([]))),
+        _ => None,
+    }
+}
+
+/// What an object has for the call's stream, or null. `None` if the field is no object.
+fn stream_entry<'a>(field: &'a Json, call: &Call) -> Option<&'a Json> {
+    field.is_object().then(|| &field[stream(call)])
 }
 
 fn is_batch(pairs: &Json) -> bool {
