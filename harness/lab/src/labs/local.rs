@@ -46,25 +46,45 @@ pub async fn run(
 ) -> Result<Ended, LabError> {
     let build: BuildLab = Box::new(|plan, launcher, folder, notes| {
         Box::pin(async move {
-            let attach =
-                |_| LabHost::attach(plan, &*target, launcher.clone(), folder, notes.fatal_errors);
-            let host = plan.system.as_ref().map(attach).transpose()?;
+            // The host runs the commands and client programs of a system that the scenario
+            // describes.
+            let host = if plan.system.is_some() {
+                Some(LabHost::attach(
+                    plan,
+                    &*target,
+                    launcher.clone(),
+                    folder,
+                    notes.fatal_errors,
+                )?)
+            } else {
+                None
+            };
+
             let deaths = notes.deaths;
             let clock = notes.clock;
             let local = LocalCluster::build(plan, target, launcher, folder, deaths, clock).await?;
             if let Some(host) = &host {
-                let space = |node: &NodeName| (node.clone(), local.network.space(node));
-                host.spaces
-                    .get_or_init(|| local.nodes.names().map(space).collect());
+                host.spaces.get_or_init(|| {
+                    local
+                        .nodes
+                        .names()
+                        .map(|node| (node.clone(), local.network.space(node)))
+                        .collect()
+                });
             }
+
             let lab = LocalLab::new(Arc::new(local), plan, folder, clock);
-            let scheduled_ids = || {
-                plan.injections
-                    .iter()
-                    .map(|injection| injection.id)
-                    .collect()
+            // These ids tell the scheduled injections from those of triggers.
+            let scheduled_ids = if plan.keys().triggers.is_empty() {
+                None
+            } else {
+                Some(
+                    plan.injections
+                        .iter()
+                        .map(|injection| injection.id)
+                        .collect(),
+                )
             };
-            let scheduled_ids = (!plan.keys().triggers.is_empty()).then(scheduled_ids);
             let shell = host.as_ref().map(|host| Arc::clone(&host.shell));
             Ok(BuiltLab {
                 lab: Arc::new(LocalLab {

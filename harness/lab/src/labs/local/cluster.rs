@@ -69,34 +69,38 @@ impl LocalCluster {
         clock: Clock,
     ) -> Result<LocalCluster, LabError> {
         let names = plan.node_names();
-        let wired = wire(plan, folder, clock).await;
         let Wiring {
             mut nodes,
             network,
             mut ports,
-        } = wired.map_err(LabError::Network)?;
-        let services = nodes.split_off(names.len());
-        let services = LocalServices::new(plan, &services, &*network, &launcher);
-        let services = services.map_err(LabError::Network)?;
+        } = wire(plan, folder, clock).await.map_err(LabError::Network)?;
+
+        // The services have their places in the network after the nodes.
+        let service_places = nodes.split_off(names.len());
+        let services = LocalServices::new(plan, &service_places, &*network, &launcher)
+            .map_err(LabError::Network)?;
         let cluster = Cluster { nodes };
         let equipment = Equipment::of(plan, folder).map_err(LabError::Equipment)?;
-        let spec = |name: &NodeName| {
+
+        let mut specs = BTreeMap::new();
+        for name in &names {
             let place = Place {
                 folder: folder.node(name),
                 data: folder.data(name),
                 net: network.space(name),
                 supervisor: equipment.supervisor(name),
             };
+            // Nodes that share one address cannot share a port.
             let port = if plan.has_addresses() {
                 EXTRA_PORT
             } else {
-                ports.push_mut(ReservedPort::new()?).address().port()
+                let reserved = ReservedPort::new().map_err(LabError::Network)?;
+                ports.push_mut(reserved).address().port()
             };
             let spec = target.node_with_extra_port(&cluster, name, port);
-            Ok((name.clone(), (spec, place)))
-        };
-        let specs: io::Result<_> = names.iter().map(spec).collect();
-        let specs = specs.map_err(LabError::Network)?;
+            specs.insert(name.clone(), (spec, place));
+        }
+
         let spawner = Spawner::for_plan(launcher, plan).map_err(LabError::Network)?;
         let nodes = Nodes::new(spawner, specs, deaths);
         Ok(LocalCluster {
@@ -187,34 +191,27 @@ async fn wire(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wirin
     let services = plan.service_names();
     let names = [plan.node_names(), services.clone()].concat();
     let row = plan.lab_kind().row();
+
     let mut ports = Vec::new();
-    let mut listens = |address: Option<IpAddr>| match address {
-        Some(ip) if plan.has_addresses() => Ok(ListenAddresses {
-            peer: (ip, PEER_PORT).into(),
-            client: (ip, CLIENT_PORT).into(),
-        }),
-        _ => {
-            let reserved = [ReservedPort::new()?, ReservedPort::new()?];
-            let [peer, client] = reserved.each_ref().map(ReservedPort::address);
-            ports.extend(reserved);
-            Ok(ListenAddresses { peer, client })
-        }
-    };
-    let mut place = |address: &dyn Fn(&NodeName) -> Option<IpAddr>| {
-        let all = names.iter().map(|name| listens(address(name)));
-        io::Result::from_iter(all).map(|all: Vec<ListenAddresses>| nodes_at(&names, &all, folder))
-    };
     let (nodes, network): (_, Arc<dyn Network>) = if row.has_addresses {
+        // The netns lab joins the nodes by a bridge.
         let network = netns::BridgeNetwork::build(&names, equipment::switch_seed(plan)).await?;
-        let nodes = place(&|name| network.address(name))?;
+        let listens = listen_addresses(plan, &names, &mut ports, |name| network.address(name))?;
+        let nodes = nodes_at(&names, &listens, folder);
         (nodes, Arc::new(Bridge::new(network, services)))
     } else if row.has_interleavings {
+        // In the virtual lab, the supervisor of the box carries the bytes.
         let messages = Messages::create(folder, clock).map_err(io::Error::other)?;
         let network = Supervised::open(&names, services, messages)?;
-        let nodes = place(&|name| Some(network.host(name)?.address().into()))?;
+        let listens = listen_addresses(plan, &names, &mut ports, |name| {
+            Some(network.host(name)?.address().into())
+        })?;
+        let nodes = nodes_at(&names, &listens, folder);
         (nodes, Arc::new(network))
     } else {
-        let mut nodes = place(&|_| None)?;
+        // In the process lab, a node reaches each peer through a proxy.
+        let listens = listen_addresses(plan, &names, &mut ports, |_| None)?;
+        let mut nodes = nodes_at(&names, &listens, folder);
         let peers = nodes
             .iter()
             .map(|node| (node.name.clone(), node.peer_listen));
@@ -224,11 +221,39 @@ async fn wire(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wirin
         }
         (nodes, Arc::new(Proxies::new(links, services)))
     };
+
     Ok(Wiring {
         nodes,
         network,
         ports,
     })
+}
+
+/// Chooses where each node listens. A node without an address of its own gets two free ports, whose
+/// reservations are added to `ports`.
+fn listen_addresses(
+    plan: &RunSpec,
+    names: &[NodeName],
+    ports: &mut Vec<ReservedPort>,
+    own_address: impl Fn(&NodeName) -> Option<IpAddr>,
+) -> io::Result<Vec<ListenAddresses>> {
+    let mut listens = Vec::new();
+    for name in names {
+        if let Some(ip) = own_address(name)
+            && plan.has_addresses()
+        {
+            listens.push(ListenAddresses {
+                peer: (ip, PEER_PORT).into(),
+                client: (ip, CLIENT_PORT).into(),
+            });
+        } else {
+            let reserved = [ReservedPort::new()?, ReservedPort::new()?];
+            let [peer, client] = reserved.each_ref().map(ReservedPort::address);
+            ports.extend(reserved);
+            listens.push(ListenAddresses { peer, client });
+        }
+    }
+    Ok(listens)
 }
 
 /// Describes nodes whose routes lead directly to each other's addresses.

@@ -63,43 +63,55 @@ impl Equipment {
         if !plan.lab_kind().can(Capability::Disks) {
             return Ok(equipment);
         }
-        if has_fault(plan, |kind| {
+
+        let needs_own_disks = has_fault(plan, |kind| {
             matches!(kind, FaultKind::FullDisk | FaultKind::ReadOnlyDisk)
-        }) {
+        });
+        if needs_own_disks {
             for node in plan.node_names() {
                 let disk = SmallDisk::mount(&folder.data(&node), DISK_BYTES)?;
                 equipment.disks.insert(node, disk);
             }
         }
+
         let rules = &plan.keys().disk;
-        equipment.effects_file = (!rules.is_empty()).then(|| folder.file(RuleEffect::FILE));
-        let drops_pages = |kind| kind == FaultKind::DiskFailure && rules.has(DiskRule::FailedSyncs);
-        let needs_shadow = has_fault(plan, FaultKind::is_of_power) || has_fault(plan, drops_pages);
-        let hinders_saves = |kind| matches!(kind, FaultKind::SlowDisk | FaultKind::DiskFailure);
-        let awaits_syncs = plan
-            .keys()
-            .triggers
-            .iter()
-            .any(|trigger| trigger.on == EventPattern::Sync);
-        for trigger in &plan.keys().triggers {
+        if !rules.is_empty() {
+            equipment.effects_file = Some(folder.file(RuleEffect::FILE));
+        }
+        let triggers = &plan.keys().triggers;
+        for trigger in triggers {
             if let EventPattern::Before(pattern) = &trigger.on {
                 equipment.awaited_calls.push(pattern.clone());
             }
         }
-        let holds = !equipment.awaited_calls.is_empty();
-        if needs_shadow || awaits_syncs || holds || has_fault(plan, hinders_saves) {
-            for node in plan.node_names() {
-                let data = folder.data(&node);
-                let supervisor = if needs_shadow {
-                    Supervisor::of_disk(VolatileDisk::with_rules(&data, rules.clone())?)?
-                } else {
-                    Supervisor::start()?
-                };
-                if holds {
-                    supervisor.stop_renames();
-                }
-                equipment.supervisors.insert(node, Arc::new(supervisor));
+
+        // Syncs are intercepted only if a fault or a trigger needs that. A fault that loses
+        // unsynced data also needs a shadow, which knows what is durable.
+        let drops_pages = rules.has(DiskRule::FailedSyncs)
+            && has_fault(plan, |kind| kind == FaultKind::DiskFailure);
+        let needs_shadow = has_fault(plan, FaultKind::is_of_power) || drops_pages;
+        let hinders_syncs = has_fault(plan, |kind| {
+            matches!(kind, FaultKind::SlowDisk | FaultKind::DiskFailure)
+        });
+        let awaits_syncs = triggers
+            .iter()
+            .any(|trigger| trigger.on == EventPattern::Sync);
+        let holds_calls = !equipment.awaited_calls.is_empty();
+        if !(needs_shadow || hinders_syncs || awaits_syncs || holds_calls) {
+            return Ok(equipment);
+        }
+
+        for node in plan.node_names() {
+            let data = folder.data(&node);
+            let supervisor = if needs_shadow {
+                Supervisor::of_disk(VolatileDisk::with_rules(&data, rules.clone())?)?
+            } else {
+                Supervisor::start()?
+            };
+            if holds_calls {
+                supervisor.stop_renames();
             }
+            equipment.supervisors.insert(node, Arc::new(supervisor));
         }
         Ok(equipment)
     }

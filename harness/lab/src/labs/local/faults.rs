@@ -38,6 +38,7 @@ pub(super) fn prepare(
     let local = Arc::clone(local);
     let group = |nodes: BTreeSet<NodeName>| NodeGroup::new(Arc::clone(&local), nodes);
     let broken = |nodes, error| Prepared::lasting(BrokenDisk::new(group(nodes), error));
+
     Ok(match action.clone() {
         Action::Cut { .. } => network.cut(links),
         Action::Slow { .. }
@@ -45,6 +46,7 @@ pub(super) fn prepare(
         | Action::Lossy { .. }
         | Action::Corrupt { .. } => network.shape(links),
         Action::Reset { .. } => network.reset(links),
+
         Action::Kill { nodes } => Prepared::lasting(Kill(group(nodes))),
         Action::Upgrade { nodes } => Prepared::lasting(Upgrade(group(nodes))),
         Action::Stop { nodes } => Prepared::lasting(GracefulStop(group(nodes))),
@@ -52,9 +54,11 @@ pub(super) fn prepare(
         Action::Starve { nodes, percent } => {
             Prepared::lasting(Starvation::new(group(nodes), percent))
         }
+
         Action::Remove { node } => Prepared::lasting(Removal { local, node }),
         Action::Transfer { to } => Prepared::instant(admin::transfer(local, to)),
         Action::Snapshot { node } => Prepared::instant(admin::snapshot(local, node)),
+
         Action::Skew {
             nodes,
             jump_ms,
@@ -63,6 +67,7 @@ pub(super) fn prepare(
             group: group(nodes),
             skew: Skew::from_now(jump_ms, drift_ppm),
         }),
+
         Action::SlowDisk { nodes, delay } => Prepared::lasting(SlowDisk {
             group: group(nodes),
             delay,
@@ -81,6 +86,7 @@ pub(super) fn prepare(
             written_back,
         }),
         Action::Damage { node, how } => Prepared::lasting(DamagedData::new(local, id, node, how)),
+
         Action::Wipe { .. }
         | Action::Replace { .. }
         | Action::Lie { .. }

@@ -45,12 +45,13 @@ impl LocalServices {
         network: &dyn Network,
         launcher: &Launcher,
     ) -> io::Result<Option<Self>> {
-        let Some(system) = plan
-            .description()
-            .filter(|system| !system.services.is_empty())
-        else {
+        let Some(system) = plan.description() else {
             return Ok(None);
         };
+        if system.services.is_empty() {
+            return Ok(None);
+        }
+
         let variables = plan.variables_with(&secrets_of(plan)?);
         let mut specs = BTreeMap::new();
         let mut readiness = BTreeMap::new();
@@ -62,12 +63,14 @@ impl LocalServices {
                 supervisor: None,
             };
             specs.insert(at.name.clone(), (service.spec(at, &variables), place));
+
             let ready = Readiness {
                 address: at.peer_listen,
                 command: service.ready_command(at, &variables),
             };
             readiness.insert(at.name.clone(), ready);
         }
+
         let (sender, deaths) = mpsc::unbounded_channel();
         let spawner = Spawner::for_plan(launcher.clone(), plan)?;
         Ok(Some(LocalServices {
@@ -102,6 +105,7 @@ impl LocalServices {
         shell: &Shell,
         break_off: mpsc::UnboundedSender<LabError>,
     ) -> Result<(), LabError> {
+        // Only the first start finds the receiver.
         let deaths = self
             .deaths
             .lock()
@@ -110,9 +114,12 @@ impl LocalServices {
         let Some(mut deaths) = deaths else {
             return Ok(());
         };
+
         for (name, readiness) in &self.readiness {
-            let started = self.processes.start(name).await;
-            started.map_err(|source| LabError::start(name.clone(), source))?;
+            self.processes
+                .start(name)
+                .await
+                .map_err(|source| LabError::start(name.clone(), source))?;
             tokio::select! {
                 biased;
                 Some(death) = deaths.recv() => return Err(ended(&death)),
@@ -125,6 +132,7 @@ impl LocalServices {
                 })?,
             }
         }
+
         tokio::spawn(async move {
             if let Some(death) = deaths.recv().await {
                 // The send fails only if the run loop has ended, and then the run is over.

@@ -58,9 +58,14 @@ impl Injection for DamagedData {
         Box::pin(async {
             let local = &*self.local;
             let node = &self.node;
+
+            // An injection that has timed out may still be damaging the folder, and holds this
+            // lock.
             drop(local.turn(node).await);
+
             let mut note = format!("{node} started on the damaged data");
             if let Some(change) = &self.change {
+                // A node may refuse damaged data, so an exit at this start belongs to the fault.
                 local
                     .nodes
                     .set_handling(node, Handling::Fault(Occasion::DamagedData));
@@ -77,6 +82,7 @@ impl Injection for DamagedData {
                 local.nodes.set_handling(node, Handling::None);
                 self.change = None;
             }
+
             local.restart(node).await?;
             Ok(Some(match local.nodes.exit(node) {
                 Some(exit) => format!("{node} refuses to run ({exit}) and stays down"),

@@ -87,13 +87,18 @@ impl Power {
         if let Some(node) = nodes.iter().find(|node| !self.local.nodes.is_running(node)) {
             return Err(format!("{node} is not running"));
         }
+
         // Lock the nodes against clock faults, which stop all threads: a thread in a blocked sync
         // would never stop.
         let turns = join_all(nodes.iter().map(|node| self.local.turn(node))).await;
+
+        // A sync takes microseconds. Without a stall, a node that acknowledges just before it syncs
+        // would hardly ever be caught.
         for node in nodes {
             supervisor(&self.local, node)?.stall(true);
         }
         sleep(STALL).await;
+
         let cuts = nodes.iter().zip(turns).map(|(node, turn)| async move {
             self.kill(node).await?;
             let power = Arc::clone(self);
@@ -194,6 +199,7 @@ impl Power {
         let disk = supervisor
             .disk()
             .ok_or_else(|| io::Error::other(UNSUPPORTED))?;
+
         self.latest().remove(node);
         let mut chance = Chance::new(self.seed, &format!("power loss {injection} of {node}"));
         let loss = disk.lose(written_back, &mut chance)?;
@@ -204,21 +210,23 @@ impl Power {
             last_sync: disk.last_sync().map(|sync| self.clock.point(sync)),
             forgot: loss.forgotten.clone(),
         };
+
+        // The loss is remembered even if the folder cannot be written, so that the node is not
+        // started from a folder that the lab has damaged.
         let put_back = disk.put_back(&loss);
         let stage = if put_back.is_ok() {
             PowerStage::Off
         } else {
             PowerStage::Damaged
         };
-        self.latest().insert(
-            node.clone(),
-            LatestLoss {
-                injection,
-                loss,
-                stage,
-            },
-        );
+        let latest = LatestLoss {
+            injection,
+            loss,
+            stage,
+        };
+        self.latest().insert(node.clone(), latest);
         put_back?;
+
         self.record(Outage::FILE, &outage)?;
         Ok(outage)
     }

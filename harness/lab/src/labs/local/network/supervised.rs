@@ -205,29 +205,39 @@ async fn listen(
     mut messages: Messages,
     sink: Arc<OnceLock<EventSink>>,
 ) {
-    let place = |host: Host| usize::from(host.0).wrapping_sub(1);
-    let name = |host: Host| nodes.get(place(host)).map_or("", NodeName::as_str);
     let mut lines = BufReader::with_capacity(1 << 16, socket).lines();
     while let Ok(Some(line)) = lines.next_line().await {
-        match (serde_json::from_str(&line), sink.get()) {
-            (Ok(Traffic::Sent { route, bytes, form }), Some(sink)) => {
+        match serde_json::from_str(&line) {
+            Ok(Traffic::Sent { route, bytes, form }) => {
+                let Some(sink) = sink.get() else { continue };
                 let (sender, receiver) = route;
-                let to = place(receiver);
-                let form = Some(form);
-                sink.report(name(sender), NodeEvent::Send { to, bytes, form });
+                let event = NodeEvent::Send {
+                    to: node_index(receiver),
+                    bytes,
+                    form: Some(form),
+                };
+                sink.report(node_name(&nodes, sender), event);
             }
-            (
-                Ok(Traffic::Crossed {
-                    route,
-                    sent,
-                    arrived,
-                }),
-                _,
-            ) => {
-                let (sender, receiver) = route;
-                messages.note(name(sender), name(receiver), sent, arrived);
+
+            Ok(Traffic::Crossed {
+                route: (sender, receiver),
+                sent,
+                arrived,
+            }) => {
+                let from = node_name(&nodes, sender);
+                let to = node_name(&nodes, receiver);
+                messages.note(from, to, sent, arrived);
             }
             _ => {}
         }
     }
+}
+
+/// The index of the node on a host. Hosts are numbered from 1.
+fn node_index(host: Host) -> usize {
+    usize::from(host.0).wrapping_sub(1)
+}
+
+fn node_name(nodes: &[NodeName], host: Host) -> &str {
+    nodes.get(node_index(host)).map_or("", NodeName::as_str)
 }

@@ -56,37 +56,32 @@ impl Power {
         if suspects.is_empty() {
             return Ok(());
         }
+
         for (node, latest) in &suspects {
             tracing::warn!(
                 "{node} is down since a power loss: trying to start it from its data before and \
                  after the loss"
             );
             let folder = self.folder.node(node);
-            latest
-                .loss
-                .before
-                .write_to(&folder.join(FailedRestart::BEFORE))?;
-            latest
-                .loss
-                .after
-                .write_to(&folder.join(FailedRestart::AFTER))?;
+            let Loss { before, after, .. } = &latest.loss;
+            before.write_to(&folder.join(FailedRestart::BEFORE))?;
+            after.write_to(&folder.join(FailedRestart::AFTER))?;
         }
+
         let after = self.try_all(&suspects, |loss| &loss.after).await?;
         let before = self.try_all(&suspects, |loss| &loss.before).await?;
+
         let trials = after.into_iter().zip(before);
         for ((node, latest), (after, before)) in suspects.into_iter().zip(trials) {
             match failure(after.result, before.result) {
                 Ok(failure) => {
-                    let injection = latest.injection;
-                    self.record(
-                        FailedRestart::FILE,
-                        &FailedRestart {
-                            injection,
-                            node,
-                            failure,
-                            last_lines: after.last_lines,
-                        },
-                    )?;
+                    let failed = FailedRestart {
+                        injection: latest.injection,
+                        node,
+                        failure,
+                        last_lines: after.last_lines,
+                    };
+                    self.record(FailedRestart::FILE, &failed)?;
                 }
                 Err(doubt) => tracing::warn!("no finding: {node} {doubt}"),
             }
