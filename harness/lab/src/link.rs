@@ -43,19 +43,21 @@ impl Links {
     /// # Errors
     /// If the kernel has no more ports or descriptors.
     pub async fn open(nodes: &BTreeMap<NodeName, SocketAddr>, seed: u64) -> io::Result<Links> {
-        let pairs = || {
-            nodes
-                .keys()
-                .flat_map(|from| nodes.keys().map(move |to| (from, to)))
-        };
-        let names: Vec<Link> = pairs()
-            .filter(|(from, to)| from != to)
-            .map(|(from, to)| Link::new(from, to))
-            .collect();
+        let mut names = Vec::new();
+        for from in nodes.keys() {
+            for to in nodes.keys() {
+                if from != to {
+                    names.push(Link::new(from, to));
+                }
+            }
+        }
+
+        // All ways are made first, because the replies on a connection cross the opposite link.
         let ways: BTreeMap<Link, Arc<Way>> = names
             .iter()
             .map(|link| (link.clone(), Way::new()))
             .collect();
+
         let mut links = Links {
             proxies: BTreeMap::new(),
             addresses: BTreeMap::new(),

@@ -36,6 +36,7 @@ pub(crate) async fn carry(
     let mut changes = gate.changes();
     let mut queue = Queue::default();
     let mut buffer = vec![0; READ_BYTES];
+
     loop {
         // Mark changes as seen before asking the gate, so that any later change of the link's
         // faults ends the wait below.
@@ -47,6 +48,7 @@ pub(crate) async fn carry(
         if queue.finished() {
             return PipeEnd::Crossed;
         }
+
         tokio::select! {
             readable = sender.readable(), if queue.takes_more() => {
                 if readable.is_ok() {

@@ -131,14 +131,17 @@ impl Proxy {
     async fn serve_connection(self: Arc<Self>, inbound: TcpStream, destination: SocketAddr) {
         let number = self.connections.fetch_add(1, Ordering::SeqCst);
         let resets = self.resets.subscribe();
+
         self.open.send_modify(|open| {
             open.insert(number);
         });
+        // The connection counts as open until this guard is dropped, which a reset waits for.
         let _open = Registration {
             open: &self.open,
             number,
         };
         self.forward.counters.connected();
+
         let rng = ChaCha8Rng::seed_from_u64(self.seed.wrapping_add(number));
         let forward = Direction {
             gate: &self.forward.gate,
@@ -148,15 +151,8 @@ impl Proxy {
             gate: &self.backward.gate,
             counters: &self.backward.counters,
         };
-        relay(
-            inbound,
-            self.connect(destination),
-            forward,
-            backward,
-            resets,
-            rng,
-        )
-        .await;
+        let outbound = self.connect(destination);
+        relay(inbound, outbound, forward, backward, resets, rng).await;
     }
 
     async fn connect(&self, destination: SocketAddr) -> Option<TcpStream> {
@@ -204,10 +200,14 @@ async fn relay(
     rng: ChaCha8Rng,
 ) {
     let connecting = async {
+        // An attempt during a cut reaches no node. It is reset at the heal, so that its owner tries
+        // again at once.
         if forward.gate.shape().cut {
             healed(forward.gate).await;
             return None;
         }
+
+        // A refusal travels the opposite way, so a cut there holds it up.
         let outbound = connect.await;
         if outbound.is_none() {
             healed(backward.gate).await;
@@ -222,6 +222,7 @@ async fn relay(
         abort(&inbound);
         return;
     };
+
     let _ = inbound.set_nodelay(true);
     tokio::select! {
         () = both_ways(&inbound, &outbound, forward, backward, rng) => {}

@@ -70,35 +70,49 @@ async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
     if !cfg!(target_arch = "x86_64") {
         return Err(impossible(process, "clock faults need x86-64"));
     }
-    let at = |process| move |source| ClockError::Process { process, source };
-    let pristine = Vdso::pristine().map_err(at(process))?;
+
+    // The search of memory is slow, so it comes before the processes are stopped.
+    let pristine = Vdso::pristine().map_err(error_in(process))?;
     let vdso_users = match skew {
-        Some(_) => vdso_users(process, &pristine).await.map_err(at(process))?,
+        Some(_) => vdso_users(process, &pristine)
+            .await
+            .map_err(error_in(process))?,
         None => BTreeSet::new(),
     };
-    let held = StoppedProcesses::outside(process, &pristine.patched_ranges()).await;
-    let held = held.map_err(at(process))?;
+
+    // No thread may stand in the code that is about to be patched.
+    let held = StoppedProcesses::outside(process, &pristine.patched_ranges())
+        .await
+        .map_err(error_in(process))?;
     for member in held.members() {
-        let memory = Memory::open(member).map_err(at(member))?;
-        let place = memory.vdso().map_err(at(member))?;
-        let own = place.filter(|place| place.length == pristine.length());
-        let own = own.ok_or_else(|| impossible(member, "its vDSO differs from Testimony's"))?;
-        let done = match skew {
-            // The earlier search for vDSO use misses a process that has only just started, so
-            // search its memory now.
-            Some(_)
-                if !vdso_users.contains(&member)
-                    && !uses_vdso(&memory, &pristine).map_err(at(member))? =>
-            {
-                Ok(Err("it does not ask the vDSO for the time"))
-            }
-            Some(skew) => install_stub(&memory, own.start, &pristine, skew),
-            None => restore_functions(&memory, own.start, &pristine),
+        let memory = Memory::open(member).map_err(error_in(member))?;
+        let vdso = match memory.vdso().map_err(error_in(member))? {
+            Some(vdso) if vdso.length == pristine.length() => vdso,
+            _ => return Err(impossible(member, "its vDSO differs from Testimony's")),
         };
-        done.map_err(at(member))?
-            .map_err(|why| impossible(member, why))?;
+
+        // The earlier search for vDSO use misses a process that has only just started, so search
+        // its memory now.
+        if skew.is_some()
+            && !vdso_users.contains(&member)
+            && !uses_vdso(&memory, &pristine).map_err(error_in(member))?
+        {
+            return Err(impossible(member, "it does not ask the vDSO for the time"));
+        }
+
+        let done = match skew {
+            Some(skew) => install_stub(&memory, vdso.start, &pristine, skew),
+            None => restore_functions(&memory, vdso.start, &pristine),
+        };
+        if let Err(why) = done.map_err(error_in(member))? {
+            return Err(impossible(member, why));
+        }
     }
     Ok(held.members().count())
+}
+
+fn error_in(process: u32) -> impl FnOnce(io::Error) -> ClockError {
+    move |source| ClockError::Process { process, source }
 }
 
 /// Finds which of a process and its descendants ask the vDSO for the time. A blocking thread

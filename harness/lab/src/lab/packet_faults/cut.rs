@@ -43,16 +43,19 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
             self.network.faults.add(&self.fault);
             net.cut(links).await.map_err(text)?;
             let since = net.counts().await.map_err(text)?;
+
             let mut probes = BTreeMap::new();
-            let mut unseen = Vec::from_iter(links);
+            let mut unseen: Vec<&Link> = links.iter().collect();
             loop {
                 let numbers = try_join_all(unseen.iter().map(|link| net.probe(link))).await;
                 probes.extend(numbers.map_err(text)?.into_iter().zip(unseen));
+
                 let now = net.counts().await.map_err(text)?;
                 if let Some((_, link)) = probes.iter().find(|(probe, _)| net.has_arrived(**probe)) {
                     return Err(format!("{link} passed a packet while it was cut"));
                 }
                 check_nothing_passed(&since, &now, links)?;
+
                 // Another injection may lose a probe before it reaches the cut.
                 unseen = links
                     .iter()
@@ -63,6 +66,7 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
                 }
                 sleep(POLL_INTERVAL).await;
             }
+
             self.since = Some(since);
             Ok(Some(format!("{} links seen to drop packets", links.len())))
         })

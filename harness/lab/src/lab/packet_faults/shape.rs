@@ -87,30 +87,35 @@ impl<N: PacketNetwork> PacketShape<N> {
         } else {
             LATE_SLACK
         };
+
         loop {
             let since = Instant::now();
-            let mut probe = 0;
+            let mut last_probe = 0;
             for _ in 0..PROBES {
-                probe = net.probe(link).await.map_err(at(link))?;
+                last_probe = net.probe(link).await.map_err(at(link))?;
             }
+
             // More probes while these wait would do nothing but fill the queue of a slow link.
             let queue = wanted.bytes_per_second.map_or(Duration::ZERO, wait_max);
             let patience = min_delay + wanted.jitter + slack + queue;
-            while !net.has_arrived(probe) && since.elapsed() < patience {
+            while !net.has_arrived(last_probe) && since.elapsed() < patience {
                 sleep(POLL_INTERVAL).await;
             }
+
             let took = since.elapsed();
-            let heard = net.has_arrived(probe);
-            if heard && took < min_delay {
+            let has_arrived = net.has_arrived(last_probe);
+            if has_arrived && took < min_delay {
                 let took = took.as_millis();
                 let min_delay = min_delay.as_millis();
                 return Err(format!(
                     "{link} passed packets in {took} ms, not {min_delay}"
                 ));
             }
+
             let now = net.treated(link).await.map_err(at(link))?;
-            let measured = heard || min_delay.is_zero();
-            if measured && has_taken_effect(wanted, before, now) || faults.is_cut(link) {
+            // Only a probe that has arrived can show a delay.
+            let is_measured = has_arrived || min_delay.is_zero();
+            if (is_measured && has_taken_effect(wanted, before, now)) || faults.is_cut(link) {
                 return Ok(());
             }
         }

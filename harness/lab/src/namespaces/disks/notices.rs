@@ -59,46 +59,64 @@ struct Caller(PathBuf);
 
 impl Caller {
     fn notices(&self, call: &StoppedCall) -> io::Result<Vec<Notice>> {
-        let [a, b, c, d, _, f] = call.arguments;
-        let name = |from, to| vec![Notice::Name { from, to }];
+        let args = call.arguments;
         Ok(match call.number.into() {
             libc::SYS_fsync | libc::SYS_fdatasync => {
-                let path = self.descriptor(a);
+                let path = self.descriptor(args[0]);
                 let seen = path.metadata()?;
-                let is_on_disk = seen.is_file() || seen.is_dir();
+                if !seen.is_file() && !seen.is_dir() {
+                    return Ok(Vec::new());
+                }
                 let scope = scope(i64::from(call.number) == libc::SYS_fsync);
-                Vec::from_iter(is_on_disk.then_some(Notice::Sync(path, seen, scope)))
+                vec![Notice::Sync(path, seen, scope)]
             }
             libc::SYS_sync | libc::SYS_syncfs => vec![Notice::SyncAll],
-            libc::SYS_msync if int(c) & libc::MS_SYNC != 0 => {
-                self.mapped(a, a.saturating_add(b))?
+            libc::SYS_msync if int(args[2]) & libc::MS_SYNC != 0 => {
+                let [start, length, ..] = args;
+                self.mapped(start, start.saturating_add(length))?
             }
+            // The filter stops this call only if its flags ask for a sync.
             libc::SYS_pwritev2 => {
-                let scope = scope(int(f) & libc::RWF_SYNC != 0);
-                vec![Notice::WriteThrough(self.descriptor(a), scope)]
+                let [file, .., flags] = args;
+                let scope = scope(int(flags) & libc::RWF_SYNC != 0);
+                vec![Notice::WriteThrough(self.descriptor(file), scope)]
             }
-            libc::SYS_openat => opened(self.path(a, b)?, int(c)),
+
+            libc::SYS_openat => opened(self.path(args[0], args[1])?, int(args[2])),
             libc::SYS_openat2 => {
+                // The flags are the first word of a `struct open_how`.
+                let [folder, name, how, ..] = args;
                 let mut flags = [0; 8];
-                self.read(c, &mut flags)?;
-                opened(self.path(a, b)?, int(u64::from_ne_bytes(flags)))
-            }
-            libc::SYS_truncate => vec![Notice::Truncate(self.path(CWD, a)?, b)],
-            libc::SYS_ftruncate => vec![Notice::Truncate(self.descriptor(a), b)],
-            libc::SYS_fallocate => match int(b) {
-                0 => vec![Notice::Allocate(self.descriptor(a), c.saturating_add(d))],
-                libc::FALLOC_FL_KEEP_SIZE => vec![Notice::Allocate(self.descriptor(a), 0)],
-                _ => vec![Notice::Punch(self.descriptor(a))],
-            },
-            SYS_RENAMEAT | libc::SYS_renameat2 | libc::SYS_linkat => {
-                name(self.path(a, b)?, self.path(c, d)?)
+                self.read(how, &mut flags)?;
+                opened(self.path(folder, name)?, int(u64::from_ne_bytes(flags)))
             }
             #[cfg(target_arch = "x86_64")]
-            libc::SYS_open => opened(self.path(CWD, a)?, int(b)),
+            libc::SYS_open => opened(self.path(CWD, args[0])?, int(args[1])),
             #[cfg(target_arch = "x86_64")]
-            libc::SYS_creat => opened(self.path(CWD, a)?, libc::O_TRUNC),
+            libc::SYS_creat => opened(self.path(CWD, args[0])?, libc::O_TRUNC),
+
+            libc::SYS_truncate => vec![Notice::Truncate(self.path(CWD, args[0])?, args[1])],
+            libc::SYS_ftruncate => vec![Notice::Truncate(self.descriptor(args[0]), args[1])],
+            libc::SYS_fallocate => {
+                let [file, mode, offset, length, ..] = args;
+                let path = self.descriptor(file);
+                match int(mode) {
+                    0 => vec![Notice::Allocate(path, offset.saturating_add(length))],
+                    libc::FALLOC_FL_KEEP_SIZE => vec![Notice::Allocate(path, 0)],
+                    _ => vec![Notice::Punch(path)],
+                }
+            }
+
+            SYS_RENAMEAT | libc::SYS_renameat2 | libc::SYS_linkat => vec![Notice::Name {
+                from: self.path(args[0], args[1])?,
+                to: self.path(args[2], args[3])?,
+            }],
             #[cfg(target_arch = "x86_64")]
-            libc::SYS_rename | libc::SYS_link => name(self.path(CWD, a)?, self.path(CWD, b)?),
+            libc::SYS_rename | libc::SYS_link => vec![Notice::Name {
+                from: self.path(CWD, args[0])?,
+                to: self.path(CWD, args[1])?,
+            }],
+
             // `sync_file_range` promises no durability.
             _ => Vec::new(),
         })

@@ -302,16 +302,13 @@ impl SupervisorThread {
     /// call. Returns the process to keep polling, or `None` if it has ended.
     fn listen(&mut self, process: Process, flags: PollFlags) -> Option<Process> {
         let Process { node, stage } = process;
-        match stage {
+        let listener = match stage {
             ListenerStage::Expected(socket) => {
                 let listener = Arc::new(receive(&socket)?);
                 if self.shared.disk.is_some() {
                     kernel::wake_in_turns(&*listener);
                 }
-                Some(Process {
-                    node,
-                    stage: ListenerStage::Listening(listener),
-                })
+                listener
             }
             ListenerStage::Listening(listener) => {
                 if flags.intersects(PollFlags::HUP | PollFlags::NVAL) {
@@ -321,51 +318,56 @@ impl SupervisorThread {
                     self.shared.orders().holding.forget(&listener);
                     return None;
                 }
+
                 // A signal to this thread makes the listener report an error, once.
-                let call = if flags.contains(PollFlags::IN) {
-                    seccomp::next_stopped_call(&listener)
-                } else {
-                    Ok(None)
-                };
-                match call {
-                    Ok(Some(call)) => self.admit(&node, &listener, call),
-                    Ok(None) => {}
-                    Err(error) => {
-                        tracing::warn!(%node, %error, "cannot receive an intercepted disk call");
+                if flags.contains(PollFlags::IN) {
+                    match seccomp::next_stopped_call(&listener) {
+                        Ok(Some(call)) => self.admit(&node, &listener, call),
+                        Ok(None) => {}
+                        Err(error) => {
+                            tracing::warn!(
+                                %node,
+                                %error,
+                                "cannot receive an intercepted disk call"
+                            );
+                        }
                     }
                 }
-                Some(Process {
-                    node,
-                    stage: ListenerStage::Listening(listener),
-                })
+                listener
             }
-        }
+        };
+
+        Some(Process {
+            node,
+            stage: ListenerStage::Listening(listener),
+        })
     }
 
     /// Counts a stopped call, and passes, delays or fails it as its node's policy says.
     fn save(&mut self, node: &NodeName, listener: &Arc<OwnedFd>, call: StoppedCall) {
+        // The policy applies only to syncs. Other calls, such as renames, are stopped too.
+        let is_sync = is_save(&call);
         let mut orders = self.shared.orders();
         let SavePolicy { saves, generation } = orders.saves.get(node).copied().unwrap_or_default();
-        let saves = if is_save(&call) {
-            saves
-        } else {
-            Saves::AsUsual
-        };
-        if let Some(watcher) = &orders.watcher
-            && is_save(&call)
-        {
+        let saves = if is_sync { saves } else { Saves::AsUsual };
+        if is_sync && let Some(watcher) = &orders.watcher {
             watcher.0(node);
         }
+
         let stalled = orders.stalled;
         let counts = orders.counts.entry(node.clone()).or_default();
-        counts.asked += u64::from(is_save(&call));
+        if is_sync {
+            counts.asked += 1;
+        }
         match saves {
             Saves::AsUsual => {}
             Saves::Late(_) => counts.delayed += 1,
             Saves::Fail => counts.failed += 1,
         }
         drop(orders);
+
         let delay = match saves {
+            // During a power loss the call stays blocked, and is due as soon as the stall ends.
             Saves::AsUsual if stalled => Duration::ZERO,
             Saves::AsUsual => return self.carry_out(listener, &call),
             Saves::Fail => return self.fail(listener, &call),

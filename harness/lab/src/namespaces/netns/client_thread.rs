@@ -27,12 +27,11 @@ impl ClientThread {
     pub(crate) fn open(space: PathBuf) -> io::Result<Self> {
         let (open, closed) = oneshot::channel::<()>();
         let (answer, answered) = mpsc::channel();
-        let work = move || {
-            let ready = || {
-                enter_network(&space)?;
-                Builder::new_current_thread().enable_all().build()
-            };
-            match ready() {
+        let builder = thread::Builder::new().name("clients".to_owned());
+        let thread = builder.spawn(move || {
+            let ready = enter_network(&space)
+                .and_then(|()| Builder::new_current_thread().enable_all().build());
+            match ready {
                 Ok(runtime) => {
                     let _ = answer.send(Ok(runtime.handle().clone()));
                     // This returns when the `ClientThread` drops the sender.
@@ -42,12 +41,11 @@ impl ClientThread {
                     let _ = answer.send(Err(error));
                 }
             }
-        };
-        let thread = thread::Builder::new()
-            .name("clients".to_owned())
-            .spawn(work)?;
-        let died = |_| io::Error::other("the thread of a node's clients panicked");
-        let tasks = answered.recv().map_err(died)??;
+        })?;
+
+        let tasks = answered
+            .recv()
+            .map_err(|_| io::Error::other("the thread of a node's clients panicked"))??;
         Ok(ClientThread {
             tasks,
             open: Some(open),

@@ -98,6 +98,7 @@ impl BridgeNetwork {
     /// Builds the network without any fault. If `switched` has a seed, packets pass the switch,
     /// which draws from that seed. Must be called within a runtime, in the run's own namespaces.
     pub(crate) async fn build(names: &[NodeName], switched: Option<u64>) -> io::Result<Self> {
+        // If a later step fails, dropping the cables removes what was made so far.
         let mut cables = Cables {
             links: Netlink::route()?,
             indices: Vec::new(),
@@ -107,6 +108,7 @@ impl BridgeNetwork {
         cables.links.add_bridge("br0", BRIDGE)?;
         cables.indices.push(BRIDGE);
         cables.links.add_address(BRIDGE, CONTROLLER)?;
+
         let mut spaces = BTreeMap::new();
         for (name, number) in names.iter().zip(1_u8..) {
             let space = Space::create(Ipv4Addr::new(10, 99, 0, number))?;
@@ -116,8 +118,12 @@ impl BridgeNetwork {
         let switch = switched
             .map(|seed| cables.switch(names.len(), seed))
             .transpose()?;
-        let address = |(name, space): (&NodeName, &Space)| (name.clone(), space.address);
-        let filter = Filter::set_up(&spaces.iter().map(address).collect()).await?;
+
+        let addresses = spaces
+            .iter()
+            .map(|(name, space)| (name.clone(), space.address))
+            .collect();
+        let filter = Filter::set_up(&addresses).await?;
         let prober = Prober::new(probes(&spaces)?);
         Ok(BridgeNetwork {
             _cables: cables,

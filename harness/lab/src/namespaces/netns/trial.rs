@@ -67,18 +67,8 @@ async fn cuts(network: &BridgeNetwork, there: &Link) -> Support {
     use FaultKind::{
         Bridge, CutService, CutSite, Flapping, Halves, IsolateLeader, MajoritiesRing, OneWay,
     };
-    let links: BTreeSet<Link> = [there.clone()].into();
-    let tried = async {
-        network.cut(&links).await?;
-        let counts = network.counts().await?;
-        network.join(&links).await?;
-        if counts.dropped.contains_key(there) && counts.passed.contains_key(there) {
-            return Ok(());
-        }
-        Err(io::Error::other(
-            "nft does not count dropped packets; use nftables 1.0 and Linux 5.7 or later",
-        ))
-    };
+
+    let tried = try_cut(network, there).await;
     Support {
         what: "packets dropped and counted in the bridge".to_owned(),
         faults: [
@@ -92,8 +82,23 @@ async fn cuts(network: &BridgeNetwork, there: &Link) -> Support {
             OneWay,
         ]
         .into(),
-        missing: tried.await.err().map(|error: io::Error| error.to_string()),
+        missing: tried.err().map(|error| error.to_string()),
     }
+}
+
+/// Cuts and heals a link. Fails unless the bridge has counted its packets meanwhile.
+async fn try_cut(network: &BridgeNetwork, link: &Link) -> io::Result<()> {
+    let links: BTreeSet<Link> = [link.clone()].into();
+    network.cut(&links).await?;
+    let counts = network.counts().await?;
+    network.join(&links).await?;
+
+    if counts.dropped.contains_key(link) && counts.passed.contains_key(link) {
+        return Ok(());
+    }
+    Err(io::Error::other(
+        "nft does not count dropped packets; use nftables 1.0 and Linux 5.7 or later",
+    ))
 }
 
 async fn resets(network: &BridgeNetwork, there: &Link) -> Support {

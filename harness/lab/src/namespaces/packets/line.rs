@@ -101,6 +101,7 @@ impl Line {
             damaged,
             ..
         } = self.treatment;
+
         self.counts.came += 1;
         if chance.percent(flaws.lost) {
             self.counts.lost += 1;
@@ -110,6 +111,8 @@ impl Line {
             self.counts.overflowed += 1;
             return Fate::default();
         };
+
+        // Only a frame that is drawn to be late may be overtaken. Jitter alone keeps the order.
         let mut arrival = passed + delay + up_to(jitter, chance);
         if chance.percent(flaws.late) {
             self.counts.late += 1;
@@ -119,6 +122,7 @@ impl Line {
             self.last_arrival = Some(arrival);
         }
         self.counts.delayed += u64::from(arrival > now);
+
         let fate = Fate {
             arrival: Some(arrival),
             doubled: chance.percent(flaws.doubled),

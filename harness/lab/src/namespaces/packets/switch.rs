@@ -279,6 +279,7 @@ impl SwitchThread {
         {
             watcher.0(ends, bytes);
         }
+
         let mut lines = self.shared.lines();
         let line = ends.and_then(|pair| Some((pair, lines.lines.get_mut(&pair)?)));
         // Frames that belong to no link between two nodes pass unchanged, such as ARP and clients'
@@ -288,17 +289,20 @@ impl SwitchThread {
             self.cables[cable].bridge.send(frame);
             return;
         };
+
         let fate = line.admit(now(), length, &mut self.chance);
         let generation = line.generation;
         drop(lines);
         let Some(arrival) = fate.arrival else {
             return;
         };
+
         let mut frame = frame.to_vec();
         if fate.damaged {
             frame::damage(&mut frame, &mut self.chance);
         }
-        for _ in 0..=u32::from(fate.doubled) {
+        let copies = if fate.doubled { 2 } else { 1 };
+        for _ in 0..copies {
             self.sent += 1;
             self.waiting.push(Reverse(DelayedFrame {
                 arrival,

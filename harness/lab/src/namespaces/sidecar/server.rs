@@ -61,15 +61,21 @@ impl Sidecar {
         else {
             return Err(other_release());
         };
+
         let links = Netlink::route()?;
-        let lay = |(number, network)| lay_cable(&links, number, network);
-        let cables: io::Result<Vec<_>> = networks.iter().enumerate().map(lay).collect();
+        let mut cables = Vec::new();
+        for (number, network) in networks.iter().enumerate() {
+            cables.push(lay_cable(&links, number, network)?);
+        }
         let sidecar = Sidecar {
             addresses: networks.iter().map(|network| network.own.address).collect(),
-            switch: Switch::start_outgoing(&cables?, seed)?,
+            switch: Switch::start_outgoing(&cables, seed)?,
             sockets: Netlink::sockets()?,
             probes: UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?,
         };
+
+        // Each peer is routed through the switch, which counts a link's packets only from its first
+        // `set_cut` on.
         for (number, network) in networks.iter().enumerate() {
             let (routed, _) = cable_ends(number);
             let index = number_of(&routed, "ifindex")?;
@@ -78,6 +84,7 @@ impl Sidecar {
                 links.add_route(index, network.own.address, peer.address, peer.hardware)?;
             }
         }
+
         let socket = sidecar.probes.try_clone()?;
         let reports = reports.clone();
         thread::Builder::new().spawn(move || receive_probes(&socket, &reports))?;
@@ -89,6 +96,7 @@ impl Sidecar {
         if let Some(why) = switch.failure() {
             return Err(io::Error::other(format!("the switch has stopped: {why}")));
         }
+
         match order {
             Order::Connect { .. } => return Err(io::ErrorKind::AlreadyExists.into()),
             Order::SetCut(peer, is_cut) => self.set_cut(&peer, is_cut),
@@ -97,16 +105,23 @@ impl Sidecar {
                     switch.treat(from, to, treatment);
                 }
             }
-            Order::Probe(to, number) => drop(self.probes.send_to(&number.to_be_bytes(), to)?),
+            Order::Probe(to, number) => {
+                self.probes.send_to(&number.to_be_bytes(), to)?;
+            }
             Order::Count(peer) => {
-                let count = |(from, to)| (switch.counts(from, to), switch.arrivals((from, to)));
-                let counts = self.pairs(&peer).into_iter().map(count);
-                return Ok(Outcome::Counted(counts.collect()));
+                let counts = self
+                    .pairs(&peer)
+                    .into_iter()
+                    .map(|(from, to)| (switch.counts(from, to), switch.arrivals((from, to))))
+                    .collect();
+                return Ok(Outcome::Counted(counts));
             }
             Order::Reset(peer) => {
-                let reset = |address| connections::reset(&self.sockets, address);
-                let ends: io::Result<usize> = peer.into_iter().map(reset).sum();
-                return ends.map(Outcome::Reset);
+                let mut ends = 0;
+                for address in peer {
+                    ends += connections::reset(&self.sockets, address)?;
+                }
+                return Ok(Outcome::Reset(ends));
             }
             Order::ListListeners => {
                 return connections::listeners(&self.sockets).map(Outcome::Listeners);
