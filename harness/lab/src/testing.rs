@@ -65,6 +65,7 @@ pub(crate) async fn play_role() {
             .position(|arg| arg == word)
             .map(|at| &args[at + 1..])
     };
+
     if let Some(words) = after(EXEC_SUBCOMMAND) {
         let dashes = words.iter().position(|word| word == "--").unwrap();
         let flag = |name: &str| {
@@ -84,14 +85,16 @@ pub(crate) async fn play_role() {
         };
         panic!("{}", entrance.become_node(program, args));
     }
+
     if let Some([folder]) = after(HARNESS) {
         crate::run::tests::be_harness(folder.as_ref()).await;
     }
+
     if let Some([_data, addresses @ ..]) = after(NODE) {
-        let addresses = addresses
+        let addresses: Vec<SocketAddr> = addresses
             .iter()
-            .map(|text| text.to_str().unwrap().parse().unwrap());
-        let addresses: Vec<SocketAddr> = addresses.collect();
+            .map(|text| text.to_str().unwrap().parse().unwrap())
+            .collect();
         be_node(addresses[0], addresses[1], &addresses[2..]).await;
         std::process::exit(0);
     }
@@ -207,6 +210,7 @@ impl Target for Fake {
                 ..Program::default()
             });
         }
+
         let ClusterNode {
             peer_listen,
             client_listen,
@@ -351,6 +355,7 @@ pub(crate) fn is_inside(test: &str) -> bool {
     if !prerequisites::has_linux("only Linux has namespaces") {
         return false;
     }
+
     let own = [
         "--user",
         "--map-root-user",
@@ -367,6 +372,7 @@ pub(crate) fn is_inside(test: &str) -> bool {
             .args(["--kill-child", "--mount-proc", "--"]);
         command.arg(program).args(args).env(INSIDE, "1").output()
     };
+
     if !unshare("true".as_ref(), &[]).is_ok_and(|tried| tried.status.success()) {
         prerequisites::skip_without("namespaces", "this machine allows no user namespaces");
         return false;
@@ -375,11 +381,13 @@ pub(crate) fn is_inside(test: &str) -> bool {
         prerequisites::skip_without("namespaces", "the package nftables is not installed");
         return false;
     }
+
     let this = std::env::current_exe().unwrap();
     let done = unshare(this.as_ref(), &["--exact", test, "--nocapture"]).unwrap();
     let said = String::from_utf8_lossy(&done.stderr).into_owned();
     let summary = String::from_utf8_lossy(&done.stdout).into_owned();
     assert!(done.status.success(), "{said}\n{summary}");
+    // A name that matches no test would pass too.
     assert!(
         summary.contains("1 passed"),
         "{test} is not the name: {summary}"

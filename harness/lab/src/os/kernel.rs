@@ -79,6 +79,7 @@ pub(crate) fn bind_to_interface(
     receives: bool,
 ) -> io::Result<()> {
     let socket = socket.as_fd().as_raw_fd();
+
     let yes: c_int = 1;
     // SAFETY: the pointer is to an int, and its size is given.
     let set = unsafe {
@@ -93,6 +94,8 @@ pub(crate) fn bind_to_interface(
         )
     };
     check(set)?;
+
+    // A packet socket with the protocol 0 receives no frames.
     let address = libc::sockaddr_ll {
         sll_family: AF_PACKET,
         sll_protocol: if receives { ETH_P_ALL.to_be() } else { 0 },
@@ -113,6 +116,7 @@ pub(crate) fn bind_to_interface(
 /// Switches off an offload of a network interface. `socket` is any socket in the interface's
 /// network namespace.
 pub(crate) fn switch_off(socket: impl AsFd, interface: &str, offload: Offload) -> io::Result<()> {
+    // These are the kernel's `struct ethtool_value` and `struct ifreq`.
     #[repr(C)]
     struct Value {
         command: u32,
@@ -125,6 +129,7 @@ pub(crate) fn switch_off(socket: impl AsFd, interface: &str, offload: Offload) -
         rest: [u8; 16],
     }
     const { assert!(size_of::<Request>() == size_of::<libc::ifreq>()) };
+
     let mut name = [0; libc::IFNAMSIZ];
     let letters = interface.as_bytes();
     if letters.len() >= name.len() {
@@ -133,6 +138,7 @@ pub(crate) fn switch_off(socket: impl AsFd, interface: &str, offload: Offload) -
         )));
     }
     name[..letters.len()].copy_from_slice(letters);
+
     let mut value = Value {
         command: offload as u32,
         data: 0,

@@ -223,10 +223,9 @@ pub(crate) fn is_native(call: &StoppedCall) -> bool {
 }
 
 fn program(machine: u32, request: [u8; 1]) -> io::Result<Vec<sock_filter>> {
-    let instruction = |code, jt, jf, k| sock_filter { code, jt, jf, k };
-    let answer = |verdict| instruction(RETURN, 0, 0, verdict);
     let allow = answer(libc::SECCOMP_RET_ALLOW);
     let stop = answer(libc::SECCOMP_RET_USER_NOTIF);
+
     let mut program = vec![
         instruction(LOAD, 0, 0, MACHINE_AT),
         instruction(JUMP_IF_EQUAL, 1, 0, machine),
@@ -235,6 +234,8 @@ fn program(machine: u32, request: [u8; 1]) -> io::Result<Vec<sock_filter>> {
         if request == WANTS_SHADOW { stop } else { allow },
         instruction(LOAD, 0, 0, NUMBER_AT),
     ];
+
+    // Each rule compares the call's number, and skips its body for any other call.
     for (call, rule) in rules(request) {
         let body = match rule {
             Rule::Stop => vec![stop],
@@ -253,8 +254,18 @@ fn program(machine: u32, request: [u8; 1]) -> io::Result<Vec<sock_filter>> {
         program.push(instruction(JUMP_IF_EQUAL, 0, length, call));
         program.extend(body);
     }
+
     program.push(allow);
     Ok(program)
+}
+
+/// A jump skips `jt` instructions if its test of `k` holds, and `jf` if not.
+fn instruction(code: u16, jt: u8, jf: u8, k: u32) -> sock_filter {
+    sock_filter { code, jt, jf, k }
+}
+
+fn answer(verdict: u32) -> sock_filter {
+    instruction(RETURN, 0, 0, verdict)
 }
 
 #[cfg(test)]

@@ -70,10 +70,10 @@ impl OutputCopy {
         path: &Path,
         secrets: &Arc<Secrets>,
     ) -> io::Result<(Arc<Self>, OwnedFd)> {
-        let colours = terminal.is_some().then(ColourFilter::default);
-        let pieces_max = match terminal {
-            Some(_) => PIECES_IN_A_TERMINAL,
-            None => PIECES_IN_A_PIPE,
+        // Programs add colour codes only at a terminal.
+        let (colours, pieces_max) = match terminal {
+            Some(_) => (Some(ColourFilter::default()), PIECES_IN_A_TERMINAL),
+            None => (None, PIECES_IN_A_PIPE),
         };
         let (reader, writer) = match terminal {
             Some(Terminal { reader, writer }) => (reader, writer),
@@ -83,6 +83,7 @@ impl OutputCopy {
             }
         };
         rustix::fs::fcntl_setfl(&reader, rustix::fs::OFlags::NONBLOCK)?;
+
         let output = Arc::new(OutputCopy {
             source: reader.into(),
             pieces_max,
@@ -94,16 +95,16 @@ impl OutputCopy {
                 waiting: Vec::new(),
             }),
         });
+
         let copied = Arc::clone(&output);
-        let copy = move || {
+        let builder = thread::Builder::new().name("output".to_owned());
+        builder.spawn(move || {
             while copied.drain() {
                 // An interrupted wait only costs one more read.
                 let _ = poll(&mut [PollFd::new(&copied.source, PollFlags::IN)], None);
             }
-        };
-        thread::Builder::new()
-            .name("output".to_owned())
-            .spawn(copy)?;
+        })?;
+
         // The virtual lab does not register the copy for `catch_up`, whose extra reads would change
         // the replays of stored plans.
         if !testimony_box::inside::is_inside() {

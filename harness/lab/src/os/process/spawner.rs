@@ -120,26 +120,28 @@ impl Spawner {
         secrets: Secrets,
     ) -> io::Result<Self> {
         let secrets = Arc::new(secrets);
-        let shared = Arc::clone(&secrets);
+        let thread_secrets = Arc::clone(&secrets);
         let (requests, inbox) = mpsc::channel::<Request>();
         let guard = Arc::new(Guard::new()?);
-        let work = move || {
+
+        let builder = thread::Builder::new().name("spawner".to_owned());
+        builder.spawn(move || {
             for (mut start, answer) in inbox {
                 // The program's own variables come later, and so win.
                 let common = variables
                     .iter()
                     .map(|(name, value)| (name.into(), value.into()));
                 start.env.splice(..0, common);
+                let started = start.run(&launcher, &guard, &thread_secrets);
+
                 // If the caller no longer waits, the run is over. Kill and reap the child here,
                 // since nothing else would.
-                if let Err(Ok(unwanted)) = answer.send(start.run(&launcher, &guard, &shared)) {
+                if let Err(Ok(unwanted)) = answer.send(started) {
                     unwanted.discard();
                 }
             }
-        };
-        thread::Builder::new()
-            .name("spawner".to_owned())
-            .spawn(work)?;
+        })?;
+
         Ok(Spawner {
             requests,
             secrets,
@@ -242,14 +244,17 @@ impl Start {
     /// Has a program whose output is searched write line by line, and returns the terminal for it.
     fn unbuffer(&self, command: &mut Command) -> Option<Terminal> {
         static WARNING: Once = Once::new();
+
         if !self.unbuffered {
             return None;
         }
+
         for (name, value) in SWITCHES {
             if std::env::var_os(name).is_none() {
                 command.env(name, value);
             }
         }
+
         // The virtual lab uses no terminal, which passes bytes in real time and would make runs
         // nondeterministic.
         if testimony_box::inside::is_inside() {
@@ -281,8 +286,10 @@ impl Start {
         let mut command = self.entrance(launcher);
         let mut terminal = self.unbuffer(&mut command);
         command.arg(&self.program).args(&self.args).envs(self.env);
+
+        // A stream goes straight to its file, unless it passes a terminal or has secrets to redact.
         let mut outputs = Vec::new();
-        let mut open = |path: &Path| -> io::Result<OwnedFd> {
+        let mut open_log = |path: &Path| -> io::Result<OwnedFd> {
             let file = append(path)?;
             // No runtime buffers standard error, and many loggers change their format at a
             // terminal.
@@ -294,7 +301,8 @@ impl Start {
             outputs.push(output);
             Ok(writer)
         };
-        let stderr = open(&self.stderr)?;
+
+        let stderr = open_log(&self.stderr)?;
         if self.talks {
             command.stdin(Stdio::piped()).stdout(Stdio::piped());
         } else {
@@ -303,15 +311,17 @@ impl Start {
             if self.stdout == self.stderr {
                 command.stdout(stderr.try_clone()?);
             } else {
-                command.stdout(open(&self.stdout)?);
+                command.stdout(open_log(&self.stdout)?);
             }
         }
         command.stderr(stderr);
+
         // The child gets its own process group, so that Ctrl-C reaches only the harness, which
         // still has work to do.
         command.process_group(0);
         let mut child = command.spawn()?;
         guard.watch(child.id());
+
         let pipes = match (child.stdin.take(), child.stdout.take()) {
             (Some(stdin), Some(stdout)) => Some(Pipes {
                 stdin: stdin.into(),
@@ -328,6 +338,7 @@ impl Start {
                 pipes,
             }),
             Err(error) => {
+                // Without a handle, the lab could not end the child later.
                 let _ = child.kill();
                 let _ = child.wait();
                 guard.forget(child.id());

@@ -106,6 +106,7 @@ impl Shadow {
     fn sharing(folder: &Path, rules: DiskRules, image: &Image) -> io::Result<Self> {
         let mut journal = FileSystemJournal::new(folder)?;
         journal.commit()?;
+
         for (path, id) in journal.paths(Names::Committed) {
             if let Some(inode) = journal.inodes.get_mut(&id) {
                 let entry = image.entries.get(&path);
@@ -116,6 +117,7 @@ impl Shadow {
                     entry.is_none_or(|entry| entry.is_preallocated);
             }
         }
+
         let mut shadow = Shadow {
             folder: folder.to_owned(),
             held: held(&journal),
@@ -142,16 +144,18 @@ impl Shadow {
             self.journal.make_room();
         }
         self.find_awaited()?;
+
         match notice {
             Notice::Sync(path, seen, scope) => self.sync(path, seen, *scope),
             Notice::SyncAll => self.sync_all(),
             Notice::WriteThrough(path, scope) => {
-                match self.journal.file(path)? {
-                    Some(file) => self.write_through(file, *scope),
-                    None => {
-                        let future = resolve_parent(path).filter(|path| !path.exists());
-                        self.awaited.extend(future.map(|path| (path, *scope)));
-                    }
+                if let Some(file) = self.journal.file(path)? {
+                    self.write_through(file, *scope);
+                } else if let Some(future) = resolve_parent(path)
+                    && !future.exists()
+                {
+                    // The call has yet to create the file.
+                    self.awaited.insert(future, *scope);
                 }
                 Ok(())
             }
@@ -177,11 +181,12 @@ impl Shadow {
                 if self.rules.has(DiskRule::FolderSyncs) {
                     self.folder_syncs.tie(from, to);
                 }
+
+                // ext4 writes a file's content before a rename that replaces another file.
                 if to.symlink_metadata().is_ok() {
-                    self.replace_with(from)
-                } else {
-                    Ok(())
+                    self.replace_with(from)?;
                 }
+                Ok(())
             }
         }
     }
@@ -238,6 +243,8 @@ impl Shadow {
     /// survive. No program may use the folder any more. The folder is unchanged until
     /// [`Self::put_back`].
     pub(crate) fn lose(&mut self, written_back: u32, chance: &mut Chance) -> io::Result<Loss> {
+        // The lab does not see single writes to `O_SYNC` and `O_DSYNC` files, so all of them count
+        // as synced.
         self.find_awaited()?;
         let writes_through = !self.write_through.is_empty();
         self.sync_write_through(|_, _| true)?;
@@ -246,6 +253,8 @@ impl Shadow {
             self.commit()?;
         }
         self.update_all(Content::resolve_doubt)?;
+
+        // The stricter rules apply on top of what ext4 would leave, to tell what each has changed.
         let mut after = self.image(Names::Committed)?;
         if self.rules.has(DiskRule::FolderSyncs) && written_back == 0 {
             let committed = std::mem::replace(&mut after, self.image(Names::Synced)?);
@@ -253,6 +262,7 @@ impl Shadow {
             self.blame(DiskRule::FolderSyncs, undone);
         }
         self.strip_replaced(&mut after);
+
         // Count everything as synced, so that the next image shows the folder as it was before the
         // power loss.
         self.sync_all()?;
@@ -260,6 +270,7 @@ impl Shadow {
         if written_back > 0 {
             after.write_back(&before, written_back, chance);
         }
+
         let forgotten = Forgotten {
             writes_through,
             outside: self.outside(),
@@ -424,6 +435,9 @@ impl Shadow {
                 })?;
             }
         }
+
+        // A call is reported before it runs. So a truncation or an extension that does not show yet
+        // stays noted for the next commit.
         for (file, before) in take(&mut self.cut) {
             if self.stamp(file) == Some(before) {
                 self.cut.insert(file, before);
@@ -442,6 +456,8 @@ impl Shadow {
                 durable.resize(size.max(durable.size()));
             }
         }
+
+        // A file without a name in the folder waits for the commit that finds one.
         for file in take(&mut self.journal.ordered) {
             if self.update(file, Content::save)?.is_none() {
                 self.journal.ordered.insert(file);

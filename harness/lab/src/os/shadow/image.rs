@@ -59,7 +59,9 @@ impl Image {
 
     /// Turns a folder that holds `present` into this image, and touches only the differences.
     pub(super) fn write_over(&self, present: &Image, folder: &Path) -> io::Result<()> {
+        // Where each inode is in the folder, so that its further names become hard links.
         let mut placed = BTreeMap::new();
+
         // First update or remove the present entries, children before their folders.
         for (path, old) in present.entries.iter().rev() {
             let place = folder.join(path);
@@ -75,6 +77,7 @@ impl Image {
                 _ => remove(&place)?,
             }
         }
+
         // Then create the missing entries, folders before their children.
         for (path, entry) in &self.entries {
             let place = folder.join(path);

@@ -202,6 +202,7 @@ impl FileSystemJournal {
         if self.inodes.contains_key(&id(seen)) {
             return Ok(id(seen));
         }
+
         let access = if seen.is_symlink() {
             OFlags::PATH | OFlags::NOFOLLOW
         } else {
@@ -211,6 +212,7 @@ impl FileSystemJournal {
         let metadata = file.metadata()?;
         // Read-ahead would fill preallocated space with cached zeros, which count as data.
         let _ = fadvise(&file, 0, None, Advice::Random);
+
         let found = id(&metadata);
         self.inodes.entry(found).or_insert(Inode {
             file,
@@ -220,6 +222,7 @@ impl FileSystemJournal {
             entries: Vec::new(),
             synced_entries: Vec::new(),
         });
+
         if metadata.is_dir() {
             self.watch(
                 found,
@@ -227,6 +230,7 @@ impl FileSystemJournal {
             )?;
             self.dirty.insert(found);
         } else if metadata.is_file() && metadata.ctime().saturating_sub(metadata.mtime()) > AGED {
+            // The kernel has already written back content that is this old.
             self.ordered.insert(found);
         }
         Ok(found)

@@ -96,6 +96,7 @@ impl Pages {
         range: Range<u64>,
     ) -> io::Result<Vec<ChangedPage>> {
         fits(self.held())?;
+
         let mut buffer = [0; CHUNK_LEN];
         let wanted = self.left(range.start, CHUNK_LEN);
         let mut filled = 0;
@@ -106,12 +107,11 @@ impl Pages {
                 count => filled += count,
             }
         }
-        let mut changed = Vec::new();
+
         // Another thread may have truncated the file just now: pages past its end stay as they are.
-        for (number, page) in range
-            .zip(buffer.chunks(PAGE_LEN))
-            .take(filled.div_ceil(PAGE_LEN))
-        {
+        let pages_read = buffer.chunks(PAGE_LEN).take(filled.div_ceil(PAGE_LEN));
+        let mut changed = Vec::new();
+        for (number, page) in range.zip(pages_read) {
             if self.page(number) != page {
                 let was_zeros = !self.pages.contains_key(&number);
                 self.set(number, page);
