@@ -1,7 +1,6 @@
 //! Writes a run's history to `history.jsonl`, and flushes it periodically.
 
 use std::fs::File;
-use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
@@ -31,27 +30,25 @@ pub(crate) struct Recording {
 impl Recording {
     pub(crate) fn create(folder: &Folder, plan: &RunSpec, clock: Clock) -> Result<Self, LabError> {
         let path = folder.file("history.jsonl");
-        let create = || {
-            let file = File::create(&path)?;
-            let now = move || clock.now().0;
-            let recorder = Arc::new(Recorder::create(
-                file,
-                &header(plan, &started(), &folder.name()),
-                now,
-            )?);
-            let (running, ended) = channel::<()>();
-            let flushed = Arc::clone(&recorder);
-            let flusher = thread::Builder::new()
-                .name("flusher".to_owned())
-                .spawn(move || {
-                    while ended.recv_timeout(FLUSH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                        // The recorder keeps the first error and returns it at the end.
-                        let _ = flushed.flush();
-                    }
-                })?;
-            io::Result::Ok((recorder, running, flusher))
-        };
-        let (recorder, running, flusher) = create().map_err(LabError::write(&path))?;
+        let file = File::create(&path).map_err(LabError::write(&path))?;
+        let header = header(plan, &started(), &folder.name());
+        let recorder = Recorder::create(file, &header, move || clock.now().0)
+            .map(Arc::new)
+            .map_err(LabError::write(&path))?;
+
+        // A thread of its own flushes the history, however busy the runtime is.
+        let (running, ended) = channel::<()>();
+        let flushed = Arc::clone(&recorder);
+        let flusher = thread::Builder::new()
+            .name("flusher".to_owned())
+            .spawn(move || {
+                while ended.recv_timeout(FLUSH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                    // The recorder keeps the first error and returns it at the end.
+                    let _ = flushed.flush();
+                }
+            })
+            .map_err(LabError::write(&path))?;
+
         Ok(Recording {
             path,
             recorder,

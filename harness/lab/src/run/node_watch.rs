@@ -63,11 +63,13 @@ impl NodeWatch {
     pub(super) fn new(lab: &Arc<dyn Lab>, folder: &Folder, plan: &RunSpec) -> Self {
         let nodes = &plan.node_names();
         let rules = &plan.keys().findings;
-        let mut logs = LogFollower::new(folder, nodes);
         let is_virtual = plan.lab_kind().row().repeatable;
+
+        let mut logs = LogFollower::new(folder, nodes);
         if plan.searches_node_output() {
             logs.chunk_max = SEARCHED_CHUNK_MAX;
         }
+
         let mut agreeing = Vec::new();
         if !rules.agree.is_empty()
             && let Some(system) = plan.description()
@@ -84,10 +86,17 @@ impl NodeWatch {
         } else {
             nodes.clone()
         };
-        let promise = |node: &NodeName| {
-            let (target, _) = lab.target()?;
-            Some((node.clone(), target.convergence(node)?))
-        };
+
+        // Only the nodes that promise to converge have their replicas compared.
+        let mut replicas = BTreeMap::new();
+        for node in nodes {
+            if let Some((target, _)) = lab.target()
+                && let Some(convergence) = target.convergence(node)
+            {
+                replicas.insert(node.clone(), convergence);
+            }
+        }
+
         NodeWatch {
             lab: Arc::clone(lab),
             logs,
@@ -99,7 +108,7 @@ impl NodeWatch {
             members: MemberRequests::default(),
             sees_processes: nodes.iter().all(|node| lab.processes(node).is_some()),
             scheduling: SchedulingWatch::default(),
-            replicas: nodes.iter().filter_map(promise).collect(),
+            replicas,
             services: (!plan.service_names().is_empty()).then(ServiceWatch::default),
             records_sightings: plan.behaviours().records_everything,
             program: None,
@@ -187,12 +196,14 @@ impl NodeWatch {
         if let Some(services) = &mut self.services {
             services.look(now, conductor.monitor(), &self.lab);
         }
+
         let is_running = conductor.phase() != Phase::Starting;
         if let Some(stretch) = conductor.stretch() {
             let limit = stretch.verify_timeout;
             self.members
                 .look(now, conductor.monitor(), &self.lab, limit);
         }
+
         let monitor = conductor.monitor();
         let target = self.lab.target();
         if is_running && target.is_some_and(|(target, _)| target.has_one_leader_per_term()) {
@@ -200,6 +211,9 @@ impl NodeWatch {
                 monitor.answered(now, node, status);
             }
         }
+
+        // Replicas are compared while clients call. Once those have stopped, the replicas have to
+        // become equal.
         match self.reader.as_mut().and_then(ReplicaReader::take) {
             Some(states) if self.is_settling => {
                 self.is_settling = !monitor.settle(now, self.replicas.clone(), states);
@@ -207,6 +221,7 @@ impl NodeWatch {
             Some(states) => monitor.compare(now, states),
             None => {}
         }
+
         if let Some(notice) = monitor.take_notice() {
             tracing::warn!("{notice}");
         }

@@ -69,8 +69,11 @@ impl Processes {
             apart: !client_threads.is_empty(),
         };
         let secrets = secrets_of(plan).map_err(|error| LabError::Form(error.to_string()))?;
+
+        // The late answer to a dequeue matters only to a promise about the delivery of elements.
         let counts_deliveries =
             matches!(plan.property(), Property::Promise(promise) if promise.is_of_delivery());
+
         Ok(Processes {
             lab,
             options,
@@ -172,12 +175,16 @@ impl Task {
         if let Some(padding) = self.padding {
             client = padding.around(client);
         }
+
+        // A client enforces its own timeout. This limit is for one that fails to.
         let limit = self.options.timeout + CLIENT_GRACE;
         while let Some((node, call)) = calls.recv().await {
             self.recorder.invoke(process.0, &call, Some(node.as_str()));
             let answered = timeout(limit, client.invoke(&node, &call)).await;
             let mut reply = answered.unwrap_or_else(|_| timed_out_reply());
             self.secrets.redact_reply(&mut reply);
+
+            // A call ends here, unless it is a dequeue whose answer may still come.
             let overdue = if call.f == Function::Dequeue {
                 self.overdue.as_ref()
             } else {
@@ -192,21 +199,22 @@ impl Task {
                 self.report(call, reply.ending);
                 continue;
             };
+
             // A late answer to this dequeue still delivers an element, which would otherwise seem
             // lost. So the run goes on with a new process, while this call stays open in the
             // history.
             let _waiting = overdue.waiting.try_read();
             self.report(call.clone(), reply.ending.clone());
+            // Dropping this records the call's end, also if the run stops the task during the wait.
             let mut completion = Completion {
                 task: &self,
                 call: &call,
                 reply,
             };
             completion.reply = late.await;
-            let is_answered = matches!(completion.reply.ending, Ending::Ok(_));
-            overdue
-                .answered
-                .fetch_add(is_answered.into(), Ordering::Relaxed);
+            if matches!(completion.reply.ending, Ending::Ok(_)) {
+                overdue.answered.fetch_add(1, Ordering::Relaxed);
+            }
         }
     }
 

@@ -59,25 +59,30 @@ impl ReplicaReader {
         task.spawn(async move {
             loop {
                 let reads = nodes.iter().map(|node| read(&*lab, node, &part));
-                let answers = nodes.iter().cloned().zip(join_all(reads).await);
-                let answers =
-                    Vec::from_iter(answers.filter_map(|(node, answer)| Some((node, answer?))));
-                let fastest = answers.iter().map(|(_, answer)| answer.took).min();
-                let states = answers
-                    .into_iter()
-                    .map(|(node, answer)| (node, answer.state));
-                if sender.send(states.collect()).is_err() {
+                let answers = join_all(reads).await;
+                let fastest = answers.iter().flatten().map(|answer| answer.took).min();
+
+                let mut states = States::new();
+                for (node, answer) in nodes.iter().zip(answers) {
+                    if let Some(answer) = answer {
+                        states.insert(node.clone(), answer.state);
+                    }
+                }
+                if sender.send(states).is_err() {
                     return;
                 }
-                let rest = PAUSE.max(fastest.unwrap_or_default() * REST);
-                sleep(if part == StatePart::Replica {
-                    rest
+
+                // While clients call, reading a large state must not become the cluster's main
+                // load.
+                let pause = if part == StatePart::Replica {
+                    PAUSE.max(fastest.unwrap_or_default() * REST)
                 } else {
                     FINAL_PAUSE
-                })
-                .await;
+                };
+                sleep(pause).await;
             }
         });
+
         ReplicaReader {
             rounds,
             _task: task,

@@ -211,6 +211,8 @@ impl RunLoop {
             .run_phases()
             .await
             .and_then(|()| self.check_resources());
+
+        // Finish watching now, since what nodes log while the lab stops them does not count.
         self.held_calls = None;
         while let Ok(death) = self.death_notes.try_recv() {
             self.died(death);
@@ -219,6 +221,7 @@ impl RunLoop {
         let watched = self.finish_watching(ended_at).await;
         let performed = self.unless_explained(performed);
         let is_finished = performed.is_ok() && self.conductor.summary().finished;
+
         let RunLoop {
             lab,
             processes,
@@ -233,7 +236,7 @@ impl RunLoop {
             }
         }
         self.conductor.count_late_dequeues(processes.stop().await);
-        let mut finished = self.conductor.summary();
+        let mut summary = self.conductor.summary();
         drop((works, observer));
         if is_finished {
             tokio::select! {
@@ -241,64 +244,61 @@ impl RunLoop {
                 Some(()) = self.options.interrupts.recv() => {}
             }
         }
-        let completed_nothing = finished.completed() == 0 && finished.invoked() >= CALLS_FOR_A_CLUE;
+
         // Ask for the lab's hint even if it is not needed. In the virtual lab that makes a system
         // call, which replays of stored runs must repeat.
         let clue = lab.clue();
         let mut remarks = self.injections.finish().await;
         remarks.extend(lab.stop().await);
-        if completed_nothing && !finished.interrupted {
+        let completed_nothing = summary.completed() == 0 && summary.invoked() >= CALLS_FOR_A_CLUE;
+        if completed_nothing && !summary.interrupted {
             remarks.extend(clue.map(str::to_owned));
         }
         // A run that broke off reports only its error. The remarks may just be effects of that.
         if performed.is_ok() {
-            remarks.iter().for_each(|remark| tracing::warn!("{remark}"));
+            for remark in &remarks {
+                tracing::warn!("{remark}");
+            }
         }
+
         lab.put_away(self.options.keep_data);
         drop(lab);
         if !self.options.keep_data {
             self.folder.remove_data(&self.with_data);
         }
-        let exits = self.journal.settle_exits(&mut finished);
-        let written = self.journal.finish().and_then(|out| out.sync_all());
-        let written = written.map_err(LabError::write(&self.journal_path));
-        let written = written.and(self.recording.finish()).and(watched);
-        let watch = &mut self.watch;
-        let conductor = &mut self.conductor;
-        let written = if self.behaviours.closes_assertions_first {
-            let closed = watch.close(ended_at, conductor);
-            written.and(closed).and(record(&self.folder, conductor))
+
+        // Every file is written even if an earlier one has failed. The first error is kept.
+        let exits = self.journal.settle_exits(&mut summary);
+        let journal = self.journal.finish().and_then(|out| out.sync_all());
+        let mut written = journal
+            .map_err(LabError::write(&self.journal_path))
+            .and(self.recording.finish())
+            .and(watched);
+
+        // Stored runs of the virtual lab replay only with their own order of these steps.
+        if self.behaviours.closes_assertions_first {
+            written = written.and(self.watch.close(ended_at, &mut self.conductor));
+            written = written.and(record(&self.folder, &self.conductor));
         } else {
-            let recorded = record(&self.folder, conductor);
-            let closed = watch.close(ended_at, conductor);
-            watch.assertions.close_files();
-            written.and(recorded).and(closed)
-        };
+            written = written.and(record(&self.folder, &self.conductor));
+            written = written.and(self.watch.close(ended_at, &mut self.conductor));
+            self.watch.assertions.close_files();
+        }
+
         let mut ending = self.conductor.monitor().end_record(ended_at);
         ending.unstarted = self.shell.and_then(|shell| shell.take_unstarted());
-        let path = self.folder.file(EndRecord::FILE);
-        let written = written.and(if self.behaviours.has_whole_ending {
-            std::fs::write(&path, ending.to_json()).map_err(LabError::write(&path))
-        } else {
-            Ok(())
-        });
-        let written = written.and(record_exits(&self.folder, &exits));
-        let written = written.and(
-            self.programs
-                .map_or(Ok(()), |programs| programs.record(&mut finished)),
-        );
-        performed.map_err(|error| match error {
-            // A client program often dies because its node did, so name the nodes' exits first.
-            LabError::Client(why) => LabError::Client(
-                [Death::in_sentences(&self.deaths), vec![why]]
-                    .concat()
-                    .join("\n"),
-            ),
-            error => error,
-        })?;
+        if self.behaviours.has_whole_ending {
+            written = written.and(record_ending(&self.folder, &ending));
+        }
+        written = written.and(record_exits(&self.folder, &exits));
+        if let Some(programs) = self.programs {
+            written = written.and(programs.record(&mut summary));
+        }
+
+        performed.map_err(|error| with_deaths(error, &self.deaths))?;
         written?;
         Ok(Ended {
-            summary: finished,
+            summary,
             deaths: self.deaths,
         })
     }
@@ -382,6 +382,7 @@ impl RunLoop {
         if let Some(programs) = &mut self.programs {
             programs.start_workload(self.clock.now());
         }
+
         let mut commands = self.signal(Signal::Started);
         loop {
             for command in commands {
@@ -390,6 +391,7 @@ impl RunLoop {
                 }
                 self.carry_out(command);
             }
+
             commands = match self.next_event().await {
                 LoopEvent::Signal(signal) => self.signal(signal),
                 LoopEvent::Work(work) => self.finish_fault_work(work)?,
@@ -424,37 +426,40 @@ impl RunLoop {
     async fn await_service(&mut self) -> Result<(), LabError> {
         let waited = self.options.start_deadline;
         let deadline = Instant::now() + waited;
-        let mut notice = Some(Instant::now() + START_NOTICE).filter(|at| *at < deadline);
+        let warn_at = Instant::now() + START_NOTICE;
+        let mut may_warn = warn_at < deadline;
+
         loop {
             match self.next_event().await {
-                LoopEvent::Tick => {
-                    let status = self.look()?;
-                    if self.serves(&status) {
-                        self.adapt_to(self.clock.now().into());
-                        return Ok(());
-                    }
-                    if notice
-                        .take_if(|at| Instant::now() > *at || has_wrong_port(&*self.lab, &status))
-                        .is_some()
-                    {
-                        let seen = describe_status(&*self.lab, &status);
-                        let limit = span::format(waited);
-                        tracing::warn!("the cluster does not serve yet ({seen}); it gets {limit}");
-                    }
-                    if Instant::now() > deadline {
-                        let nodes = self.folder.nodes();
-                        let clue = self.lab.clue().map(|clue| format!("; {clue}"));
-                        return Err(LabError::NotServing {
-                            waited,
-                            seen: describe_status(&*self.lab, &status) + &clue.unwrap_or_default(),
-                            nodes,
-                        });
-                    }
-                }
+                LoopEvent::Tick => {}
+                LoopEvent::Signal(_) | LoopEvent::Work(_) => continue,
                 LoopEvent::Death(death) => return Err(LabError::DiedAtStart(Box::new(death))),
                 LoopEvent::Break(error) => return Err(error),
                 LoopEvent::Interrupt => return Err(LabError::Interrupted),
-                LoopEvent::Signal(_) | LoopEvent::Work(_) => {}
+            }
+
+            let status = self.look()?;
+            if self.serves(&status) {
+                self.adapt_to(self.clock.now().into());
+                return Ok(());
+            }
+
+            // A mistake in the scenario looks like a slow start, so warn once before the deadline.
+            if may_warn && (Instant::now() > warn_at || has_wrong_port(&*self.lab, &status)) {
+                may_warn = false;
+                let seen = describe_status(&*self.lab, &status);
+                let limit = span::format(waited);
+                tracing::warn!("the cluster does not serve yet ({seen}); it gets {limit}");
+            }
+
+            if Instant::now() > deadline {
+                let nodes = self.folder.nodes();
+                let clue = self.lab.clue().map(|clue| format!("; {clue}"));
+                return Err(LabError::NotServing {
+                    waited,
+                    seen: describe_status(&*self.lab, &status) + &clue.unwrap_or_default(),
+                    nodes,
+                });
             }
         }
     }
@@ -622,6 +627,21 @@ impl RunLoop {
         };
         Ok(self.signal(signal))
     }
+}
+
+/// A client program often dies because its node did, so its error names the nodes' exits first.
+fn with_deaths(error: LabError, deaths: &[Death]) -> LabError {
+    let LabError::Client(why) = error else {
+        return error;
+    };
+    let mut sentences = Death::in_sentences(deaths);
+    sentences.push(why);
+    LabError::Client(sentences.join("\n"))
+}
+
+fn record_ending(folder: &Folder, ending: &EndRecord) -> Result<(), LabError> {
+    let path = folder.file(EndRecord::FILE);
+    std::fs::write(&path, ending.to_json()).map_err(LabError::write(&path))
 }
 
 /// Has the lab and the logs report the nodes' events, if triggers wait for any.

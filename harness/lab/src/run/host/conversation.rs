@@ -47,6 +47,7 @@ impl ClientProcess {
         fs::create_dir_all(&folder)?;
         let sent = File::create(folder.join("stdin"))?;
         let received = File::create(folder.join("stdout"))?;
+
         let start = Start {
             net,
             talks: true,
@@ -55,13 +56,16 @@ impl ClientProcess {
         let mut started = spawner.start_asserting(start).await?;
         let pipes = started.pipes.take();
         let child = Arc::new(Child::new(started)?);
+
         let pipes = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
         let output = BufReader::new(pipe::Receiver::from_owned_fd(pipes.stdout)?);
         let (input, lines) = mpsc::unbounded_channel();
         tokio::spawn(feed(lines, pipe::Sender::from_owned_fd(pipes.stdin)?, sent));
+
         // Reaping a program kills its children, which would hold the pipe open and hide its death.
         let reaped = Arc::clone(&child);
         tokio::spawn(async move { reaped.ended().await });
+
         Ok(ClientProcess {
             child,
             folder,

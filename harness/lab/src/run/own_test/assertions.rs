@@ -87,26 +87,29 @@ impl AssertionWatch {
         for writer in &mut self.writers {
             let lines = lines_of(writer);
             let name = writer.name.as_str();
-            let unread = |why: String| {
-                let text = format!(
-                    "{name} wrote assertions that cannot be read ({why}). To run without them, \
-                     set `findings.assertions = false`."
-                );
-                Finding::untested(FindingKind::Assertion, now, text)
+            let text = match lines {
+                Ok(text) => text,
+                Err(why) => {
+                    monitor.report(unreadable(name, &why, now));
+                    String::new()
+                }
             };
-            let text = lines.unwrap_or_else(|why| {
-                monitor.report(unread(why));
-                String::new()
-            });
             self.has_sdk |= !text.is_empty();
-            let hits = self.seen.hits();
+
+            let hits_before = self.seen.hits();
             for line in self.secrets.redact(&text).lines() {
-                let read = self.seen.read(now, (name, writer.node.as_ref()), line);
-                for finding in read.unwrap_or_else(|why| vec![unread(why)]) {
-                    monitor.report(finding);
+                match self.seen.read(now, (name, writer.node.as_ref()), line) {
+                    Ok(findings) => {
+                        for finding in findings {
+                            monitor.report(finding);
+                        }
+                    }
+                    Err(why) => monitor.report(unreadable(name, &why, now)),
                 }
             }
-            if writer.is_of_test && self.seen.hits() > hits {
+
+            // An assertion that a node meets does not show that the workload works.
+            if writer.is_of_test && self.seen.hits() > hits_before {
                 self.last_met_by_test = Some(now);
             }
         }
@@ -135,40 +138,57 @@ impl AssertionWatch {
     }
 }
 
+/// The finding that the assertions of the program `name` cannot be read.
+fn unreadable(name: &str, why: &str, now: Nanos) -> Finding {
+    let text = format!(
+        "{name} wrote assertions that cannot be read ({why}). To run without them, \
+         set `findings.assertions = false`."
+    );
+    Finding::untested(FindingKind::Assertion, now, text)
+}
+
 impl AssertingProgram {
-    fn all_of(plan: &RunSpec, folder: &Folder) -> Vec<Self> {
-        let program = |name: &str, output: PathBuf| AssertingProgram {
+    fn new(name: &str, output: PathBuf) -> Self {
+        AssertingProgram {
             name: format!("The {name} program"),
             node: None,
             is_of_test: false,
             output,
             starts: 0,
             files: VecDeque::new(),
-        };
-        let of_test = |name: &str| AssertingProgram {
+        }
+    }
+
+    fn for_test(name: &str, folder: &Folder) -> Self {
+        AssertingProgram {
             is_of_test: true,
-            ..program(name, folder.file(name))
-        };
+            ..Self::new(name, folder.file(name))
+        }
+    }
+
+    fn all_of(plan: &RunSpec, folder: &Folder) -> Vec<Self> {
         let has_client = plan.description().is_some_and(|own| own.client.is_some());
         let mut all = Vec::new();
         for node in plan.node_names() {
             all.push(AssertingProgram {
                 name: node.to_string(),
                 node: Some(node.clone()),
-                ..program("", folder.node(&node))
+                ..Self::new("", folder.node(&node))
             });
             if has_client && plan.clients_at == Some(ClientPlace::Beside) {
-                all.push(program("client", folder.file("client").join(node.as_str())));
+                let output = folder.file("client").join(node.as_str());
+                all.push(Self::new("client", output));
             }
         }
+
         if has_client {
-            all.push(program("client", folder.file("client")));
+            all.push(Self::new("client", folder.file("client")));
         }
         if plan.workload_program().is_some() {
-            all.push(of_test("workload"));
+            all.push(Self::for_test("workload", folder));
         }
         if plan.keys().own_test.check.is_some() {
-            all.push(of_test("check"));
+            all.push(Self::for_test("check", folder));
         }
         all
     }

@@ -146,6 +146,7 @@ impl DeclaredInjection {
         if injected.is_err() && !self.fault.exits {
             return injected;
         }
+
         self.trouble = "`verify` did not end".to_owned();
         while !self.has_exited() {
             let verified = if injected.is_ok() {
@@ -153,10 +154,13 @@ impl DeclaredInjection {
             } else {
                 injected.clone()
             };
-            let Err(why) = verified else { return verified };
-            self.trouble = why;
+            match verified {
+                Ok(note) => return Ok(note),
+                Err(why) => self.trouble = why,
+            }
             sleep(RETRY_INTERVAL).await;
         }
+
         // Wait until the node has restarted, so that the next fault does not find it down.
         self.exit_note = Some(format!("{} exited", self.node));
         while self

@@ -126,19 +126,26 @@ impl TestPrograms {
         if !is_due || monitor.is_decided() {
             return false;
         }
+
         let activity = self.activity(now, healed_at, assertions);
         if activity == Activity::Served {
             return false;
         }
+
+        // If the lack of service can become a finding, the cluster gets all of the monitor's
+        // patience.
         let is_repeat = monitor.rules().recurred.contains(&Proof::Service);
         if (activity == Activity::Unserved && monitor.rules().stall) || is_repeat {
             self.has_used_patience = !monitor.is_patient_after_heal(now);
             return !self.has_used_patience;
         }
+
         // A shrunk plan ends soon after its last fault, perhaps before the program is at work.
         if self.context.plan.keys().shrunk {
             return now < healed_at + stretch.recovery;
         }
+
+        // Otherwise the program gets some time after the last fault, and more while no node leads.
         let lacks_leader = !self.context.lab.is_leaderless() && self.context.leader().is_none();
         let wait = (stretch.recovery / BLIND_WAIT_PARTS).max(stretch.first_start * 2);
         let has_just_healed = monitor
@@ -153,11 +160,14 @@ impl TestPrograms {
         if !self.context.plan.has_history() {
             return match self.completed_at_end() {
                 Some(1..) => Activity::Served,
+                // The program has printed successes, but none since the heal.
                 Some(0) if self.completed_after(0) > Some(0) => Activity::Unserved,
                 None if assertions.last_met_by_test() >= Some(healed_at) => Activity::Served,
                 _ => Activity::Hidden,
             };
         }
+
+        // The history is read in parts, so that a long one does not hold up the run loop.
         let start = self.started_at.unwrap_or_default();
         let followed = self.followed.get_or_insert_with(|| FollowedHistory {
             reader: HistoryReader::new(&self.context, start, now),
@@ -172,6 +182,7 @@ impl TestPrograms {
                 Err(_) => return Activity::Hidden,
             }
         }
+
         if followed.calls.has_served_since(healed_at) {
             Activity::Served
         } else if followed.calls.has_completed() {
@@ -229,19 +240,21 @@ impl TestPrograms {
         conductor: &mut Conductor,
     ) {
         *self.context.leader() = status.leader().cloned();
+
+        // What the workload program has printed before the faults does not show that it worked
+        // under them.
         if conductor.phase() == Phase::Faults {
             if self.faults.is_none() && self.context.plan.fault_kinds().next().is_some() {
-                self.early_bytes = self
-                    .context
-                    .output(FindingKind::Workload)
-                    .metadata()
-                    .map_or(0, |output| output.len());
+                let output = self.context.output(FindingKind::Workload);
+                self.early_bytes = output.metadata().map_or(0, |output| output.len());
             }
             self.faults.get_or_insert(now..now).end = now;
         }
         let Some(running) = &mut self.running else {
             return;
         };
+
+        // Likewise, only its output after the last heal shows that the cluster serves again.
         let monitor = conductor.monitor();
         let workload = self.context.plan.workload_program();
         let counts_lines = workload.is_some_and(|workload| workload.completed.is_some());
@@ -250,22 +263,24 @@ impl TestPrograms {
             catch_up(&output);
             self.bytes_before_end = output.metadata().ok().map(|output| output.len());
         }
-        let ended = match running.task.try_join_next() {
-            Some(ended) => {
-                ended.unwrap_or_else(|error| Err(format!("could not be awaited: {error}")))
+
+        let Some(joined) = running.task.try_join_next() else {
+            if running.deadline.is_some_and(|deadline| now >= deadline) {
+                self.time_out(now, monitor);
             }
-            None if running.deadline.is_none_or(|deadline| now < deadline) => return,
-            None => return self.time_out(now, monitor),
+            return;
         };
+
         let is_early = self.is_early(now, conductor.phase());
-        let ended = ended.and_then(|exit| match exit.code {
-            Some(0) if is_early => Err(
+        let ended = match joined {
+            Ok(Ok(exit)) if exit.code == Some(0) && is_early => Err(
                 "ended before half of the time of faults: let it work until the file \
                  $TESTIMONY_STOP exists, set `repeat = true`, or shorten `time`"
                     .to_owned(),
             ),
-            _ => Ok(exit),
-        });
+            Ok(ended) => ended,
+            Err(error) => Err(format!("could not be awaited: {error}")),
+        };
         self.end(now, ended, conductor.monitor());
     }
 
@@ -301,26 +316,26 @@ impl TestPrograms {
         let Some(RunningProgram { kind, program, .. }) = self.running.take() else {
             return;
         };
+
         let finding = match ended {
-            Ok(exit) => of_exit(
-                kind,
-                &program,
-                now,
-                exit,
-                &last_lines(&self.context.output(kind), 0),
-            ),
-            Err(why) => Some(Finding::untested(
-                kind,
-                now,
-                format!("The {} program {why}.", kind.name()),
-            )),
+            Ok(exit) => {
+                let lines = last_lines(&self.context.output(kind), 0);
+                of_exit(kind, &program, now, exit, &lines)
+            }
+            Err(why) => {
+                let text = format!("The {} program {why}.", kind.name());
+                Some(Finding::untested(kind, now, text))
+            }
         };
         let Some(mut finding) = finding else {
-            return monitor.saw(match kind {
+            let proof = match kind {
                 FindingKind::Workload => Proof::Workload,
                 _ => Proof::Check,
-            });
+            };
+            monitor.saw(proof);
+            return;
         };
+
         if kind == FindingKind::Workload {
             let is_unlisted = finding.excuse == Some(Excuse::UnlistedExit);
             if finding.is_violation() && self.completed_after(0) == Some(0) {
@@ -375,6 +390,7 @@ impl TestPrograms {
     ) {
         let Some(start) = self.started_at else { return };
         self.completed_lines = self.completed_after(0).unwrap_or(0);
+
         let has_recovered = conductor.has_recovered();
         let monitor = conductor.monitor();
         let service = if self.context.plan.has_history() {
@@ -382,6 +398,7 @@ impl TestPrograms {
         } else {
             self.service_in_output(assertions, monitor)
         };
+
         let problem = match service {
             Ok(ServiceAtEnd::Served) => return monitor.saw(Proof::Service),
             Ok(_) if !has_recovered => return,
@@ -434,6 +451,8 @@ impl TestPrograms {
                            `model` or `model_program` to [system.workload].";
             return Err(problem.to_owned());
         }
+
+        // Without a `completed` pattern, only an assertion can show that the program worked.
         let last_fault = monitor.last_fault_at();
         let Some(completed) = self.completed_after(self.early_bytes) else {
             return match assertions.last_met_by_test() {
@@ -447,13 +466,22 @@ impl TestPrograms {
                 "No line in workload/output matches `completed`, or none since the faults began.";
             return Err(problem.to_owned());
         }
-        Ok(match self.bytes_before_end {
-            Some(_) if self.completed_at_end() > Some(0) => ServiceAtEnd::Served,
-            Some(_) if self.was_told_to_stop => ServiceAtEnd::Refused,
-            // The program has ended by itself, which it may in a run without faults.
-            _ if last_fault.is_none() => ServiceAtEnd::Served,
-            _ => ServiceAtEnd::NotAsked,
-        })
+
+        if self.bytes_before_end.is_some() {
+            if self.completed_at_end() > Some(0) {
+                return Ok(ServiceAtEnd::Served);
+            }
+            if self.was_told_to_stop {
+                return Ok(ServiceAtEnd::Refused);
+            }
+        }
+
+        // The program has ended by itself, which it may in a run without faults.
+        if last_fault.is_none() {
+            Ok(ServiceAtEnd::Served)
+        } else {
+            Ok(ServiceAtEnd::NotAsked)
+        }
     }
 
     /// Adds the workload program's operations to the summary and to the run's history, which the
