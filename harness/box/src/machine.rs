@@ -224,7 +224,7 @@ impl Machine {
             }
             copied => copied,
         };
-        let copy = Rc::new(Descriptor::of(copy?)?);
+        let copy = Rc::new(Descriptor::new(copy?)?);
         let copies = &mut self.process(call.process)?.copies;
         Ok(Rc::clone(copies.entry(number).or_insert(copy)))
     }

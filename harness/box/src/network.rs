@@ -219,7 +219,7 @@ impl Network {
             .get(client)
             .and_then(|socket| socket.local.zip(socket.peer));
         let (from, index) = ends.ok_or(Errno::CONNABORTED)?;
-        let slot = Slot::of(call, call.args[1], call.args[2])?;
+        let slot = Slot::read(call, call.args[1], call.args[2])?;
         address::write(call, slot, from, self.sockets[listener].is_v6)?;
         self.adopt(&made, index)?;
         Ok(Reply::Value(accepted))
@@ -242,7 +242,7 @@ impl Network {
         } else {
             self.peer_address(index, of)?.ok_or(Errno::NOTCONN)?
         };
-        let slot = Slot::of(call, call.args[1], call.args[2])?;
+        let slot = Slot::read(call, call.args[1], call.args[2])?;
         address::write(call, slot, address, is_v6).and(Reply::DONE)
     }
 

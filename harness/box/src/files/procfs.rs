@@ -39,15 +39,15 @@ pub(super) fn content(machine: &mut Machine, call: &Call, path: &Path) -> Conten
         (Some(owner), ["stat"]) => stat(machine, owner),
         (Some(owner), ["status"]) => status(machine, owner),
         (Some(_), ["statm"]) => Some("4096 1024 0 0 0 0 0\n".to_owned()),
-        (Some(_), ["mounts"]) => of_machine(machine, call, "mounts"),
+        (Some(_), ["mounts"]) => machine_file_text(machine, call, "mounts"),
         (Some(_), _) => None,
-        (None, _) => of_machine(machine, call, &parts.join("/")),
+        (None, _) => machine_file_text(machine, call, &parts.join("/")),
     };
     text.map_or(Content::Absent, Content::Text)
 }
 
 /// The text of a file in `/proc` that describes the whole machine, if the box has that file.
-fn of_machine(machine: &mut Machine, call: &Call, name: &str) -> Option<String> {
+fn machine_file_text(machine: &mut Machine, call: &Call, name: &str) -> Option<String> {
     let kilobytes = MEMORY_BYTES / 1024;
     let text = match name {
         "cpuinfo" => String::from_iter(

@@ -42,7 +42,7 @@ pub(crate) enum Decision {
 }
 
 impl Call {
-    pub(crate) fn of(thread: Tracee, process: Tracee) -> Result<Box<Self>> {
+    pub(crate) fn read(thread: Tracee, process: Tracee) -> Result<Box<Self>> {
         let registers = thread.call_registers()?;
         Ok(Box::new(Call {
             thread,

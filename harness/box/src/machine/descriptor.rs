@@ -35,7 +35,7 @@ impl AsFd for Descriptor {
 }
 
 impl Descriptor {
-    pub(crate) fn of(file: OwnedFd) -> Result<Self> {
+    pub(crate) fn new(file: OwnedFd) -> Result<Self> {
         let stat = fstat(&file)?;
         Ok(Descriptor {
             file,

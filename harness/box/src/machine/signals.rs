@@ -24,7 +24,7 @@ pub(crate) struct Signals {
 }
 
 impl Signals {
-    pub(crate) fn of(thread: Tracee) -> Self {
+    pub(crate) fn read(thread: Tracee) -> Self {
         let status = thread.proc("status");
         let set = |name| {
             let digits = status.lines().find_map(|line| line.strip_prefix(name));
@@ -75,7 +75,7 @@ impl Machine {
                 continue;
             }
 
-            let signals = Signals::of(*number);
+            let signals = Signals::read(*number);
             pending |= signals.pending();
             let takes = match &thread.wait {
                 Some(wait) => {
@@ -122,7 +122,7 @@ impl Machine {
         {
             return false;
         }
-        if Signals::of(thread).interrupting(thread, wait) != 0 {
+        if Signals::read(thread).interrupting(thread, wait) != 0 {
             return true;
         }
         self.signalled(process);

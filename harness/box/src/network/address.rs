@@ -23,7 +23,7 @@ pub(super) struct Slot {
 
 impl Slot {
     /// Reads the size of the buffer at `place`. Returns `None` for a null pointer.
-    pub(super) fn of(call: &Call, place: u64, length_place: u64) -> Result<Option<Slot>> {
+    pub(super) fn read(call: &Call, place: u64, length_place: u64) -> Result<Option<Slot>> {
         if place == 0 {
             return Ok(None);
         }

@@ -75,7 +75,7 @@ impl Mailbox {
     /// Creates the supervisor's socket that delivers datagrams to a program's socket, and connects
     /// the two to each other. Its buffer then limits the unread datagrams, and no setting of the
     /// machine does.
-    fn of(file: &Descriptor, index: usize) -> Result<Self> {
+    fn connect(file: &Descriptor, index: usize) -> Result<Self> {
         let feed = net::socket(AddressFamily::UNIX, SocketType::DGRAM, None)?;
         let feed_name = SocketAddrUnix::new_abstract_name(format!("feed {index}").as_bytes())?;
         net::bind(&feed, &feed_name)?;
@@ -119,7 +119,7 @@ impl Network {
         let is_open = |index: usize| is_closed(index, &self.sockets[index]) != Ok(true);
         self.mailboxes.retain(|index, _| is_open(*index));
         self.sockets[index].take_name(file, index)?;
-        self.mailboxes.insert(index, Mailbox::of(file, index)?);
+        self.mailboxes.insert(index, Mailbox::connect(file, index)?);
         Ok(())
     }
 
@@ -248,10 +248,10 @@ impl Network {
         // The kernel would name a Unix socket as the sender. Note where the program wants that
         // address, to overwrite it after the read.
         let slot = match call.number {
-            SYS_recvfrom => Slot::of(call, call.args[4], call.args[5])?,
+            SYS_recvfrom => Slot::read(call, call.args[4], call.args[5])?,
             SYS_recvmsg | SYS_recvmmsg => {
                 let [place] = call.thread.words(call.args[1])?;
-                Slot::of(call, place, call.args[1] + 8)?
+                Slot::read(call, place, call.args[1] + 8)?
             }
             _ => None,
         };

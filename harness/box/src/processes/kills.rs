@@ -37,7 +37,7 @@ pub(crate) fn kill(machine: &mut Machine, call: &mut Call) -> Answer {
             SIGSTOP => stop(machine, process, true),
             SIGCONT => resume(machine, process),
             libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU => {
-                if Signals::of(process).has_default_action(signal) {
+                if Signals::read(process).has_default_action(signal) {
                     machine.journal.note_difference(Difference::TerminalStop);
                 }
                 machine.signalled(process);
@@ -62,7 +62,7 @@ fn stop(machine: &mut Machine, process: Tracee, is_stopped: bool) {
 
 fn resume(machine: &mut Machine, process: Tracee) {
     stop(machine, process, false);
-    if Signals::of(process).caught & set_of(SIGCONT) != 0 && process.kill(SIGCONT).is_ok() {
+    if Signals::read(process).caught & set_of(SIGCONT) != 0 && process.kill(SIGCONT).is_ok() {
         machine.signalled(process);
     }
 }

@@ -110,7 +110,7 @@ impl Supervisor {
                 Stop::Call => {
                     // A call that takes virtual time ends the turn. So do too many that take none,
                     // since the thread may be waiting in a loop.
-                    let call = Call::of(thread, process)?;
+                    let call = Call::read(thread, process)?;
                     timeless_calls += 1;
                     if timeless_calls > TIMELESS_MAX || !self.is_timeless(&call) {
                         return self.queue_call(call, self.machine.clock.now() - began);

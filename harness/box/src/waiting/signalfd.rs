@@ -63,7 +63,7 @@ pub(crate) fn read(machine: &mut Machine, call: &mut Call, from: &Descriptor, se
     if call.args[2] < INFO_BYTES as u64 {
         return Err(Errno::INVAL);
     }
-    if Signals::of(call.thread).pending() & set == 0 {
+    if Signals::read(call.thread).pending() & set == 0 {
         return if from.blocks()? {
             Ok(Reply::Wait(Wait::on(Cause::Signals(set))))
         } else {

@@ -81,7 +81,7 @@ pub(crate) fn suspend(call: &Call) -> Answer {
 pub(crate) fn rt_sigtimedwait(machine: &mut Machine, call: &mut Call) -> Answer {
     let [set] = call.thread.words(call.args[0])?;
     let until = after_span(machine, call, 2, 1)?;
-    if Signals::of(call.thread).pending() & set != 0 {
+    if Signals::read(call.thread).pending() & set != 0 {
         return Ok(Reply::Kernel);
     }
     if machine.clock.now() >= until {

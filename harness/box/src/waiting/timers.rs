@@ -65,7 +65,7 @@ pub(crate) fn expire(machine: &mut Machine, process: Tracee, timer_id: TimerId) 
         // A timerfd sends no signal. The eventfd in its place becomes readable.
         (TimerId::Descriptor(number), _) => {
             let file = pidfd_getfd(&owner.handle, number, PidfdGetfdFlags::empty())?;
-            return Descriptor::of(file)?.raise();
+            return Descriptor::new(file)?.raise();
         }
         (TimerId::Alarm, _) => process.kill(libc::SIGALRM)?,
         (TimerId::Posix(number), Some(notice)) => {
@@ -232,7 +232,7 @@ fn set(
     // Linux starts the next period of `setitimer` only when its signal is delivered.
     if follows_itimer
         && timer.has_expired
-        && Signals::of(call.thread).pending() & set_of(libc::SIGALRM) != 0
+        && Signals::read(call.thread).pending() & set_of(libc::SIGALRM) != 0
     {
         left = 0;
     }

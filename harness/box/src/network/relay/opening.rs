@@ -50,7 +50,7 @@ impl Network {
         }
 
         net::connect(on, &entrance_name()?)?;
-        let file = Rc::new(Descriptor::of(net::accept(&self.relay.entrance)?)?);
+        let file = Rc::new(Descriptor::new(net::accept(&self.relay.entrance)?)?);
         self.sockets[near].local = Some(attempt.server);
         self.sockets[near].peer = Some(index);
         self.sockets[index].local = Some(attempt.client);
@@ -79,7 +79,7 @@ impl Network {
         attempt: Attempt,
         chance: impl FnMut() -> u64,
     ) -> Result<ServerSide> {
-        let file = Rc::new(Descriptor::of(stream_socket()?)?);
+        let file = Rc::new(Descriptor::new(stream_socket()?)?);
         let index = self.sockets.len();
         self.sockets.push(Socket::on(self.sockets[client].host));
         self.sockets[index].take_name(&file, index)?;
