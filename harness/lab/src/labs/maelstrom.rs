@@ -99,7 +99,7 @@ pub fn info() -> TargetInfo {
 /// # Errors
 /// Names the setting, and the values that it may have.
 pub fn check_settings(plan: &Plan) -> Result<(), String> {
-    RouterSettings::of(plan).map(drop)
+    RouterSettings::from_plan(plan).map(drop)
 }
 
 /// Runs a plan with its program as every node. The recording is that of [`run`](crate::run()).

@@ -21,7 +21,7 @@ pub use spawner::Launcher;
 pub(crate) use spawner::{Pipes, Spawner, Start, secrets_of};
 pub use system::interface::Entrance;
 #[cfg(target_os = "linux")]
-pub(crate) use system::linux::{bind_to_parent, enter_network, of_threads};
+pub(crate) use system::linux::{bind_to_parent, enter_network, read_thread_files};
 pub use system::{ProcessorLoad, is_linux, sees_processes};
 pub use testimony_engine::finding::Exit;
 

@@ -150,7 +150,7 @@ impl RunLoop {
         let BuiltLab { lab, shell } = build(plan, options.launcher.clone(), &folder, notes).await?;
         let guard = DestroyOnDrop(Arc::clone(&lab));
         let context =
-            TestContext::of(plan, &lab, &folder, shell.clone(), options.launcher.clone())?;
+            TestContext::from_plan(plan, &lab, &folder, shell.clone(), options.launcher.clone())?;
         let shell = shell.or(context.as_ref().map(|context| Arc::clone(&context.shell)));
         let recording = Recording::create(&folder, plan, clock)?;
         let journal_path = folder.file("injections.jsonl");
@@ -179,7 +179,7 @@ impl RunLoop {
             programs: context.clone().map(TestPrograms::new),
             injections: Injections::new(Arc::clone(&lab), plan.verify_timeout)
                 .with_declared(context),
-            held_calls: HeldCalls::of(plan, &lab, sink.as_ref()),
+            held_calls: HeldCalls::from_plan(plan, &lab, sink.as_ref()),
             works: FuturesUnordered::new(),
             recording,
             journal,

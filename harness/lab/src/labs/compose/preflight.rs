@@ -134,7 +134,7 @@ pub fn suggest(files: &[String]) -> Result<Suggestion, PreflightError> {
     let model = compose.resolve(files, &BTreeMap::new());
     let model = model.map_err(PreflightError::File)?;
     let empty = || PreflightError::File(format!("{} has no service", files.join(", ")));
-    let suggestion = Suggestion::of(&model, &images::exposed_ports).ok_or_else(empty)?;
+    let suggestion = Suggestion::guess(&model, &images::exposed_ports).ok_or_else(empty)?;
     let table = json!({ "file": files, "nodes": suggestion.nodes, "port": 1 });
     let table = serde_json::from_value(table).map_err(|_| empty())?;
     match Project::new("testimony", model, &table, |_| true) {

@@ -81,7 +81,7 @@ impl Project {
         compose: &Compose,
         has_client_port: impl Fn(usize) -> bool,
     ) -> Result<Self, Vec<String>> {
-        let mut problems = refusals::of(&model, compose);
+        let mut problems = refusals::find_all(&model, compose);
 
         // The nodes come first, so that a node's place is also that of its service.
         let others = entries(&model["services"])

@@ -36,7 +36,7 @@ fn external_injections(
     let host = LabHost::attach(&plan, &target, launcher(), &folder, fatal_errors).unwrap();
     let shell = Some(Arc::clone(&host.shell));
     let lab: Arc<dyn Lab> = Arc::new(ExternalCluster::new(&plan, Arc::new(target), host).unwrap());
-    let context = TestContext::of(&plan, &lab, &folder, shell, launcher()).unwrap();
+    let context = TestContext::from_plan(&plan, &lab, &folder, shell, launcher()).unwrap();
     Injections::new(lab, patience).with_declared(context)
 }
 

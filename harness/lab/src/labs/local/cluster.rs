@@ -80,7 +80,7 @@ impl LocalCluster {
         let services = LocalServices::new(plan, &service_places, &*network, &launcher)
             .map_err(LabError::Network)?;
         let cluster = Cluster { nodes };
-        let equipment = Equipment::of(plan, folder).map_err(LabError::Equipment)?;
+        let equipment = Equipment::set_up(plan, folder).map_err(LabError::Equipment)?;
 
         let mut specs = BTreeMap::new();
         for name in &names {

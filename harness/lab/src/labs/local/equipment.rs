@@ -58,7 +58,7 @@ fn has_fault(plan: &RunSpec, which: impl Fn(FaultKind) -> bool) -> bool {
 impl Equipment {
     /// Mounts the disks and starts the sync supervisors that the plan needs, if its lab supports
     /// disk faults.
-    pub(crate) fn of(plan: &RunSpec, folder: &Folder) -> io::Result<Self> {
+    pub(crate) fn set_up(plan: &RunSpec, folder: &Folder) -> io::Result<Self> {
         let mut equipment = Equipment::default();
         if !plan.lab_kind().can(Capability::Disks) {
             return Ok(equipment);

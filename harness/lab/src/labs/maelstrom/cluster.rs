@@ -48,7 +48,7 @@ impl MaelstromLab {
         notes: RunChannels,
     ) -> Result<Self, LabError> {
         let names = plan.node_names();
-        let settings = RouterSettings::of(plan).map_err(LabError::Form)?;
+        let settings = RouterSettings::from_plan(plan).map_err(LabError::Form)?;
         let network = MessageRouter::new(plan.seed, names.clone(), settings);
 
         let command = plan.program.clone().unwrap_or_default();

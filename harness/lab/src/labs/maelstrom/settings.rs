@@ -49,7 +49,7 @@ impl RouterSettings {
         DEFAULTS.map(owned).into()
     }
 
-    pub(super) fn of(plan: &Plan) -> Result<Self, String> {
+    pub(super) fn from_plan(plan: &Plan) -> Result<Self, String> {
         let [latency, distribution, topology, first] =
             DEFAULTS.map(|(name, usual)| plan.settings.get(name).map_or(usual, String::as_str));
 

@@ -9,7 +9,7 @@ use rustix::process::Signal;
 use tokio::time::sleep;
 
 use super::memory::Memory;
-use crate::os::process::{family, of_threads};
+use crate::os::process::{family, read_thread_files};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// How often to stop the processes in search of a moment when no thread is in the code to patch.
@@ -88,7 +88,7 @@ impl Drop for StoppedProcesses {
 
 /// The address of the next instruction of each thread of a stopped process.
 fn program_counters(process: u32) -> io::Result<Vec<u64>> {
-    let lines = of_threads(process, "syscall")?;
+    let lines = read_thread_files(process, "syscall")?;
     let last = |line: &String| {
         let word = line.split_whitespace().next_back()?;
         u64::from_str_radix(word.strip_prefix("0x")?, 16).ok()

@@ -19,7 +19,7 @@ const PATH_MAX: usize = 4_096;
 
 /// Describes how an intercepted system call affects the durability of files. The list is empty if
 /// the call is about to fail, or its thread is gone.
-pub(super) fn of(call: &StoppedCall) -> io::Result<Vec<Notice>> {
+pub(super) fn read(call: &StoppedCall) -> io::Result<Vec<Notice>> {
     if !is_native(call) {
         let text = "the node runs a 32-bit program, whose fsyncs the lab cannot see";
         return Err(io::Error::other(text));
@@ -35,7 +35,7 @@ pub(super) fn of(call: &StoppedCall) -> io::Result<Vec<Notice>> {
 pub(super) fn files(call: &StoppedCall) -> Vec<PathBuf> {
     // The new name of a rename does not exist yet.
     let named = |path: PathBuf| Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?));
-    let paths = of(call)
+    let paths = read(call)
         .into_iter()
         .flatten()
         .flat_map(|notice| match notice {

@@ -39,7 +39,7 @@ impl VolatileDisk {
     /// Like [`Self::of`], with `rules` that are stricter than ext4's.
     pub(crate) fn with_rules(folder: &Path, rules: DiskRules) -> io::Result<Self> {
         open_files::raise_limit()?;
-        let shadow = Ok(Shadow::of(folder, rules)?);
+        let shadow = Ok(Shadow::read(folder, rules)?);
         Ok(VolatileDisk(Mutex::new(State {
             shadow,
             last_sync: None,
@@ -91,7 +91,7 @@ impl VolatileDisk {
     pub(super) fn fail(&self, call: &StoppedCall) {
         // An error stays in the state, and the next power loss reports it.
         let _ = self.state().with(|shadow| {
-            notices::of(call)?
+            notices::read(call)?
                 .iter()
                 .try_for_each(|notice| match notice {
                     Notice::Sync(path, seen, _) => shadow.fail_sync(path, seen),
@@ -105,7 +105,7 @@ impl VolatileDisk {
     pub(super) fn follow(&self, call: &StoppedCall) -> Decision {
         let mut state = self.state();
         let synced = state.with(|shadow| {
-            let notices = notices::of(call)?;
+            let notices = notices::read(call)?;
             notices.iter().try_for_each(|notice| shadow.note(notice))?;
             Ok(matches!(
                 notices[..],

@@ -97,7 +97,7 @@ pub(crate) struct Shadow {
 
 impl Shadow {
     /// The shadow of a folder whose present state is durable.
-    pub(crate) fn of(folder: &Path, rules: DiskRules) -> io::Result<Self> {
+    pub(crate) fn read(folder: &Path, rules: DiskRules) -> io::Result<Self> {
         Shadow::sharing(&folder.canonicalize()?, rules, &Image::default())
     }
 

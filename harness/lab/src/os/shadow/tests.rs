@@ -37,7 +37,7 @@ impl Bench {
         let path = folder.path().join("file");
         fs::write(&path, content).unwrap();
         let rules = DiskRules::try_from(disk.to_owned()).unwrap();
-        let shadow = Shadow::of(folder.path(), rules).unwrap();
+        let shadow = Shadow::read(folder.path(), rules).unwrap();
         Bench {
             folder,
             path,

@@ -27,7 +27,7 @@ pub(crate) struct TestContext {
 impl TestContext {
     /// Builds the context for the user's own faults and programs, or returns `None` if the plan has
     /// none. Reuses the target's `shell`, if there is one.
-    pub(crate) fn of(
+    pub(crate) fn from_plan(
         plan: &RunSpec,
         lab: &Arc<dyn Lab>,
         folder: &Folder,

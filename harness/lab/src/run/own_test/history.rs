@@ -260,7 +260,7 @@ fn check_length(bytes: u64) -> Result<(), String> {
 
 /// Checks the history of a program that ran during `life`, which ends now, and returns a reader at
 /// its first event. It shows each event to `note`.
-pub(super) fn of_program(
+pub(super) fn check_program(
     context: &TestContext,
     life: Range<Nanos>,
     mut note: impl FnMut(&Event),

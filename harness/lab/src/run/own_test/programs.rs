@@ -428,7 +428,7 @@ impl TestPrograms {
     ) -> Result<ServiceAtEnd, String> {
         let healed_at = monitor.healed_at().unwrap_or(life.end);
         let mut calls = LastCalls::default();
-        let recorded = history::of_program(&self.context, life, |event| calls.add(event));
+        let recorded = history::check_program(&self.context, life, |event| calls.add(event));
         let unreadable = |why| format!("The history in {HISTORY} cannot be judged: {why}.");
         self.recorded = Some(recorded.map_err(unreadable)?);
         if !calls.has_completed() {

@@ -25,7 +25,11 @@ struct HeldCallId {
 
 impl HeldCalls {
     /// `None` if no trigger waits for a call.
-    pub(super) fn of(plan: &RunSpec, lab: &Arc<dyn Lab>, sink: Option<&EventSink>) -> Option<Self> {
+    pub(super) fn from_plan(
+        plan: &RunSpec,
+        lab: &Arc<dyn Lab>,
+        sink: Option<&EventSink>,
+    ) -> Option<Self> {
         let mut triggers = plan.keys().triggers.iter();
         triggers.find(|trigger| matches!(trigger.on, EventPattern::Before(_)))?;
         Some(HeldCalls {

@@ -10,7 +10,7 @@ use super::model::{entries, is_set, items, plain, replicas, sidecar_of};
 const OUTWARD_KEYS: [&str; 4] = ["external_links", "provider", "models", "use_api_socket"];
 
 /// A sentence for each setting that keeps the compose file from running.
-pub(super) fn of(model: &Value, compose: &Compose) -> Vec<String> {
+pub(super) fn find_all(model: &Value, compose: &Compose) -> Vec<String> {
     let linked = compose.linked();
     let services = &model["services"];
     let mut found = Vec::new();
@@ -27,9 +27,9 @@ pub(super) fn of(model: &Value, compose: &Compose) -> Vec<String> {
     }
 
     for (name, service) in entries(services) {
-        let mut problems = of_service(service);
+        let mut problems = check_service(service);
         if linked.contains(name) && problems.is_empty() {
-            problems.extend(of_linked(model, name, &compose.nodes));
+            problems.extend(check_linked(model, name, &compose.nodes));
         }
         for problem in problems {
             found.push(format!("service `{name}` {problem}"));
@@ -37,19 +37,19 @@ pub(super) fn of(model: &Value, compose: &Compose) -> Vec<String> {
     }
 
     for (name, volume) in entries(&model["volumes"]) {
-        if let Some(problem) = of_volume(volume) {
+        if let Some(problem) = check_volume(volume) {
             found.push(format!("volume `{name}` {problem}"));
         }
     }
     for (name, network) in entries(&model["networks"]) {
-        if let Some(problem) = of_network(network) {
+        if let Some(problem) = check_network(network) {
             found.push(format!("network `{name}` {problem}"));
         }
     }
     found
 }
 
-fn of_service(service: &Value) -> Vec<String> {
+fn check_service(service: &Value) -> Vec<String> {
     let mut found = Vec::new();
     if service["network_mode"] == "host" {
         found.push(
@@ -72,7 +72,7 @@ fn of_service(service: &Value) -> Vec<String> {
 }
 
 /// Why the links of a node, or of a service that `[compose]` lists, cannot be disturbed.
-fn of_linked(model: &Value, name: &str, nodes: &[String]) -> Option<String> {
+fn check_linked(model: &Value, name: &str, nodes: &[String]) -> Option<String> {
     let is_node = nodes.iter().any(|node| node == name);
     let role = if is_node {
         "a node"
@@ -124,7 +124,7 @@ fn networks(service: &Value) -> impl Iterator<Item = &String> {
     entries(&service["networks"]).map(|(network, _)| network)
 }
 
-fn of_volume(volume: &Value) -> Option<&'static str> {
+fn check_volume(volume: &Value) -> Option<&'static str> {
     let is_in_memory = volume["driver_opts"]["type"] == "tmpfs";
     if is_set(&volume["external"]) {
         Some("is external, so the run would change data that is not its own: remove `external`")
@@ -140,7 +140,7 @@ fn of_volume(volume: &Value) -> Option<&'static str> {
     }
 }
 
-fn of_network(network: &Value) -> Option<String> {
+fn check_network(network: &Value) -> Option<String> {
     if let Some(driver) = network["driver"]
         .as_str()
         .filter(|driver| *driver != "bridge")

@@ -86,7 +86,7 @@ struct GroupRank {
 
 impl Suggestion {
     /// `None` if the file has no service. `exposed` gives the ports that a service's image exposes.
-    pub(crate) fn of(model: &Value, exposed: &dyn Fn(&Value) -> Vec<u16>) -> Option<Self> {
+    pub(crate) fn guess(model: &Value, exposed: &dyn Fn(&Value) -> Vec<u16>) -> Option<Self> {
         let services = &model["services"];
 
         let mut groups: Vec<Vec<NamedService<'_>>> = Vec::new();
@@ -122,7 +122,7 @@ impl Suggestion {
         let others = entries(services).map(|(name, _)| name.clone());
         Some(Suggestion {
             name: plain(&model["name"]),
-            ports: port::of_each(nodes, services, exposed),
+            ports: port::guess_each(nodes, services, exposed),
             others: others.filter(|name| !names(nodes).contains(name)).collect(),
             other_groups: rest.iter().map(|group| names(group)).collect(),
             nodes: names(nodes),
@@ -240,7 +240,7 @@ mod tests {
                 services[name] = json!({ "image": "one", "command": [command] });
             }
         }
-        Suggestion::of(&json!({ "services": services }), &|_| vec![99]).unwrap()
+        Suggestion::guess(&json!({ "services": services }), &|_| vec![99]).unwrap()
     }
 
     #[test]
@@ -280,7 +280,7 @@ mod tests {
         ] {
             assert_eq!(suggested(lines).nodes.join(" "), nodes);
         }
-        assert_eq!(Suggestion::of(&json!({}), &|_| Vec::new()), None);
+        assert_eq!(Suggestion::guess(&json!({}), &|_| Vec::new()), None);
     }
 
     #[test]
@@ -305,7 +305,7 @@ mod tests {
         let published = |port: u16| json!({ "image": "one", "ports": [{ "target": port }] });
         let set = json!({ "image": "one", "environment": { "DB_PORT": "5", "PORT": "83" } });
         let services = json!({ "a1": published(81), "a2": published(82), "a3": set });
-        let suggestion = Suggestion::of(&json!({ "services": services }), &|_| Vec::new());
+        let suggestion = Suggestion::guess(&json!({ "services": services }), &|_| Vec::new());
         assert_eq!(suggestion.unwrap().ports, [81, 82, 83]);
     }
 }

@@ -49,7 +49,7 @@ impl System for Linux {
 
     fn states(&self, process: u32) -> io::Result<Vec<char>> {
         let mut states = Vec::new();
-        for stat in of_threads(process, "stat").unwrap_or_default() {
+        for stat in read_thread_files(process, "stat").unwrap_or_default() {
             // The command's name stands in parentheses and may itself contain anything.
             if let Some((_, rest)) = stat.rsplit_once(") ")
                 && let Some(state) = rest.chars().next()
@@ -202,7 +202,7 @@ fn thread_times(folder: &Path) -> Option<ThreadTimes> {
 }
 
 /// Reads `/proc/PID/task/TID/file` for each thread of a process. Skips threads that have ended.
-pub(crate) fn of_threads(process: u32, file: &str) -> io::Result<Vec<String>> {
+pub(crate) fn read_thread_files(process: u32, file: &str) -> io::Result<Vec<String>> {
     let mut texts = Vec::new();
     for thread in fs::read_dir(format!("/proc/{process}/task"))? {
         texts.extend(fs::read_to_string(thread?.path().join(file)));
@@ -212,7 +212,7 @@ pub(crate) fn of_threads(process: u32, file: &str) -> io::Result<Vec<String>> {
 
 /// The children of a process as the kernel lists them.
 fn listed_children(process: u32) -> io::Result<Vec<u32>> {
-    let lists = of_threads(process, "children")?;
+    let lists = read_thread_files(process, "children")?;
     let numbers = lists.iter().flat_map(|list| list.split_whitespace());
     Ok(numbers.filter_map(|number| number.parse().ok()).collect())
 }

@@ -17,7 +17,7 @@ const OF_OTHERS: [&str; 14] = [
 
 /// The client port of each node. A node without one gets another node's, or else the image's. The
 /// list is empty if no port is found.
-pub(super) fn of_each(
+pub(super) fn guess_each(
     nodes: &[NamedService<'_>],
     services: &Value,
     exposed: &dyn Fn(&Value) -> Vec<u16>,
