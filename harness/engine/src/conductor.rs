@@ -127,6 +127,7 @@ impl Conductor {
     pub fn of(spec: &RunSpec) -> Self {
         let (plan, monitor) = &monitoring::prepare(spec);
         let keys = spec.keys();
+
         Conductor {
             plan: plan.clone(),
             behaviours: spec.behaviours(),
@@ -356,14 +357,18 @@ impl Conductor {
     /// outcome is unknown.
     fn replied(&mut self, process: ProcessId, ending: &Ending) -> Option<Command> {
         let open = self.processes.end(process)?;
+        let completed = matches!(ending, Ending::Ok(_));
+
         tally::ended(&mut self.summary, &open.call, ending);
         self.monitor_call(process, &open, ending);
         let took = self.now.since(open.invoked_at);
         self.lower_rate.note_call(ending, took);
-        if self.phase == Phase::Faults && matches!(ending, Ending::Ok(_)) {
+        if completed && self.phase == Phase::Faults {
             self.summary.completed_during_faults += 1;
         }
-        let completed = matches!(ending, Ending::Ok(_));
+
+        // Not every completed call shows that its node serves: a cluster that has lost its quorum
+        // may still answer reads.
         let has_served = completed && self.shows_service(&open.call);
         if has_served && self.injections.wants_events() {
             self.injections.note_update(self.now);
@@ -371,6 +376,7 @@ impl Conductor {
         if has_served && let (Some(calls), Ending::Ok(answer)) = (&mut self.calls, ending) {
             calls.note_update(&open.call, answer);
         }
+
         match open.purpose {
             Purpose::Work => {
                 self.workload.observe(process, &open.call, ending);
@@ -388,17 +394,22 @@ impl Conductor {
                 }
             }
         }
+
+        // Only a call that began after the last heal shows that the node has recovered.
         if has_served
-            && self
-                .healed_at
-                .is_some_and(|healed| open.invoked_at >= healed)
+            && let Some(healed_at) = self.healed_at
+            && open.invoked_at >= healed_at
         {
             self.served.insert(open.node);
         }
-        let Ending::Info(_) = ending else { return None };
-        self.processes.retire(process);
-        self.summary.processes_retired += 1;
-        Some(Command::Retire { process })
+
+        // A call whose outcome is unknown may still take effect, so its process makes no other.
+        if matches!(ending, Ending::Info(_)) {
+            self.processes.retire(process);
+            self.summary.processes_retired += 1;
+            return Some(Command::Retire { process });
+        }
+        None
     }
 
     /// Goes on to the next phases as far as they have come, and does what is due in the present

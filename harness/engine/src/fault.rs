@@ -328,6 +328,7 @@ impl Fault {
         all: &[NodeName],
         leader: Option<&NodeName>,
     ) -> Result<Action, Unresolved> {
+        // An action takes its targets in one of three forms: a node, a set of nodes, or links.
         let named = Roles { all, leader }.names(&self.selectors())?;
         let node = named.first().ok_or(Unresolved::Nothing)?.clone();
         let nodes = named.iter().cloned().collect();
@@ -335,8 +336,10 @@ impl Fault {
             Fault::Partition { groups } => between(&named, groups.iter().map(Vec::len)),
             Fault::OneWay { from, .. } => directed(&named[..from.len()], &named[from.len()..]),
             Fault::Ring { .. } => ring(&named),
+            // Any other fault of the network hits all links from and to its nodes.
             _ => &directed(&named, all) | &directed(all, &named),
         };
+
         let action = match self.clone() {
             Fault::Partition { .. } | Fault::OneWay { .. } | Fault::Ring { .. } => {
                 Action::Cut { links }
@@ -386,8 +389,11 @@ impl Fault {
                 written_back,
             },
         };
-        let has_targets = !action.targets().is_empty();
-        has_targets.then_some(action).ok_or(Unresolved::Nothing)
+
+        if action.targets().is_empty() {
+            return Err(Unresolved::Nothing);
+        }
+        Ok(action)
     }
 
     /// Whether the fault is over as soon as it has taken effect, so that there is nothing to heal.

@@ -134,6 +134,7 @@ impl Injections {
         for injection in &plan.injections {
             counts.entry(injection.kind).or_default().planned += 1;
         }
+
         Injections {
             nodes: plan.node_names(),
             verify_timeout: plan.verify_timeout,
@@ -385,9 +386,12 @@ impl Injections {
             self.counts_of(index).planned -= 1;
             return None;
         }
+
+        // While restarts are restricted, a fault that may cause one keeps waiting.
         if self.allowed_restarts != Restarts::Any && self.may_restart(&self.list[index].planned) {
             return None;
         }
+
         match self.action(index, status) {
             Ok(action) => Some(self.request(index, action, now)),
             Err(obstacle @ Obstacle::Refuses(_)) => {
@@ -420,6 +424,7 @@ impl Injections {
         let down = self.down();
         let leader = status.and_then(|status| status.foremost_among(|name| !down.contains(name)));
         let action = self.list[index].planned.resolve(&self.nodes, leader)?;
+
         if matches!(action, Action::Ambush { .. }) && self.has_real_servers() {
             // On real servers, a kill that awaits a vote or a new leader begins only in
             // `spring_ambush`. Until then it waits, and longer while no node leads.
@@ -428,26 +433,31 @@ impl Injections {
                 None => Unresolved::NoLeader.into(),
             });
         }
-        let own_nodes = self.taken_down(self.list[index].planned.kind, &action);
+
+        let own_kind = self.list[index].planned.kind;
+        let own_nodes = self.taken_down(own_kind, &action);
         for (id, kind, other) in self.in_effect() {
             if action.fights(other)
                 || !own_nodes.is_disjoint(&self.taken_down(kind, other))
                 || self.declared.conflict(&action, other)
-                || takes_turns(self.list[index].planned.kind, kind)
+                || takes_turns(own_kind, kind)
                 || self.strikes_a_second_member(index, id)
             {
                 return Err(Obstacle::Conflicts { id, kind });
             }
         }
+
         if let Targets::Nodes(nodes) = action.targets()
             && let Some(node) = self.refusing.iter().find(|node| nodes.contains(node))
         {
             return Err(Obstacle::Refuses(node.clone()));
         }
-        match needs_up(&action).filter(|name| down.contains(name)) {
-            Some(name) => Err(Obstacle::Down(name.clone())),
-            None => Ok(action),
+        if let Some(node) = needs_up(&action)
+            && down.contains(node)
+        {
+            return Err(Obstacle::Down(node.clone()));
         }
+        Ok(action)
     }
 
     fn request(&mut self, index: usize, action: Action, now: Nanos) -> Command {

@@ -46,68 +46,89 @@ impl Conductor {
     /// node serves or its time is up.
     pub(super) fn advance_healing(&mut self) {
         let Some(healed_at) = self.healed_at else {
-            if self.is_late() && self.injections.awaits_restart() {
-                self.deadline = self.now + self.healing_time();
-            }
-            if self.injections.all_over() || self.is_late() {
-                self.injections
-                    .abandon("it was not undone in the time for recovery");
-                self.workload.look_back(self.now);
-                self.healed_at = Some(self.now);
-                self.monitor.await_recovery(self.now);
-                let calls = self.calls.as_ref();
-                let end = calls.map_or(self.now, |calls| calls.end(self.started_at, &self.plan));
-                self.deadline = self.now.max(end) + self.plan.recovery;
-            }
-            return;
+            return self.await_heals();
         };
         if let Some(after) = self.recovered_after {
             return self.end_healing_if_judged(after);
         }
+
+        // A plan that lists its calls makes all of them first, and may then end without probing.
         let is_late = self.is_late();
-        match &mut self.calls {
-            Some(calls) if !calls.are_over() && !is_late => return,
+        if let Some(calls) = &mut self.calls {
+            if !calls.are_over() && !is_late {
+                return;
+            }
             // A shrunk run that already has a finding does not probe its nodes: the calls would
             // only lengthen its report.
-            Some(calls) if calls.is_shrunk && self.monitor.is_decided() => {
+            if calls.is_shrunk && self.monitor.is_decided() {
                 return self.end_healing(Recovery::NotAsked);
             }
-            Some(calls) if calls.lack_service() => {
+            if calls.lack_service() {
                 if is_late || !self.processes.any_open() {
                     calls.turn_to_probes();
                     self.deadline = self.now + self.plan.recovery;
                 }
                 return;
             }
-            Some(calls) if !calls.probes => return self.end_healing(Recovery::NotAsked),
-            _ => {}
+            if !calls.probes {
+                return self.end_healing(Recovery::NotAsked);
+            }
         }
+
         if self.real_time.is_some() {
             self.lower_rate.note_waiting(is_late);
         }
+
         let mut silent = self.silent();
         if silent.is_empty() {
             self.monitor.recovered(self.now);
             let after = self.now.since(healed_at);
             self.recovered_after = Some(after);
-            self.end_healing_if_judged(after);
-        } else if self.is_late() {
-            silent.retain(|name| self.had_time(name));
-            if silent.is_empty() && self.may_ask_longer() {
-                self.deadline = self.now + ASKING_STEP;
-                return;
-            }
-            if let Some(longer) = self.patience_for(&silent) {
-                self.deadline = self.now + longer;
-                return;
-            }
-            let silent = Vec::from_iter(silent.iter().map(ToString::to_string));
-            self.end_healing(if silent.is_empty() {
-                Recovery::NotAsked
-            } else {
-                Recovery::NotRecovered { silent }
-            });
+            return self.end_healing_if_judged(after);
         }
+        if !is_late {
+            return;
+        }
+
+        // The time is up, but a node that was not asked in time could not have answered.
+        silent.retain(|name| self.had_time(name));
+        if silent.is_empty() && self.may_ask_longer() {
+            self.deadline = self.now + ASKING_STEP;
+            return;
+        }
+        if let Some(longer) = self.patience_for(&silent) {
+            self.deadline = self.now + longer;
+            return;
+        }
+
+        if silent.is_empty() {
+            self.end_healing(Recovery::NotAsked);
+        } else {
+            let silent = silent.iter().map(ToString::to_string).collect();
+            self.end_healing(Recovery::NotRecovered { silent });
+        }
+    }
+
+    /// Begins the time for recovery once all faults are healed, or their heals are given up.
+    fn await_heals(&mut self) {
+        if self.is_late() && self.injections.awaits_restart() {
+            self.deadline = self.now + self.healing_time();
+        }
+        if !self.injections.all_over() && !self.is_late() {
+            return;
+        }
+
+        self.injections
+            .abandon("it was not undone in the time for recovery");
+        self.workload.look_back(self.now);
+        self.healed_at = Some(self.now);
+        self.monitor.await_recovery(self.now);
+
+        let calls_end = match &self.calls {
+            Some(calls) => calls.end(self.started_at, &self.plan),
+            None => self.now,
+        };
+        self.deadline = self.now.max(calls_end) + self.plan.recovery;
     }
 
     /// Every node has served. The clients still go on while the last excuse has left nothing to

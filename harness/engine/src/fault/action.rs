@@ -352,13 +352,14 @@ impl Action {
 /// A sentence's verb and object: `cut n1>n2 n2>n1`, `kill n3`.
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let time = |duration: &Duration| span::format(*duration);
         let verb: &str = match self {
             Action::Remove { node } => return write!(f, "remove {node} from the members"),
             Action::Replace { node } => return write!(f, "replace {node} by a new node"),
             Action::Cut { .. } => "cut",
             Action::Slow { delay, jitter, .. } => {
-                &format!("slow by {} (±{})", time(delay), time(jitter))
+                let delay = span::format(*delay);
+                let jitter = span::format(*jitter);
+                &format!("slow by {delay} (±{jitter})")
             }
             Action::Throttle {
                 bytes_per_second, ..
@@ -375,13 +376,13 @@ impl fmt::Display for Action {
                     late,
                     ..
                 } = flaws;
-                let lateness = time(&flaws.lateness);
+                let lateness = span::format(flaws.lateness);
                 &format!("lose {lost}%, double {doubled}%, delay {late}% by up to {lateness} on")
             }
             Action::Skew {
                 jump_ms, drift_ppm, ..
             } => &format!("set clocks by {jump_ms:+} ms, running {drift_ppm:+} ppm, on"),
-            Action::SlowDisk { delay, .. } => &format!("slow disks by {} on", time(delay)),
+            Action::SlowDisk { delay, .. } => &format!("slow disks by {} on", span::format(*delay)),
             Action::FailCall { .. } => "fail one disk call of",
             Action::FailDisk { .. } => "fail the disks of",
             Action::Wipe { .. } => "kill and wipe",
@@ -404,9 +405,12 @@ impl fmt::Display for Action {
                 Damage::FlipBit => "kill and flip a stored bit of",
             },
         };
+
         f.write_str(verb)?;
-        let targets = self.targets().names();
-        targets.iter().try_for_each(|name| write!(f, " {name}"))
+        for name in self.targets().names() {
+            write!(f, " {name}")?;
+        }
+        Ok(())
     }
 }
 

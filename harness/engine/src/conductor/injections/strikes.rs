@@ -122,10 +122,14 @@ impl Injections {
         if !self.wants_events() {
             return false;
         }
+
+        // No trigger fires before the time of faults, while a backlog grows, or while the present
+        // faults are held.
         if self.upcoming.is_none() || self.backlog().is_some() || self.hold.is_on() {
             self.strikes.triggers.learn(now, node, event);
             return false;
         }
+
         let held = match event {
             NodeEvent::Before { id, .. } => Some(HeldCall { node, id: *id }),
             _ => None,
@@ -133,25 +137,23 @@ impl Injections {
         // Ignore the system calls of a restarting node. They would use up the triggers, whose
         // faults cannot begin while the node is down.
         if held.is_some()
-            && self
-                .nodes
-                .get(node)
-                .is_some_and(|name| self.down().contains(name))
+            && let Some(name) = self.nodes.get(node)
+            && self.down().contains(name)
         {
             return false;
         }
+
         self.note_strikes(now);
         let calm = now.since(self.strikes.busy_at);
         let decisions = self.strikes.triggers.decide(now, node, event, calm);
-        let has_decided = !decisions.is_empty();
+
+        let has_fired = !decisions.is_empty();
         for decision in decisions {
             self.schedule_strike(decision, held, now);
-            let Strikes {
-                events, last_id, ..
-            } = &mut self.strikes;
-            events.insert(*last_id, (node, event.clone()));
+            let strike_id = self.strikes.last_id;
+            self.strikes.events.insert(strike_id, (node, event.clone()));
         }
-        has_decided
+        has_fired
     }
 
     /// Whether the lab must keep holding a node's system call for a strike. A pause or an admin
@@ -421,11 +423,14 @@ impl Injections {
     /// Queues the fault that a trigger has chosen as an injection, to begin after the trigger's
     /// delay.
     fn schedule_strike(&mut self, decision: Decision, held: Option<HeldCall>, now: Nanos) {
-        let after = if self.has_real_servers() && decision.after < TIMER_STEP {
+        // A timer in real time cannot keep a very short delay. A simulated fault always comes after
+        // its event, so that a plan which lists the fault at its time gives the same order.
+        let delay = if self.has_real_servers() && decision.after < TIMER_STEP {
             Duration::ZERO
         } else {
             decision.after.max(INSTANT)
         };
+
         let planned = PlannedInjection {
             id: self.strikes.next_id(),
             at: Duration::ZERO,
@@ -444,12 +449,14 @@ impl Injections {
             ends_early: false,
             held,
         };
+        let backlog = decision
+            .until
+            .map(|until| Growing::new(until.backlog, until.node));
+
         self.list.push(Injection {
             struck: Some(struck),
-            backlog: decision
-                .until
-                .map(|until| Growing::new(until.backlog, until.node)),
-            ..Injection::waiting(planned, now + after)
+            backlog,
+            ..Injection::waiting(planned, now + delay)
         });
     }
 

@@ -76,18 +76,24 @@ impl Injections {
 
     /// Watches for failovers, and prolongs the faults that would otherwise end too early.
     pub(super) fn keep_tempo(&mut self, now: Nanos, status: Option<&ClusterStatus>) {
-        let Some(mut pacing) = self.pacing.take_if(|_| !self.closing) else {
+        if self.closing {
+            return;
+        }
+        let Some(mut pacing) = self.pacing.take() else {
             return;
         };
-        let mut earlier = std::mem::take(&mut pacing.watches);
+
+        // Only the watches of the faults that are still in effect are put back.
+        let mut old_watches = std::mem::take(&mut pacing.watches);
         for index in 0..self.list.len() {
             let injection = &self.list[index];
             let is_in_effect = matches!(injection.state, State::Requested(_) | State::Active(_));
             if !is_in_effect || !injection.is_under_way() {
                 continue;
             }
+
             let id = injection.planned.id;
-            let mut watch = earlier.remove(&id).unwrap_or_else(|| FailoverWatch {
+            let mut watch = old_watches.remove(&id).unwrap_or_else(|| FailoverWatch {
                 leader: pacing.leader.clone(),
                 ..FailoverWatch::default()
             });
@@ -95,6 +101,8 @@ impl Injections {
                 pacing.first_failover.get_or_insert(took);
                 pacing.keeps_its_leader = false;
             }
+
+            // A fault whose time is up may get a later end, and the rest of the schedule waits.
             if let State::Active(until) = injection.state {
                 let planned_end = *watch.planned_end.get_or_insert(until);
                 if until <= now {
@@ -105,6 +113,7 @@ impl Injections {
             }
             pacing.watches.insert(id, watch);
         }
+
         let down = self.down();
         pacing.leader = status.and_then(|status| leadership(status, |node| !down.contains(node)));
         self.pacing = Some(pacing);
@@ -151,44 +160,52 @@ impl Injections {
         pacing: &mut Pacing,
         now: Nanos,
     ) -> Nanos {
-        let until =
-            |injection: &Injection| pacing.tempo.until.get(&injection.planned.kind).copied();
+        let conditions = &pacing.tempo.until;
+        let until = conditions.get(&injection.planned.kind).copied();
+
+        // The default lengths assume a quick failover, so a slower one adds its excess.
         let is_measured = pacing.tempo.measures(&injection.planned);
         let end = match pacing.first_failover {
             Some(failover) if is_measured => planned_end + failover.saturating_sub(USUAL_FAILOVER),
             _ => planned_end,
         };
-        // Wait only for a node's first attempt to restart, because the restart may need this very
-        // fault to end.
-        let is_away = |other: &Injection| {
-            let takes_down = other
-                .action
-                .as_ref()
-                .is_some_and(|action| !action.lives().is_empty());
-            let waits_too = until(other) == Some(Until::NodeBack);
-            takes_down && other.is_under_way() && other.heals <= 1 && !waits_too
-        };
-        if until(injection) == Some(Until::NodeBack) && self.list.iter().any(is_away) {
+
+        if until == Some(Until::NodeBack) {
+            for other in &self.list {
+                let takes_down = other
+                    .action
+                    .as_ref()
+                    .is_some_and(|action| !action.lives().is_empty());
+                let waits_too = conditions.get(&other.planned.kind) == Some(&Until::NodeBack);
+                // Wait only for a node's first attempt to restart, because the restart may need
+                // this very fault to end.
+                if takes_down && other.is_under_way() && other.heals <= 1 && !waits_too {
+                    return end.max(now + STEP);
+                }
+            }
+        }
+
+        if until == Some(Until::Progress)
+            && let Some(since) = self.stalled_since
+            && since + STALL_MIN <= end
+        {
             return end.max(now + STEP);
         }
-        let is_stalled = self
-            .stalled_since
-            .is_some_and(|since| since + STALL_MIN <= end);
-        if until(injection) == Some(Until::Progress) && is_stalled {
-            return end.max(now + STEP);
-        }
+
         let needs_leader =
-            until(injection) == Some(Until::NewLeader) || (is_measured && !pacing.keeps_its_leader);
+            until == Some(Until::NewLeader) || (is_measured && !pacing.keeps_its_leader);
         if !needs_leader {
             return end;
         }
         match (watch.replaced_at, watch.deposed_since) {
+            // The fault goes on under the new leader, so that both leaders get calls.
             (Some(at), _) => end.max(at + AFTER_FAILOVER.min(injection.planned.duration)),
             (None, Some(since)) if now < since + pacing.patience => end.max(now + STEP),
-            (None, since) => {
-                pacing.keeps_its_leader |= since.is_some();
+            (None, Some(_)) => {
+                pacing.keeps_its_leader = true;
                 end
             }
+            (None, None) => end,
         }
     }
 }
@@ -205,32 +222,48 @@ fn leadership(status: &ClusterStatus, eligible: impl Fn(&NodeName) -> bool) -> O
 /// the leader is cut off from a service.
 fn can_replace(leader: &NodeName, actions: &[&Action], nodes: &[NodeName]) -> bool {
     let mut down = BTreeSet::new();
+    let mut is_cut_from_service = false;
     for action in actions {
         down.extend(action.lives());
-        if let Action::Command { node, .. } = action {
-            down.insert(node);
+        match action {
+            Action::Command { node, .. } => {
+                down.insert(node);
+            }
+            // A link to anything but a node leads to a service.
+            Action::Cut { links } => {
+                is_cut_from_service |= links
+                    .iter()
+                    .any(|link| link.from == *leader && !nodes.contains(&link.to));
+            }
+            _ => {}
         }
     }
-    let is_cut = |from: &NodeName, to: &NodeName| {
-        let link = Link::new(from, to);
-        let cuts =
-            |action: &&Action| matches!(action, Action::Cut { links } if links.contains(&link));
-        actions.iter().any(cuts)
-    };
-    let leaves_nodes = |link: &Link| link.from == *leader && !nodes.contains(&link.to);
-    let cuts_service = |action: &&Action| match action {
-        Action::Cut { links } => links.iter().any(leaves_nodes),
-        _ => false,
-    };
-    if nodes.len() > 1 && actions.iter().any(cuts_service) {
+    if nodes.len() > 1 && is_cut_from_service {
         return true;
     }
-    let is_voter = |node: &&NodeName| {
-        *node != leader && !down.contains(node) && (down.contains(leader) || is_cut(leader, node))
-    };
-    let voters = Vec::from_iter(nodes.iter().filter(is_voter));
+
+    // Only a running node that no longer hears the leader would vote for another.
+    let voters: Vec<&NodeName> = nodes
+        .iter()
+        .filter(|node| *node != leader && !down.contains(node))
+        .filter(|node| down.contains(leader) || is_cut(actions, leader, node))
+        .collect();
+
     voters.iter().any(|candidate| {
-        let reaches = |voter: &&&NodeName| !is_cut(candidate, voter) && !is_cut(voter, candidate);
-        voters.iter().filter(reaches).count() > nodes.len() / 2
+        let votes = voters
+            .iter()
+            .filter(|voter| {
+                !is_cut(actions, candidate, voter) && !is_cut(actions, voter, candidate)
+            })
+            .count();
+        votes > nodes.len() / 2
     })
+}
+
+/// Whether one of the actions cuts the link in this direction.
+fn is_cut(actions: &[&Action], from: &NodeName, to: &NodeName) -> bool {
+    let link = Link::new(from, to);
+    actions
+        .iter()
+        .any(|action| matches!(action, Action::Cut { links } if links.contains(&link)))
 }

@@ -161,9 +161,12 @@ impl Key {
         if is_update(&call.f) {
             self.updating = self.updating.saturating_sub(1);
         }
+
+        // Later calls ask for this element or remove it, however its addition has ended.
         if let (KeyKind::Set, Function::Add, Some(element)) = (self.kind, &call.f, &call.value) {
             self.keep(element.clone(), ELEMENTS_MAX);
         }
+
         match ending {
             Ending::Ok(answer) if call.f == Function::Read => {
                 self.note_length(call, answer);
@@ -176,7 +179,9 @@ impl Key {
                 }
             }
             Ending::Ok(answer) if is_update(&call.f) => self.was_updated(call, answer),
+            // A full read cleared `unread` when it was called, but has shown nothing.
             Ending::Ok(_) | Ending::Fail(_) if is_full_read => self.unread = true,
+            // An update of unknown outcome may have taken effect.
             Ending::Info(_) if is_update(&call.f) => {
                 self.unknowns = self.unknowns.saturating_add(1);
                 self.unread = true;
