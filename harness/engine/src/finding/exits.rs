@@ -187,15 +187,16 @@ impl Ended {
     /// Whether the circumstance that an excuse names was there.
     fn has(&self, excuse: Excuse, run: &Circumstances<'_>) -> bool {
         let is_clean = self.deliberate_code() == Some(0);
+
         match (excuse, self.exit) {
-            (Excuse::ExpectedExit, _) => {
-                let expected = &run.rules.expected_exits;
-                expected
-                    .iter()
-                    .any(|rule| self.fits(rule, run.logged_texts))
-            }
+            (Excuse::ExpectedExit, _) => run
+                .rules
+                .expected_exits
+                .iter()
+                .any(|rule| self.fits(rule, run.logged_texts)),
             (Excuse::ExitingFault, _) => run.is_declared,
             (Excuse::SwitchedOff, _) => !run.rules.crash,
+
             // The others are circumstances of processes, which a simulation does not have.
             (_, None) => false,
             (Excuse::RunOver, _) => self.occasion == Some(Occasion::EndOfRun),
@@ -213,6 +214,7 @@ impl Ended {
                 has_left || (was_removed && self.deliberate_code().is_some())
             }
             (Excuse::OutOfMemory, Some(exit)) => {
+                // A shell or a JVM turns the signal into an exit code.
                 let is_killed =
                     exit.signal == Some(SIGKILL) || exit.code == Some(SIGNAL_BASE + SIGKILL);
                 run.shortage.lacks_memory || (run.shortage.has_oom_kill && is_killed)
@@ -220,10 +222,11 @@ impl Ended {
             (Excuse::DiskFull, _) => run.shortage.lacks_disk,
             (Excuse::FailedKill, _) => run.faults.has_survived_a_kill(&self.node),
             (Excuse::EndedFromOutside, Some(exit)) => {
+                // A server that handles a signal exits with code 0, so only its log shows it.
                 let names_a_signal = run
                     .logged_texts
                     .iter()
-                    .any(|text| STOP_SIGNALS.contains(&&**text));
+                    .any(|text| STOP_SIGNALS.contains(&text.as_str()));
                 exit.sign() == Sign::Killed
                     || exit.is_of_unstarted_program()
                     || (is_clean && names_a_signal)
@@ -343,12 +346,15 @@ fn sentence(nodes: &[NodeName], alike: &[&Ended]) -> String {
         _ => "",
     };
     let ended = format!("{} ended by {by}{when}", listed(nodes));
-    let mut reasons = alike.iter().filter_map(|ended| reason(&ended.lines));
+
     // Exits with one cause may differ in their numbers, which the sentence then leaves out.
+    let mut reasons = alike.iter().filter_map(|ended| reason(&ended.lines));
     let reason = match reasons.next() {
         Some(first) if reasons.all(|other| other == first) => Some(first),
-        first => first.map(|first| without_numbers(&first)),
+        Some(first) => Some(without_numbers(&first)),
+        None => None,
     };
+
     match (reason, alike[0].exit) {
         (Some(reason), Some(exit)) => format!("{ended}: {reason} ({exit})."),
         (Some(reason), None) => format!("{ended}: {reason}."),

@@ -120,30 +120,26 @@ impl Monitor {
         all.extend(exits::findings(&self.ended, self.records_everything));
         all.extend(self.two_leaders());
         all.extend(self.interrupted_lapse());
+
         // A panic that ends its node is a crash, or has the excuse of that exit.
-        let has_ended = |panic: &Finding| {
-            let is_of = |ended: &Ended| {
-                panic.nodes[0] == ended.node && ended.lines.contains(&panic.lines[0])
-            };
-            self.ended.iter().any(is_of)
-        };
-        let is_crash = |panic: &Finding| {
-            self.found
+        for panic in self.panics.all() {
+            let has_ended = self
+                .ended
                 .iter()
-                .any(|finding| finding.lines == panic.lines)
-        };
-        let panics = self.panics.all().iter();
-        all.extend(
-            panics
-                .filter(|panic| !has_ended(panic) && !is_crash(panic))
-                .cloned(),
-        );
+                .any(|ended| panic.nodes[0] == ended.node && ended.lines.contains(&panic.lines[0]));
+            if !has_ended && !self.found.iter().any(|found| found.lines == panic.lines) {
+                all.push(panic.clone());
+            }
+        }
+
+        // An older plan of the virtual lab has to replay with the findings that it had then.
         if !self.records_everything {
             all.retain(|finding| {
                 finding.kind == FindingKind::Crash
                     || finding.excuse.map(Excuse::blame) != Some(Blame::Declared)
             });
         }
+
         all.sort_by_key(|finding| (finding.severity, finding.time));
         all
     }

@@ -186,33 +186,39 @@ impl Replicas {
                 *since_change = begun;
             }
         }
+        let elapsed = now.since(since_first.since);
         let is_given_up = now >= since_first.end(limit);
-        let mute = Vec::from_iter(
-            nodes
-                .keys()
-                .filter(|node| !latest.contains_key(*node))
-                .cloned(),
-        );
-        if !mute.is_empty() {
+
+        // Nothing is compared until every node has answered once.
+        let unread: Vec<NodeName> = nodes
+            .keys()
+            .filter(|node| !latest.contains_key(*node))
+            .cloned()
+            .collect();
+        if !unread.is_empty() {
             let timeout = if self.is_repeat {
                 limit
             } else {
                 limit.min(ANSWER_TIME)
             };
             if is_given_up || patience.waited(*since_first, now) >= timeout {
-                return Settling::Failed(unanswered(now, mute, self.are_statuses));
+                return Settling::Failed(unanswered(now, unread, self.are_statuses));
             }
-            return Settling::Pending(now.since(since_first.since));
+            return Settling::Pending(elapsed);
         }
+
+        // The nodes that promise to converge must all be equal. The others need only equal those at
+        // the same position.
         let mut converging = latest.clone();
         converging.retain(|node, _| nodes.get(node) == Some(&Convergence::Eventually));
         let is_split = groups(&converging).len() > 1;
         let mut at_same_position = at_equal_positions(latest).peekable();
         let are_compared = converging.len() > 1 || at_same_position.peek().is_some();
         if !is_split && at_same_position.all(|(node, other)| latest[node] == latest[other]) {
-            self.equal_after = are_compared.then(|| now.since(since_first.since));
+            self.equal_after = are_compared.then_some(elapsed);
             return Settling::Equal;
         }
+
         // A node that has stopped answering may have caught up since its last answer.
         let is_current = converging.keys().all(|node| states.contains_key(node));
         if is_split && is_current && patience.waited(*since_change, now) >= limit {
@@ -225,8 +231,9 @@ impl Replicas {
             };
             return Settling::Failed(finding.because(cause));
         }
+
         if !is_given_up {
-            return Settling::Pending(now.since(since_first.since));
+            return Settling::Pending(elapsed);
         }
         let finding = differing(now, latest, "at the end of the run");
         Settling::Failed(finding.with_excuse(Excuse::Restless))

@@ -118,12 +118,14 @@ impl ExitWatch {
         node: &NodeName,
         is_explained: bool,
     ) -> Option<u64> {
+        // A node that ends again before it has answered is still absent from its first exit.
         if let Some(absence) = self.absent.get_mut(node) {
             absence.is_first_poll = true;
             absence.is_silent = true;
             absence.has_crashed |= !is_explained;
             return None;
         }
+
         if !is_explained {
             return None;
         }
@@ -131,6 +133,7 @@ impl ExitWatch {
         if is_once {
             self.armed.remove(node);
         }
+
         let absence = Absence {
             exit: self.exits.len(),
             is_first_poll: true,

@@ -73,19 +73,23 @@ impl Monitor {
         mut nodes: BTreeMap<NodeName, Convergence>,
         mut states: BTreeMap<NodeName, ReplicaState>,
     ) -> bool {
+        // A node that a fault has damaged or taken down for good need not equal the others.
         let left_out = nodes.extract_if(.., |node, _| self.faults.is_damaged_or_lost(node));
         self.end.left_out.extend(left_out.map(|(node, _)| node));
         states.retain(|node, _| nodes.contains_key(node));
+
         self.compare(now, states.clone());
         if self.is_decided() || self.faults.has_unhealed() {
             return true;
         }
+
         let limit = self.limit();
         let (compared, proof) = match &mut self.statuses {
             Some(statuses) => (statuses, Proof::Agreement),
             None => (&mut self.replicas, Proof::Replicas),
         };
         compared.is_repeat = self.rules.recurred.contains(&proof);
+
         match compared.settle(now, &nodes, &states, &self.patience, limit) {
             Settling::Pending(waited) => {
                 self.members.begin_to_ask();
@@ -98,8 +102,12 @@ impl Monitor {
             }
             Settling::Equal => self.saw(proof),
             Settling::Failed(finding) => {
-                let is_outside = |node| self.members.may_be_outside(node);
-                if finding.nodes.iter().all(is_outside) {
+                // A node that is no member gets no updates, and so may stay behind.
+                let may_be_outside = finding
+                    .nodes
+                    .iter()
+                    .all(|node| self.members.may_be_outside(node));
+                if may_be_outside {
                     self.found.push(finding.with_excuse(Excuse::NoMember));
                 } else {
                     self.found.push(finding);
@@ -129,32 +137,33 @@ impl Monitor {
         if self.has_any_died() {
             return;
         }
+
         let mut text = "The workload program completed no operation".to_owned();
         if was_awaited {
-            text += &format!(
-                " within {} of the last heal.",
-                span::format(self.limit_after_heal())
-            );
+            let limit = span::format(self.limit_after_heal());
+            text += &format!(" within {limit} of the last heal.");
         } else {
             text += " after the last heal.";
         }
-        let finding = Finding::new(FindingKind::Stall, now, Vec::new(), text);
-        let finding = finding.showing(Symptom::IdleWorkload);
+        let finding =
+            Finding::new(FindingKind::Stall, now, Vec::new(), text).showing(Symptom::IdleWorkload);
+
+        // The time in which the machine was starved does not count as waited.
         let waited = self.patience.waited(self.recovery.unwrap_or_default(), now);
         let excuse = if !self.rules.stall && self.required.recovery.is_none() {
-            Excuse::SwitchedOff
+            Some(Excuse::SwitchedOff)
         } else if !self.faults.damaged.is_empty() {
-            Excuse::AfterDamage
+            Some(Excuse::AfterDamage)
         } else if self.is_under_fault() {
-            Excuse::Unhealed
+            Some(Excuse::Unhealed)
         } else if !was_awaited {
-            Excuse::NotAwaited
+            Some(Excuse::NotAwaited)
         } else if waited < self.limit_after_heal() {
-            Excuse::Starved
+            Some(Excuse::Starved)
         } else {
-            return self.report(finding);
+            None
         };
-        self.report(finding.with_excuse(excuse));
+        self.report(finding.with_any(excuse));
     }
 
     /// Records that a check which the run needs in order to pass has succeeded.

@@ -37,27 +37,32 @@ pub fn of_exit(
     exit: Exit,
     last_lines: &[String],
 ) -> Option<Finding> {
+    if exit.code == Some(0) {
+        return None;
+    }
+
+    // Only the exit codes that stand for a finding accuse the system. With any other, the program
+    // itself may have failed.
+    let is_listed = program
+        .finding_codes()
+        .iter()
+        .any(|code| exit.code == Some(i32::from(*code)));
     let name = kind.name();
-    let codes = program.finding_codes();
-    let mut finding = match exit.code {
-        Some(0) => return None,
-        Some(code) if codes.iter().any(|listed| i32::from(*listed) == code) => {
-            let text = format!("The {name} program reported a finding with {exit}.");
-            Finding::new(kind, time, Vec::new(), text).because(&cause(exit, last_lines))
-        }
-        _ if exit.is_of_unstarted_program() => {
-            let text = format!(
-                "The {name} program could not be started: correct `command` in [system.{name}]."
-            );
-            Finding::untested(kind, time, text)
-        }
-        _ => {
-            let text = format!("The {name} program ended with {exit}.");
-            let finding = Finding::new(kind, time, Vec::new(), text);
-            let finding = finding.because(&cause(exit, last_lines));
-            finding.with_excuse(Excuse::UnlistedExit)
-        }
+    let mut finding = if is_listed {
+        let text = format!("The {name} program reported a finding with {exit}.");
+        Finding::new(kind, time, Vec::new(), text).because(&cause(exit, last_lines))
+    } else if exit.is_of_unstarted_program() {
+        let text = format!(
+            "The {name} program could not be started: correct `command` in [system.{name}]."
+        );
+        Finding::untested(kind, time, text)
+    } else {
+        let text = format!("The {name} program ended with {exit}.");
+        Finding::new(kind, time, Vec::new(), text)
+            .because(&cause(exit, last_lines))
+            .with_excuse(Excuse::UnlistedExit)
     };
+
     finding.lines = last_lines
         .iter()
         .map(|line| shortened(line, EVIDENCE_MAX))

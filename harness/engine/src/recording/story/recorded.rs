@@ -28,44 +28,49 @@ pub fn of_recording(
 }
 
 fn calls(events: &[Event]) -> Vec<Moment> {
-    let mut open = BTreeMap::new();
-    let moment = |event: &Event| {
-        let time = Nanos(event.time?);
-        let Process::Client(number) = &event.process else {
-            return None;
+    let mut moments = Vec::new();
+    // The open call of each process, in words, and the node that was asked.
+    let mut open: BTreeMap<u64, (String, _)> = BTreeMap::new();
+
+    for event in events {
+        let (Some(time), Process::Client(number)) = (event.time, &event.process) else {
+            continue;
         };
         let process = ProcessId(*number).to_string();
-        let what = match ending(event) {
-            Some(ending) => {
-                let (call, asked): (String, _) = open.remove(number)?;
-                let other_node = match &event.node {
-                    Some(node) if event.node != asked => format!(", from {node}"),
-                    _ => String::new(),
-                };
-                Happening::Ended {
-                    process,
-                    call,
-                    ending: ending_in_words(&ending) + &other_node,
-                }
+
+        let what = if let Some(ending) = ending(event) {
+            let Some((call, asked)) = open.remove(number) else {
+                continue;
+            };
+            let other_node = match &event.node {
+                Some(node) if event.node != asked => format!(", from {node}"),
+                _ => String::new(),
+            };
+            Happening::Ended {
+                process,
+                call,
+                ending: ending_in_words(&ending) + &other_node,
             }
-            None => {
-                let call = call_in_words(&Call {
-                    f: event.f.clone(),
-                    key: event.key.clone(),
-                    value: event.value.clone(),
-                });
-                open.insert(*number, (call.clone(), event.node.clone()));
-                let node = event.node.as_deref().unwrap_or_default().to_owned();
-                Happening::Called {
-                    process,
-                    node,
-                    call,
-                }
+        } else {
+            let call = call_in_words(&Call {
+                f: event.f.clone(),
+                key: event.key.clone(),
+                value: event.value.clone(),
+            });
+            open.insert(*number, (call.clone(), event.node.clone()));
+            let node = event.node.as_deref().unwrap_or_default().to_owned();
+            Happening::Called {
+                process,
+                node,
+                call,
             }
         };
-        Some(Moment { time, what })
-    };
-    events.iter().filter_map(moment).collect()
+        moments.push(Moment {
+            time: Nanos(time),
+            what,
+        });
+    }
+    moments
 }
 
 fn ending(event: &Event) -> Option<Ending> {
@@ -97,18 +102,22 @@ fn faults(record: &InjectionRecord) -> Vec<Moment> {
         injection,
         action: action.clone(),
     }];
-    let mut ends = Vec::from_iter(
-        (!record.action.is_instant()).then_some(Happening::Healed { injection, action }),
-    );
-    if let Action::Kill { nodes } | Action::Upgrade { nodes } | Action::Pause { nodes } =
-        &record.action
-    {
-        for name in nodes {
-            let node = name.to_string();
-            if matches!(record.action, Action::Pause { .. }) {
+    let mut ends = Vec::new();
+    if !record.action.is_instant() {
+        ends.push(Happening::Healed { injection, action });
+    }
+
+    match &record.action {
+        Action::Pause { nodes } => {
+            for name in nodes {
+                let node = name.to_string();
                 begins.push(Happening::Paused { node: node.clone() });
                 ends.push(Happening::Resumed { node });
-            } else {
+            }
+        }
+        Action::Kill { nodes } | Action::Upgrade { nodes } => {
+            for name in nodes {
+                let node = name.to_string();
                 begins.push(Happening::Crashed {
                     node: node.clone(),
                     lost: 0,
@@ -116,12 +125,16 @@ fn faults(record: &InjectionRecord) -> Vec<Moment> {
                 ends.push(Happening::Started { node });
             }
         }
+        _ => {}
     }
+
+    // A fault may never have begun, or never have ended.
     let mut moments = Vec::new();
-    for (time, happenings) in [(record.started_at, begins), (record.ended_at, ends)] {
-        if let Some(time) = time {
-            moments.extend(happenings.into_iter().map(|what| Moment { time, what }));
-        }
+    if let Some(time) = record.started_at {
+        moments.extend(begins.into_iter().map(|what| Moment { time, what }));
+    }
+    if let Some(time) = record.ended_at {
+        moments.extend(ends.into_iter().map(|what| Moment { time, what }));
     }
     moments
 }

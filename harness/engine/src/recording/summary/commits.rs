@@ -39,9 +39,18 @@ pub(super) fn too_few(summary: &RunSummary) -> Option<Shortcoming> {
         Function::Transfer.name(),
         SINGLE_UPDATE,
     ];
-    let mut shapes = updating.iter().chain(&[READ_ONLY, SINGLE_READ]);
+
     // A run without transactions needs no commits.
-    shapes.find(|row| summary.operations.contains_key(**row))?;
+    let has_transactions = updating
+        .iter()
+        .chain(&[READ_ONLY, SINGLE_READ])
+        .any(|row| summary.operations.contains_key(*row));
+    if !has_transactions {
+        return None;
+    }
+
+    // Each shape has to commit a share of its calls. A steady rate also suffices, since calls fail
+    // fast and often while a node is down.
     let enough = summary.worked.as_secs().saturating_mul(ENOUGH_PER_SECOND);
     for (row, counts) in &summary.operations {
         let needed = (counts.invoked / ONE_IN).min(enough.max(UPDATES_MIN));
@@ -53,11 +62,16 @@ pub(super) fn too_few(summary: &RunSummary) -> Option<Shortcoming> {
             });
         }
     }
-    let updates = updating
+
+    let committed: u64 = updating
         .iter()
-        .filter_map(|row| summary.operations.get(*row));
-    let committed = updates.map(|counts| counts.completed).sum();
-    (committed < UPDATES_MIN).then(|| Shortcoming::FewCommitted {
+        .filter_map(|row| summary.operations.get(*row))
+        .map(|counts| counts.completed)
+        .sum();
+    if committed >= UPDATES_MIN {
+        return None;
+    }
+    Some(Shortcoming::FewCommitted {
         shape: "updating".to_owned(),
         count: committed,
         needed: UPDATES_MIN,

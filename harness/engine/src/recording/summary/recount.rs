@@ -14,10 +14,12 @@ impl RunSummary {
     /// Rebuilds the summary of an unfinished run from the calls and faults that it recorded.
     pub fn recounted(plan: &Plan, events: &[Event], injections: &[InjectionRecord]) -> Self {
         let mut summary = RunSummary::default();
-        let is_client = |event: &&Event| matches!(event.process, Process::Client(_));
-        for event in events.iter().filter(is_client) {
-            summary.count(event);
+        for event in events {
+            if matches!(event.process, Process::Client(_)) {
+                summary.count(event);
+            }
         }
+
         for planned in &plan.injections {
             summary.injections.entry(planned.kind).or_default().planned += 1;
         }
@@ -25,22 +27,26 @@ impl RunSummary {
             let counts = summary.injections.entry(record.kind).or_default();
             // A triggered fault is not in the plan, and counts as planned once its trigger has
             // fired.
-            counts.planned += u64::from(
-                plan.injections
-                    .iter()
-                    .all(|planned| planned.id != record.injection),
-            );
+            let is_triggered = plan
+                .injections
+                .iter()
+                .all(|planned| planned.id != record.injection);
+            if is_triggered {
+                counts.planned += 1;
+            }
             counts.verified += u64::from(record.verified);
             counts.healed += u64::from(record.healed);
         }
-        let mut due: BTreeSet<u64> = injections.iter().map(|record| record.injection).collect();
+
         // A fault that was in effect when the run died has no record, only a start in the history.
         let started: BTreeSet<u64> = events.iter().filter_map(started).collect();
+        let mut due: BTreeSet<u64> = injections.iter().map(|record| record.injection).collect();
         for planned in &plan.injections {
             if started.contains(&planned.id) && due.insert(planned.id) {
                 summary.injections.entry(planned.kind).or_default().verified += 1;
             }
         }
+
         summary.injections_cut_off = plan.injections.len().saturating_sub(due.len()) as u64;
         summary
     }

@@ -132,14 +132,14 @@ pub(super) fn of(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> 
     if gave_up && summary.completed() == 0 {
         // No operation completed. The other shortcomings follow from that, and advice about them
         // would mislead.
-        let nothing_completed = Shortcoming::NothingCompleted {
+        let mut found = vec![Shortcoming::NothingCompleted {
             invoked: summary.invoked(),
             worked: summary.worked,
-        };
-        return std::iter::once(nothing_completed)
-            .chain(misread(summary))
-            .collect();
+        }];
+        found.extend(misread(summary));
+        return found;
     }
+
     let mut found = Vec::new();
     if !summary.finished {
         found.push(Shortcoming::Unfinished);
@@ -152,19 +152,22 @@ pub(super) fn of(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> 
         });
     }
     found.extend(misread(summary));
-    found.extend(
-        match plan.and_then(|plan| Some((plan, plan.script.as_ref()?))) {
-            Some((plan, script)) => listed_operations(summary, plan, script),
-            // A run without a history may have only assertions, so the lab judges whether it has
-            // tested enough.
-            None if plan
-                .is_some_and(|plan| summary.mix.is_empty() && !RunSpec::of(plan).has_history()) =>
-            {
-                Vec::new()
-            }
-            None => operations(summary, plan.is_some_and(|plan| plan.model() == Model::Own)),
-        },
-    );
+
+    if let Some(plan) = plan
+        && let Some(script) = &plan.script
+    {
+        found.extend(listed_operations(summary, plan, script));
+    } else {
+        // A run without a history may have only assertions, so the lab judges whether it has tested
+        // enough.
+        let lacks_history =
+            summary.mix.is_empty() && plan.is_some_and(|plan| !RunSpec::of(plan).has_history());
+        if !lacks_history {
+            let has_own_model = plan.is_some_and(|plan| plan.model() == Model::Own);
+            found.extend(operations(summary, has_own_model));
+        }
+    }
+
     found.extend(faults(summary));
     found.extend(end(summary));
     found
@@ -275,28 +278,40 @@ fn missing_functions(summary: &RunSummary, completed: u64) -> Vec<Shortcoming> {
 fn faults(summary: &RunSummary) -> Vec<Shortcoming> {
     let all = summary.all_injections();
     let mut found = Vec::new();
-    let troubles = summary.troubles.iter();
-    let late = Vec::from_iter(troubles.filter(|injection| injection.trouble == Trouble::OutOfTime));
-    let count = late.len() as u64;
+
+    let late: Vec<_> = summary
+        .troubles
+        .iter()
+        .filter(|injection| injection.trouble == Trouble::OutOfTime)
+        .collect();
+    let late_count = late.len() as u64;
     if let Some(first) = late.first() {
-        let reason = first.reason.clone();
-        found.push(Shortcoming::FaultsOutOfTime { count, reason });
+        found.push(Shortcoming::FaultsOutOfTime {
+            count: late_count,
+            reason: first.reason.clone(),
+        });
     }
-    let troubles = summary.troubles.iter();
-    let refused = troubles
+
+    // Half of the faults that were tried have to take effect. One was not tried if the run was
+    // interrupted or out of time, or if its node refused to run.
+    let refused = summary
+        .troubles
+        .iter()
         .filter(|injection| injection.trouble == Trouble::NodeRefused)
         .count() as u64;
-    let not_due = summary.injections_cut_off.saturating_add(count + refused);
-    let tried = all.planned.saturating_sub(not_due);
+    let untried = summary
+        .injections_cut_off
+        .saturating_add(late_count + refused);
+    let tried = all.planned.saturating_sub(untried);
     if tried > 0 && all.verified == 0 {
         found.push(Shortcoming::NoFaultTookEffect { planned: tried });
     } else if all.verified * 2 < tried {
-        let verified = all.verified;
         found.push(Shortcoming::FewFaultsTookEffect {
             planned: tried,
-            verified,
+            verified: all.verified,
         });
     }
+
     if all.heal_failed > 0 {
         found.push(Shortcoming::HealFailed {
             count: all.heal_failed,
