@@ -27,13 +27,14 @@ pub(super) fn runs(
     bounds: &Bounds,
     faults: &[(FaultKind, Fault)],
 ) -> Vec<Scenario> {
-    let allowed_length = |kind: FaultKind| bounds.nearest(kind, WAIT_MAX).min(WAIT_MAX);
+    // Among equals, `min_by_key` takes the first, where `max_by_key` would take the last.
     let best = faults
         .iter()
-        .min_by_key(|(kind, _)| Reverse(allowed_length(*kind)));
+        .min_by_key(|(kind, _)| Reverse(bounds.nearest(*kind, WAIT_MAX).min(WAIT_MAX)));
     let Some((kind, fault)) = best else {
         return Vec::new();
     };
+
     let gap = GAP.max(bounds.gap());
     let mut runs = Vec::new();
     let mut longest = Duration::ZERO;
@@ -44,16 +45,19 @@ pub(super) fn runs(
             break;
         }
         longest = duration;
+
         // A second measurement is not worth a long wait.
         let times = if duration + gap < WAIT_MAX { times } else { 1 };
-        let injection = |number| PlannedInjection {
-            id: 0,
-            at: GAP + (duration + gap) * number,
-            duration,
-            kind: *kind,
-            fault: fault.clone(),
-        };
-        let injections = Vec::from_iter((0..times).map(injection));
+        let injections: Vec<_> = (0..times)
+            .map(|number| PlannedInjection {
+                id: 0,
+                at: GAP + (duration + gap) * number,
+                duration,
+                kind: *kind,
+                fault: fault.clone(),
+            })
+            .collect();
+
         let mut run = scenario.clone();
         run.draft.time = Some(end_of(&injections) + GAP);
         run.draft.rate.get_or_insert(usual.rate.div_ceil(4));

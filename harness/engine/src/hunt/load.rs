@@ -74,6 +74,7 @@ impl Load {
         let draft = &scenario.draft;
         let profile = target.profile_of(usual.mode.as_deref());
         let named = draft.workload.clone().unwrap_or_default();
+
         // A scenario's workload settings and promises may hold for that workload only.
         let is_open = draft.workload.is_none()
             && draft.script.is_none()
@@ -81,12 +82,21 @@ impl Load {
             && usual.promise().is_none()
             && usual.isolation().is_none()
             && usual.level().is_none();
-        let is_taken = |name: &WorkloadKind| {
+        let may_draw = |name: &WorkloadKind| {
             let mut other = scenario.clone();
             other.draft.workload.get_or_insert_default().name = Some(*name);
             is_open && *name != usual.workload.name && other.resolve(target).is_ok()
         };
-        let others = WorkloadKind::all().filter(|name| name.row().promise.is_none());
+
+        let others = WorkloadKind::all()
+            .filter(|name| name.row().promise.is_none())
+            .filter(may_draw)
+            .collect();
+        // The watch workload can be drawn although it checks a promise: unlike the others, its
+        // promise has no variants that a scenario must choose from.
+        let may_watch =
+            usual.workload.name == WorkloadKind::Watch || may_draw(&WorkloadKind::Watch);
+
         Load {
             usual: usual.workload.clone(),
             usual_rate: usual.rate,
@@ -94,10 +104,8 @@ impl Load {
             is_drawn: draft.script.is_none() && usual.workload_program().is_none(),
             has_fixed_clients: profile.clients.is_some() || draft.script.is_some(),
             has_fixed_keys: named.keys.or(profile.workload.keys).is_some(),
-            others: others.filter(is_taken).collect(),
-            // The watch workload can be drawn although it checks a promise: unlike the others, its
-            // promise has no variants that a scenario must choose from.
-            may_watch: usual.workload.name == WorkloadKind::Watch || is_taken(&WorkloadKind::Watch),
+            others,
+            may_watch,
         }
     }
 
@@ -166,38 +174,43 @@ impl Load {
     }
 
     fn draw_workload(&self, workload: &mut WorkloadDraft, recipe: RunRecipe, chance: &mut Chance) {
+        // If no other workload makes the recipe's calls, the usual one stays.
         let kinds = self.kinds(recipe.calls);
         let other = kinds.get(chance.index(kinds.len())).copied();
-        let is_focused = recipe.calls == CallMix::Appends;
         workload.name = other.or(workload.name);
         let kind = other.unwrap_or(self.usual.name);
         let mut mix = other.map_or(self.usual.mix, WorkloadKind::default_mix);
+
+        let focuses_on_appends = recipe.calls == CallMix::Appends;
         if other.is_none() && !kind.is_transactional() {
             let keys = chance.log_uniform_u32_in(KEYS);
-            workload.keys = workload.keys.or((!self.has_fixed_keys).then_some(keys));
+            if !self.has_fixed_keys {
+                workload.keys.get_or_insert(keys);
+            }
             // A write hides the loss of the write before it, and an append does not.
-            if mix.append > 0 && is_focused {
-                let Mix { read, append, .. } = mix;
+            if mix.append > 0 && focuses_on_appends {
                 mix = Mix {
-                    read,
-                    append,
+                    read: mix.read,
+                    append: mix.append,
                     ..Mix::default()
                 };
             }
         }
+
         if kind.watch() == Function::Read {
             let read_percent = if let Some(percent) = recipe.opening.row().read_percent {
                 percent
-            } else if is_focused {
+            } else if focuses_on_appends {
                 chance.one_of(READ_PERCENTS_OF_APPENDS)
             } else {
                 chance.one_of(READ_PERCENTS)
             };
             // Give reads the weight with which they make up that percentage of all calls.
             let rest = mix.total() - u64::from(mix.read);
-            mix.read = u32::try_from((rest * read_percent).div_ceil(100 - read_percent).max(1))
-                .unwrap_or(u32::MAX);
+            let weight = (rest * read_percent).div_ceil(100 - read_percent).max(1);
+            mix.read = u32::try_from(weight).unwrap_or(u32::MAX);
         }
+
         workload.mix.get_or_insert(mix);
     }
 

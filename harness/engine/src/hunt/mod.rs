@@ -85,24 +85,33 @@ impl Hunt {
         let mut scenario = Scenario::of(scenario);
         scenario.add_own_test(&mut target);
         scenario.draft.seed = Some(0);
+
         let mut keys = std::mem::take(&mut scenario.keys.hunt);
         if keys.failover == Some(Duration::ZERO) {
             let why = "`hunt.failover` is the time to replace a leader: give one above zero";
             return Err(PlanError::Own(why.to_owned()));
         }
+
         let usual = scenario.clone().resolve(&target)?;
+
+        // Drawn faults keep their distance from an excuse, so that some time is left to judge.
         let findings = &mut scenario.keys.findings;
         findings.spaced |= !findings.excuses.is_empty() && scenario.draft.injections.is_none();
+
+        // The target's choices yield to the settings of the scenario and the profile, and the sizes
+        // in `[hunt]` yield to the scenario's `nodes`.
         let draft = &scenario.draft;
         let profile = target.profile_of(usual.mode.as_deref());
         choices.retain(|name, _| {
             !draft.settings.contains_key(name) && !profile.settings.contains_key(name)
         });
+        choices.append(&mut keys.settings);
+        keys.settings = choices;
         if draft.nodes.is_some() {
             keys.nodes.clear();
         }
-        choices.append(&mut keys.settings);
-        keys.settings = choices;
+
+        // A small cluster has three nodes, or as near to three as the scenario and target allow.
         let declared = keys
             .nodes
             .iter()
@@ -113,13 +122,20 @@ impl Hunt {
         let given = draft.nodes.or(declared).or(listed_for);
         let mut small = scenario.clone();
         small.draft.nodes = given.or(profile.nodes).or(Some(3));
+        let few_nodes = small
+            .resolve(&target)
+            .map_or(usual.nodes, |plan| plan.nodes);
+
         let repertoire = Repertoire::new(&scenario, &target, &usual);
-        let known_patterns = keys.known.iter().filter_map(KnownFinding::bare_pattern);
+        let known_patterns = keys
+            .known
+            .iter()
+            .filter_map(KnownFinding::bare_pattern)
+            .cloned()
+            .collect();
         let hunt = Hunt {
-            known_patterns: known_patterns.cloned().collect(),
-            few_nodes: small
-                .resolve(&target)
-                .map_or(usual.nodes, |plan| plan.nodes),
+            known_patterns,
+            few_nodes,
             load: Load::new(&scenario, &target, &usual),
             bounds: Bounds::new(draft, &repertoire),
             repertoire,
@@ -129,6 +145,8 @@ impl Hunt {
             keys,
             promises: Promises::default(),
         };
+
+        // Try the variables, sizes and settings now, so that a mistake shows before the first run.
         for name in hunt.keys.variables.keys() {
             hunt.usual.clone().set_variable(name, "")?;
         }

@@ -121,31 +121,37 @@ struct Deferred {
 
 impl ArmedTriggers {
     pub(crate) fn new(triggers: &[Trigger], nodes: Vec<NodeName>, seed: u64) -> Self {
-        let is_calm = |trigger: &Trigger| matches!(trigger.on, EventPattern::Calm(_));
-        let has_episodes = triggers.iter().any(is_calm);
+        let mut armed = Vec::with_capacity(triggers.len());
+        for trigger in triggers {
+            // In a group with episodes, a limited trigger may not fire until the first has begun.
+            let awaits_episode = !opens_episodes(trigger)
+                && triggers
+                    .iter()
+                    .any(|other| opens_episodes(other) && other.chain == trigger.chain);
+            let left = match trigger.times {
+                Some(_) if awaits_episode => Some(0),
+                times => times.map(u64::from),
+            };
+            armed.push(Armed {
+                left,
+                has_fired: false,
+                has_yielded: false,
+                calls: vec![0; nodes.len()],
+                episode_end: None,
+                lagging: None,
+                trigger: trigger.clone(),
+            });
+        }
+
+        let has_episodes = triggers.iter().any(opens_episodes);
+        // Events are counted by their rarity only if a trigger waits for rare ones.
         let failover = triggers.iter().find_map(|trigger| match trigger.on {
             EventPattern::Rare(failover) => Some(failover),
             _ => None,
         });
-        let awaits_episode = |trigger: &Trigger| {
-            let opens_it = |other: &Trigger| is_calm(other) && other.chain == trigger.chain;
-            !is_calm(trigger) && triggers.iter().any(opens_it)
-        };
-        let arm = |trigger: &Trigger| Armed {
-            left: if awaits_episode(trigger) {
-                trigger.times.map(|_| 0)
-            } else {
-                trigger.times.map(u64::from)
-            },
-            has_fired: false,
-            has_yielded: false,
-            calls: vec![0; nodes.len()],
-            episode_end: None,
-            lagging: None,
-            trigger: trigger.clone(),
-        };
+
         ArmedTriggers {
-            triggers: triggers.iter().map(arm).collect(),
+            triggers: armed,
             chance: Chance::new(seed, "triggers"),
             rarity: failover.map(|failover| Rarity::new(failover, nodes.len())),
             episodes: has_episodes.then_some(0),
@@ -214,18 +220,26 @@ impl ArmedTriggers {
         if node >= self.nodes.len() {
             return Vec::new();
         }
+
         // A held sync is reported again when it goes on, and the other triggers see it then.
         if let NodeEvent::Before { call, files, .. } = event {
-            let index = self.count_call(now, node, *call, files);
-            return Vec::from_iter(index.and_then(|index| self.fire(index, now, node, event)));
+            let Some(index) = self.count_call(now, node, *call, files) else {
+                return Vec::new();
+            };
+            return self.fire(index, now, node, event).into_iter().collect();
         }
         if let NodeEvent::MemberChange { .. } = event {
             return self.decide_at_member_change(now, node, event);
         }
+
         self.note_send(node, event);
-        let mut decisions = Vec::from_iter(self.due(now, node, event));
-        let rarity = self.rarity.as_mut();
-        let rare = rarity.and_then(|rarity| rarity.count(now, node, event, self.episodes));
+        // A fault that was deferred earlier may be waiting for this event.
+        let mut decisions: Vec<Decision> = self.due(now, node, event).into_iter().collect();
+        let rare = self
+            .rarity
+            .as_mut()
+            .and_then(|rarity| rarity.count(now, node, event, self.episodes));
+
         let mut is_struck = false;
         for index in 0..self.triggers.len() {
             if self.triggers[index].yields_to(&self.earlier, now) {
@@ -233,22 +247,29 @@ impl ArmedTriggers {
             }
             let armed = &self.triggers[index];
             let trigger = &armed.trigger;
+            if armed.left == Some(0) {
+                continue;
+            }
+
+            // A trigger on `calm` begins an episode, preferably at the leader. The others fire only
+            // until that episode ends.
+            let is_in_time = armed.episode_end.is_none_or(|end| now <= end);
             let weight = match &trigger.on {
-                _ if armed.left == Some(0) => 0,
                 EventPattern::Calm(needed) if calm < *needed || !self.calm.has(trigger.awaits) => 0,
                 EventPattern::Calm(_) if self.leader == Some(node) => 100,
                 EventPattern::Calm(_) => FOLLOWER_WEIGHT,
-                _ if armed.episode_end.is_some_and(|end| end < now) => 0,
-                EventPattern::Rare(_) => rare.as_ref().map_or(0, |rare| rare.weight),
-                condition if is_met(condition, event) => 100,
+                EventPattern::Rare(_) if is_in_time => rare.as_ref().map_or(0, |rare| rare.weight),
+                pattern if is_in_time && is_met(pattern, event) => 100,
                 _ => 0,
             };
+
             // Both factors are percentages, so their product is in ten-thousandths.
             if weight > 0 && self.chance.below(10_000) < u64::from(weight * trigger.percent) {
                 is_struck = true;
                 decisions.extend(self.fire(index, now, node, event));
             }
         }
+
         if let Some(rarity) = &mut self.rarity
             && let Some(rare) = rare
         {
@@ -377,21 +398,26 @@ impl ArmedTriggers {
             let end = armed.trigger.episode.map(|length| now + length);
             self.open_episode(chain, end);
         }
+
         let receiver = event
             .peer()
             .filter(|peer| *peer < self.nodes.len() && *peer != node);
         let decision = self.draw(index, node, receiver);
+        // From now on only the disk calls of the lagging node fire the group's triggers, which the
+        // busy nodes would otherwise use up.
         if let Some(goal) = decision.until {
             for armed in group(&mut self.triggers, chain) {
                 armed.lagging = Some(goal.node);
             }
         }
+
         let trigger = &self.triggers[index].trigger;
         if !self.chance.percent(trigger.defer) {
             return Some(decision);
         }
+
         // After a send, the fault may also wait for the receiver's next event, which shows that the
-        // message has arrived.
+        // message has arrived. An index past the end of `awaitable` stands for that choice.
         let choices = self.awaitable.len() + usize::from(receiver.is_some());
         let awaited = self.awaitable.get(self.chance.index(choices)).cloned();
         let watched = match receiver {
@@ -429,8 +455,9 @@ impl ArmedTriggers {
         let trigger = &self.triggers[index].trigger;
         let chance = &mut self.chance;
         let strike = trigger.strike[chance.index(trigger.strike.len())];
+
         let hits_receiver = chance.percent(trigger.peer);
-        let victim = match receiver {
+        let mut victim = match receiver {
             Some(receiver) if hits_receiver => receiver,
             _ => node,
         };
@@ -438,12 +465,18 @@ impl ArmedTriggers {
         // A fault that lasts until its node has missed updates spares the leader: it needs updates,
         // and some systems never replace their leader.
         let spares_leader = trigger.until.is_some() && self.leader == Some(victim);
-        let victim = (victim + usize::from(spares_leader)) % count;
+        if spares_leader {
+            victim = (victim + 1) % count;
+        }
+
+        // A strike at a single link needs the node at its other end.
         let any_other = (victim + 1 + chance.index(count - 1)) % count;
         let peer = match receiver {
             Some(receiver) if !spares_leader && !hits_receiver && chance.percent(50) => receiver,
             _ => any_other,
         };
+
+        // The group is the node and the receivers of its latest message.
         let group = [&[node], &self.latest_sends[node].receivers[..]].concat();
         // Make no random draw if the trigger lacks `group`, so that stored plans still replay
         // exactly.
@@ -451,16 +484,19 @@ impl ArmedTriggers {
             && chance.percent(trigger.group)
             && strike.can_hit(group.len(), count);
         let victims = if hits_group { group } else { vec![victim] };
+
         let duration = span(chance, trigger.duration);
         let node_for = |aim| match (aim, self.leader) {
             (Aim::Any, _) => Selector::Node(self.nodes[victim].clone()),
             // Without a known leader this selector resolves to no node, and the fault is dropped.
             (_, None) => Selector::Leader,
             (Aim::Leader, Some(leader)) => Selector::Node(self.nodes[leader].clone()),
-            (Aim::Follower, Some(leader)) => Selector::Node(
-                self.nodes[if leader == victim { any_other } else { victim }].clone(),
-            ),
+            (Aim::Follower, Some(leader)) => {
+                let follower = if leader == victim { any_other } else { victim };
+                Selector::Node(self.nodes[follower].clone())
+            }
         };
+        // The strike alone gives no fault if that depends on the leader or on the scenario.
         let fault = match strike.fault(&self.nodes, &victims, peer, duration, chance) {
             Some(fault) => fault,
             None if strike == Strike::Transfer => Fault::Transfer {
@@ -480,6 +516,7 @@ impl ArmedTriggers {
                 self.declared.planned(name, node_for(aim))
             }
         };
+
         let duration = if fault.is_instant() {
             Duration::ZERO
         } else {
@@ -505,6 +542,10 @@ impl ArmedTriggers {
             spacing: trigger.spacing(),
         }
     }
+}
+
+fn opens_episodes(trigger: &Trigger) -> bool {
+    matches!(trigger.on, EventPattern::Calm(_))
 }
 
 impl Armed {

@@ -204,14 +204,13 @@ impl Trigger {
 
     /// The trigger's problem in a cluster of this size, with a remedy.
     pub(crate) fn problem(&self, nodes: u32) -> Option<String> {
-        if let Some(strike) = self
-            .strike
-            .iter()
-            .find(|strike| strike.kind().nodes_min() > nodes)
-        {
+        for strike in &self.strike {
             let needed = strike.kind().nodes_min();
-            return Some(format!("`{strike}` needs at least {needed} nodes"));
+            if nodes < needed {
+                return Some(format!("`{strike}` needs at least {needed} nodes"));
+            }
         }
+
         let percentages = [
             self.percent,
             self.peer,
@@ -222,23 +221,33 @@ impl Trigger {
             self.holds,
             self.overlap.unwrap_or(0),
         ];
+        let has_zero_in_until = self
+            .until
+            .is_some_and(|backlog| backlog.updates == 0 || backlog.rate == Some(0));
+
+        let problem = if self.strike.is_empty() {
+            "name at least one fault in `strike`"
+        } else if percentages.iter().any(|percent| *percent > 100) {
+            "a percentage is 0 to 100"
+        } else if self.percent == 0 || self.times == Some(0) || self.max_down == Some(0) {
+            "it would never fire: `percent`, `times` and `max_down` are at least 1"
+        } else if self.max_removed == 0 {
+            "`max_removed` is at least 1"
+        } else if self.duration.min.is_zero() {
+            "give a duration above zero, for example 1s"
+        } else if has_zero_in_until {
+            "the `updates` and the `rate` of `until` are at least 1"
+        } else if self.until.is_some() && self.times.is_none() {
+            "each fault with `until` makes the run longer, so limit them with `times`"
+        } else {
+            self.pattern_problem()?
+        };
+        Some(problem.to_owned())
+    }
+
+    /// The mistake in `on`, or a key that does not fit the events that it names.
+    fn pattern_problem(&self) -> Option<&'static str> {
         let problem = match &self.on {
-            _ if self.strike.is_empty() => "name at least one fault in `strike`",
-            _ if percentages.iter().any(|percent| *percent > 100) => "a percentage is 0 to 100",
-            _ if [Some(self.percent), self.times, self.max_down].contains(&Some(0)) => {
-                "it would never fire: `percent`, `times` and `max_down` are at least 1"
-            }
-            _ if self.max_removed == 0 => "`max_removed` is at least 1",
-            _ if self.duration.min.is_zero() => "give a duration above zero, for example 1s",
-            _ if self
-                .until
-                .is_some_and(|backlog| backlog.updates == 0 || backlog.rate == Some(0)) =>
-            {
-                "the `updates` and the `rate` of `until` are at least 1"
-            }
-            _ if self.until.is_some() && self.times.is_none() => {
-                "each fault with `until` makes the run longer, so limit them with `times`"
-            }
             EventPattern::Log(text) if text.is_empty() => "give the text to look for in the log",
             EventPattern::Rare(failover) if failover.is_zero() => {
                 "`rare` is the time that the cluster takes to replace a leader, for example 250ms"
@@ -251,11 +260,17 @@ impl Trigger {
                 "a held call cannot wait for a later event: remove `defer`"
             }
             EventPattern::Calm(_) => return None,
-            _ if self.episode.is_some() => "only a trigger on `calm` opens an `episode`",
-            _ if self.awaits.is_some() => "only a trigger on `calm` has `awaits`",
-            _ => return None,
+            _ => {
+                if self.episode.is_some() {
+                    "only a trigger on `calm` opens an `episode`"
+                } else if self.awaits.is_some() {
+                    "only a trigger on `calm` has `awaits`"
+                } else {
+                    return None;
+                }
+            }
         };
-        Some(problem.to_owned())
+        Some(problem)
     }
 }
 

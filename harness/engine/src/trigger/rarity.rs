@@ -140,7 +140,10 @@ impl Rarity {
         event: &NodeEvent,
         episodes: Option<u64>,
     ) -> Option<RareEvent> {
-        let elapsed = now.since(*self.since.get_or_insert(now));
+        let first_event_at = *self.since.get_or_insert(now);
+        let elapsed = now.since(first_event_at);
+
+        // A log with random words has arbitrarily many signatures, so only the first are counted.
         let signature = self.signature(now, node, event);
         if !self.counts.contains_key(&signature) && self.counts.len() < SIGNATURES_MAX {
             self.counts.insert(signature.clone(), 0);
@@ -150,6 +153,8 @@ impl Rarity {
         if episodes.is_some_and(|episodes| *count > PER_EPISODE * (episodes + 1)) {
             return None;
         }
+
+        // Of a burst of log lines, only the first is rare.
         if matches!(signature, Signature::Log(_)) {
             let burst_end = &mut self.nodes[node].burst_end;
             if now < *burst_end {
@@ -157,6 +162,8 @@ impl Rarity {
             }
             *burst_end = now + self.burst;
         }
+
+        // The weight is 100 for an event that comes once in `USUAL_FAILOVERS` failovers.
         let expected = self.failover.as_nanos() * USUAL_FAILOVERS * u128::from(*count);
         let weight = u32::try_from(100 * elapsed.as_nanos() / expected.max(1));
         Some(RareEvent {
@@ -194,33 +201,44 @@ impl Rarity {
                 (Output::Sync(class(*bytes, &mut self.smallest_sync)), None)
             }
             NodeEvent::Send { to, bytes, .. } => {
-                let by_size = || Output::Send(class(*bytes, &mut self.smallest_send));
-                (form.map_or_else(by_size, Output::Message), Some(*to))
+                let output = match form {
+                    Some(form) => Output::Message(form),
+                    None => Output::Send(class(*bytes, &mut self.smallest_send)),
+                };
+                (output, Some(*to))
             }
         };
+
+        // After a message, its receiver's next output is no repetition, and may be a reply.
         if let Some(receiver) = to.and_then(|to| self.nodes.get_mut(to)) {
             receiver.last = None;
             receiver.peer = Some(node);
         }
+
         let recent = &mut self.nodes[node];
         let before = match to {
             Some(to) => recent.sent_at.insert((to, form), now),
             None => recent.other_output_at.insert(output, now),
         };
         let follows_silence = before.is_none_or(|before| now.since(before) > self.failover / 2);
+
         // Guess from the peer whether a simulated message is a reply. A real reply is told apart by
         // its bytes.
         let is_reply = follows_silence && form.is_none() && to.is_some() && to == recent.peer;
         recent.peer = to.or(recent.peer);
+
         let latest = LastOutput {
             output,
             follows_silence,
         };
+        let repeats = recent.last == Some(latest);
+        recent.last = Some(latest);
+
         Signature::Output {
             output,
             follows_silence,
             is_reply,
-            repeats: recent.last.replace(latest) == Some(latest),
+            repeats,
         }
     }
 

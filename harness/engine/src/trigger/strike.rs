@@ -135,55 +135,54 @@ impl Strike {
         duration: Duration,
         chance: &mut Chance,
     ) -> Option<Fault> {
-        let all = || Vec::from_iter(nodes.iter().cloned().map(Selector::Node));
-        let mut others = all();
-        let peer = vec![others[peer].clone()];
-        let victim = Vec::from_iter(victims.iter().map(|place| others[*place].clone()));
-        others.retain(|node| !victim.contains(node));
-        let partition = |side, other| Fault::Partition {
-            groups: vec![side, other],
-        };
-        let one_way = |from, to| Fault::OneWay { from, to };
-        let power_loss = |nodes| Fault::PowerLoss {
-            nodes,
-            written_back: 0,
-        };
+        let all_nodes = nodes.iter().cloned().map(Selector::Node);
+        let peer = vec![Selector::Node(nodes[peer].clone())];
+        let victims: Vec<Selector> = victims
+            .iter()
+            .map(|place| Selector::Node(nodes[*place].clone()))
+            .collect();
+        let mut others: Vec<Selector> = all_nodes.clone().collect();
+        others.retain(|node| !victims.contains(node));
+
         Some(match self {
-            Strike::Kill => Fault::Kill { nodes: victim },
-            Strike::KillAll => Fault::Kill { nodes: all() },
-            Strike::PowerLoss => power_loss(victim),
-            Strike::PowerLossAll => power_loss(all()),
-            Strike::FailCall => Fault::FailCall { nodes: victim },
-            Strike::Pause => Fault::Pause { nodes: victim },
-            Strike::Isolate => partition(victim, others),
-            Strike::Mute => one_way(victim, others),
-            Strike::Deafen => one_way(others, victim),
-            Strike::CutPair => partition(victim, peer),
-            Strike::CutOneWay => one_way(victim, peer),
+            Strike::Kill => Fault::Kill { nodes: victims },
+            Strike::KillAll => Fault::Kill {
+                nodes: all_nodes.collect(),
+            },
+            Strike::PowerLoss => power_loss(victims),
+            Strike::PowerLossAll => power_loss(all_nodes.collect()),
+            Strike::FailCall => Fault::FailCall { nodes: victims },
+            Strike::Pause => Fault::Pause { nodes: victims },
+            Strike::Isolate => partition(victims, others),
+            Strike::Mute => one_way(victims, others),
+            Strike::Deafen => one_way(others, victims),
+            Strike::CutPair => partition(victims, peer),
+            Strike::CutOneWay => one_way(victims, peer),
             Strike::Split => {
+                // The victim takes one of the places on the smaller side.
                 chance.shuffle(&mut others);
                 let majority = others.split_off((nodes.len() / 2).saturating_sub(1));
-                partition([victim, others].concat(), majority)
+                partition([victims, others].concat(), majority)
             }
             Strike::Delay => {
                 let factor = chance.log_uniform_u32(1, DELAY_FACTOR_MAX);
                 Fault::Slow {
-                    nodes: victim,
+                    nodes: victims,
                     delay: duration.saturating_mul(factor),
                     jitter: Duration::ZERO,
                 }
             }
             Strike::Snapshot => Fault::Snapshot {
-                node: victim[0].clone(),
+                node: victims[0].clone(),
             },
             Strike::Remove => Fault::Remove {
-                node: victim[0].clone(),
+                node: victims[0].clone(),
             },
             Strike::Replace => Fault::Replace {
-                node: victim[0].clone(),
+                node: victims[0].clone(),
             },
             Strike::Duplicate => Fault::Lossy {
-                nodes: victim,
+                nodes: victims,
                 flaws: Flaws {
                     lost: 0,
                     doubled: 100,
@@ -193,6 +192,23 @@ impl Strike {
             },
             Strike::Command | Strike::Transfer | Strike::CutService => return None,
         })
+    }
+}
+
+fn partition(side: Vec<Selector>, other: Vec<Selector>) -> Fault {
+    Fault::Partition {
+        groups: vec![side, other],
+    }
+}
+
+fn one_way(from: Vec<Selector>, to: Vec<Selector>) -> Fault {
+    Fault::OneWay { from, to }
+}
+
+fn power_loss(nodes: Vec<Selector>) -> Fault {
+    Fault::PowerLoss {
+        nodes,
+        written_back: 0,
     }
 }
 

@@ -45,6 +45,7 @@ impl Bounds {
         if self.are_open() {
             return drawn;
         }
+
         let mut timeline = Timeline::default();
         let mut fitted: Vec<PlannedInjection> = Vec::new();
         for injection in drawn {
@@ -59,11 +60,14 @@ impl Bounds {
                 }
                 Some(previous) => self.start_after(*previous, injection.at, &timeline),
             };
+
+            // Only the first injection may be cut to less than a third of its length.
             let length = self.length_of(&injection);
             let room = nemesis::last_end(time).saturating_sub(at);
             if room.is_zero() || (room < length / 3 && !fitted.is_empty()) {
                 break;
             }
+
             let moved = PlannedInjection {
                 id: 0,
                 at,

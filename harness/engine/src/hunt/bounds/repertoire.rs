@@ -33,24 +33,38 @@ impl Repertoire {
         let profile = target.profile_of(usual.mode.as_deref()).nemesis;
         let named = scenario.draft.nemesis.clone().unwrap_or_default();
         let nemesis = profile.overlay(&named);
-        let offered = target.faults.union(&target.beyond).copied();
+
         let declared = scenario.declared_faults();
-        let supported =
-            BTreeSet::from_iter(offered.filter(|kind| declared.can_inject(*kind, &usual.lab)));
+        let supported: BTreeSet<FaultKind> = target
+            .faults
+            .union(&target.beyond)
+            .copied()
+            .filter(|kind| declared.can_inject(*kind, &usual.lab))
+            .collect();
+
         let mut chosen = nemesis.kinds.unwrap_or_else(|| target.faults.clone());
         if named.kinds.is_none() && chosen.contains(&FaultKind::KillAll) {
             chosen.insert(FaultKind::PowerLoss);
         }
         chosen.retain(|kind| supported.contains(kind) && nemesis.weights.get(kind) != Some(&0));
+        // Listed injections are all the faults that a scenario wants.
         if scenario.draft.injections.is_some() {
             chosen.clear();
         }
+
+        // This machine cannot inject the kinds in `left_out`.
         let impossible = &scenario.keys.left_out;
         let left_out = &chosen & impossible;
         let chosen = &chosen - impossible;
-        let weightless = named.weights.iter().filter(|(_, weight)| **weight == 0);
+
+        let excluded = named
+            .weights
+            .iter()
+            .filter(|(_, weight)| **weight == 0)
+            .map(|(kind, _)| *kind)
+            .collect();
         Repertoire {
-            excluded: weightless.map(|(kind, _)| *kind).collect(),
+            excluded,
             declared: &declared.kinds() & &chosen,
             commands: scenario.chosen_faults.clone(),
             chosen,

@@ -108,6 +108,7 @@ pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     let hunt = run.hunt;
     let usual = &hunt.usual;
     let staging = Staging { run };
+
     let has_reads =
         usual.can_only_read() && matches!(run.recipe.calls, CallMix::Appends | CallMix::Mixed);
     // An end without updates needs a restart during a long partition, which limits on lengths and
@@ -117,10 +118,12 @@ pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
         && usual.keys().updates_until.is_none()
         && hunt.bounds.are_open()
         && run.chance("hunt end").percent(ENDS_QUIETLY_PERCENT);
+
     let mut stages = staging.stages(ends_quietly);
     usual.name_nodes_of(&mut stages.injections);
     let keys = &mut scenario.keys;
     keys.updates_until = keys.updates_until.or(stages.updates_until);
+
     // Prolong the faults while no update completes. A stall shows only if its faults stay, and a
     // healthy run loses no time.
     if keys.require_progress.is_some() && !hunt.is_simulated() {
@@ -131,6 +134,7 @@ pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
             }
         }
     }
+
     let needed = end_of(&stages.injections) + hunt.failover();
     let draft = &mut scenario.draft;
     draft.time = hunt.scenario.draft.time.or(Some(needed));
@@ -231,6 +235,7 @@ impl Staging<'_> {
         is_quiet: bool,
         chance: &mut Chance,
     ) -> u64 {
+        // The leader is first in `order`. `spare` is how many nodes the majority side can lose.
         let order = self.order(chance);
         let minority = (order.len() - 1) / 2;
         let spare = match cut {
@@ -238,22 +243,27 @@ impl Staging<'_> {
             _ => minority - 1,
         };
         let second = self.second(spare, is_quiet, chance);
+
         let kills_laggards = is_quiet && cut == Cut::FollowersBehind && self.kills_laggards();
         let killed = if kills_laggards { minority } else { 0 };
         let (living, dead) = order.split_at(order.len() - killed);
-        let mut second_at = start + STEP_GAP + chance.log_uniform_in(SECOND_AFTER);
+
+        // In a quiet stage, the clients stop updating some time before the second fault.
+        let cut_start = start + STEP_GAP;
+        let mut second_at = cut_start + chance.log_uniform_in(SECOND_AFTER);
         if is_quiet {
             stages.updates_until = Some(self.run.span(second_at));
             second_at += QUIET_TIME;
         }
-        let cut_end = second_at
-            + match second {
-                SecondFault::LoseLeaderAndHeal => STEP_GAP,
-                SecondFault::Restart => CUT_AFTER_RESTART,
-                SecondFault::BareMajority | SecondFault::Request | SecondFault::Nothing => {
-                    CUT_AFTER_SECOND
-                }
-            };
+        let cut_after_second = match second {
+            SecondFault::LoseLeaderAndHeal => STEP_GAP,
+            SecondFault::Restart => CUT_AFTER_RESTART,
+            SecondFault::BareMajority | SecondFault::Request | SecondFault::Nothing => {
+                CUT_AFTER_SECOND
+            }
+        };
+        let cut_end = second_at + cut_after_second;
+
         let second_step = match second {
             SecondFault::BareMajority => {
                 self.down(&order[order.len() - spare..], start, cut_end, chance)
@@ -273,16 +283,16 @@ impl Staging<'_> {
             ),
             SecondFault::Nothing => None,
         };
-        let cut_start = start + STEP_GAP;
         let cut_step = if kills_laggards {
             let nodes = dead.to_vec();
             StageFault::new(Strike::Kill, Fault::Kill { nodes }, cut_start, cut_end)
         } else {
             StageFault::new(cut.strike(), cut.fault(&order), cut_start, cut_end)
         };
-        let mut last = 0;
+
+        let mut end = 0;
         for step in second_step.into_iter().chain([cut_step]) {
-            last = last.max(step.to);
+            end = end.max(step.to);
             stages.injections.push(PlannedInjection {
                 id: 0,
                 at: self.run.span(step.from),
@@ -291,7 +301,7 @@ impl Staging<'_> {
                 fault: step.fault,
             });
         }
-        last
+        end
     }
 
     /// The leader, or a node in its place, and then the others in a drawn order.
