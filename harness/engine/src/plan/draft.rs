@@ -181,19 +181,25 @@ impl Draft {
     pub(super) fn overlay_fields(self, over: Draft) -> Draft {
         let mut settings = self.settings;
         settings.extend(over.settings);
+
+        // Listed injections take precedence over a nemesis, so they would hide that of `over`.
         let listed = if over.nemesis.is_some() {
             None
         } else {
             self.injections
         };
+
+        // A mode belongs to its target.
+        let mode = if over.target.is_some() {
+            over.mode
+        } else {
+            over.mode.or(self.mode)
+        };
+
         Draft {
             version: over.version.or(self.version),
             seed: over.seed.or(self.seed),
-            mode: if over.target.is_some() {
-                over.mode
-            } else {
-                over.mode.or(self.mode)
-            },
+            mode,
             target: over.target.or(self.target),
             bug: over.bug.or(self.bug),
             lab: over.lab.or(self.lab),

@@ -25,6 +25,8 @@ impl Scenario {
         let mut target = target.clone();
         self.add_own_test(&mut target);
         let target = &target;
+
+        // The draft's values come first, then those of the target's profile, then the defaults.
         let draft = &self.draft;
         let (name, mode) = target_and_mode(draft, target)?;
         let profile = profile(draft, mode.as_deref(), target)?;
@@ -63,6 +65,7 @@ impl Scenario {
             injections: Vec::new(),
             script: draft.script.clone(),
         };
+
         // Every stored plan names its version, so a draft without one is new.
         let mut spec = self
             .spec_with(plan)?
@@ -70,9 +73,7 @@ impl Scenario {
         spec.validate()?;
         spec.check_own()?;
         spec.check_own_test(target.leaderless)?;
-        let names_lengths =
-            |nemesis: &NemesisDraft| nemesis.duration.is_some() || !nemesis.durations.is_empty();
-        let has_lengths = draft.injections.is_some() || draft.nemesis.iter().any(names_lengths);
+
         spec.plan.injections = match draft.injections.clone() {
             Some(listed) => numbered(listed),
             None => spec.draw(
@@ -84,9 +85,18 @@ impl Scenario {
         };
         spec.check_tempo(target.leaderless)?;
         spec.check_updates_until()?;
+
+        // Faults follow the measured failover only if the user has not chosen their lengths.
+        let has_lengths = draft.injections.is_some()
+            || draft
+                .nemesis
+                .as_ref()
+                .is_some_and(|nemesis| nemesis.duration.is_some() || !nemesis.durations.is_empty());
         if !has_lengths {
             spec.measure_tempo();
         }
+
+        // The first validation did not see the injections.
         spec.validate()?;
         // A scenario may name its version too, but hardly every limit as well.
         if draft.version.is_none() || draft.start_wait.is_none() {
@@ -111,35 +121,41 @@ impl RunSpec {
         profile: &NemesisDraft,
         target: &TargetInfo,
     ) -> Result<Vec<PlannedInjection>, PlanError> {
-        for kind in chosen.iter().flat_map(|draft| draft.kinds.iter().flatten()) {
-            large_enough(*kind, self.nodes)?;
+        let mut named: BTreeSet<FaultKind> = BTreeSet::new();
+        if let Some(chosen) = chosen {
+            for kind in chosen.kinds.iter().flatten() {
+                large_enough(*kind, self.nodes)?;
+                named.insert(*kind);
+            }
+            named.extend(chosen.weights.keys());
         }
-        let named = |draft: &&NemesisDraft| {
-            draft
-                .kinds
-                .iter()
-                .flatten()
-                .chain(draft.weights.keys())
-                .copied()
-                .collect::<Vec<_>>()
-        };
-        let named: BTreeSet<FaultKind> = chosen.iter().flat_map(named).collect();
         for kind in &named {
             self.supports(target, *kind)?;
         }
-        let draft = &chosen.map_or_else(|| profile.clone(), |chosen| profile.overlay(chosen));
-        let mut params = self.nemesis(draft, commands, target)?;
-        let is_named_only =
-            |kind: &FaultKind| self.lab_kind().row().named_only.contains(&kind.needs());
+
+        let draft = match chosen {
+            Some(chosen) => profile.overlay(chosen),
+            None => profile.clone(),
+        };
+        let mut params = self.nemesis(&draft, commands, target)?;
+        // Faults that a lab gained later come only if named, so that seeds keep their schedules.
+        let lab = self.lab_kind().row();
         params
             .weights
-            .retain(|kind, _| named.contains(kind) || !is_named_only(kind));
-        let most = nemesis::INJECTIONS_MAX;
-        let services = &self.service_names();
-        let drawn =
-            nemesis::schedule_up_to(most, self.seed, &params, self.nodes, services, self.time);
-        let mut drawn = drawn.ok_or_else(|| too_many_faults(self.time))?;
+            .retain(|kind, _| named.contains(kind) || !lab.named_only.contains(&kind.needs()));
+
+        let mut drawn = nemesis::schedule_up_to(
+            nemesis::INJECTIONS_MAX,
+            self.seed,
+            &params,
+            self.nodes,
+            &self.service_names(),
+            self.time,
+        )
+        .ok_or_else(|| too_many_faults(self.time))?;
         self.name_nodes_of(&mut drawn);
+
+        // The schedule knows only the names of the user's faults, and not whether they have a heal.
         let declared = self.declared_faults();
         for injection in &mut drawn {
             if let Fault::Command { name, node } = &injection.fault {
@@ -149,10 +165,13 @@ impl RunSpec {
                 }
             }
         }
-        let speaks_maelstrom = self.lab_kind().row().nodes == NodeSource::Stdio;
+
+        let speaks_maelstrom = lab.nodes == NodeSource::Stdio;
         if speaks_maelstrom && !named.contains(&FaultKind::LossyLinks) {
             nemesis::never_twice(&mut drawn);
         }
+
+        // A run that is meant to have faults must not pass without any.
         let nothing_offered = draft.kinds.is_none() && target.faults.is_empty();
         if drawn.is_empty() && !draft.is_none() && !nothing_offered {
             return Err(PlanError::NoFaultFits {
@@ -182,16 +201,19 @@ impl RunSpec {
             .filter(|kind| !self.keys.left_out.contains(kind))
             .filter(|kind| declared.can_inject(**kind, &self.lab));
         let mut params = NemesisParams::of(possible.copied());
+
+        // The user's own faults were written for this system, so they come more often than others.
         for (kind, weight) in &mut params.weights {
-            let declared = self
-                .keys
-                .own_test
-                .faults
-                .values()
-                .filter(|fault| fault.kind() == *kind);
-            let usual = declared.map(|_| DECLARED_WEIGHT).sum::<u32>().max(*weight);
+            let mut declared_weight = 0;
+            for fault in self.keys.own_test.faults.values() {
+                if fault.kind() == *kind {
+                    declared_weight += DECLARED_WEIGHT;
+                }
+            }
+            let usual = declared_weight.max(*weight);
             *weight = draft.weights.get(kind).copied().unwrap_or(usual);
         }
+
         params.duration = draft.duration.unwrap_or(params.duration);
         params.gap = draft.gap.unwrap_or(params.gap);
         params.overlap = draft.overlap.unwrap_or(params.overlap);
@@ -200,6 +222,7 @@ impl RunSpec {
             .unwrap_or(draft.kinds.is_none() && draft.weights.is_empty());
         params.durations.clone_from(&draft.durations);
         params.commands = declared.commands(commands);
+
         check_percent(params.overlap)?;
         Ok(params)
     }
@@ -371,13 +394,16 @@ fn workload(
     target: &TargetInfo,
 ) -> Result<WorkloadParams, PlanError> {
     let asked: WorkloadDraft = draft.workload.clone().unwrap_or_default();
-    let isolates = draft.asks_for_isolation();
-    let mut draft = profile.workload.overlay(&asked);
-    draft.name = draft
-        .name
-        .or(isolates.then_some(WorkloadKind::Txn))
-        .or_else(|| usual(target));
-    let workload = draft.resolve();
+    let mut merged = profile.workload.overlay(&asked);
+    if merged.name.is_none() {
+        merged.name = if draft.asks_for_isolation() {
+            Some(WorkloadKind::Txn)
+        } else {
+            usual(target)
+        };
+    }
+    let workload = merged.resolve();
+
     own_test::check_declared(workload.name, target)?;
     let model = workload.name.model();
     if !target.models.contains(&model) {
@@ -387,16 +413,18 @@ fn workload(
             workload: workload.name.name(),
         });
     }
-    let is_taken = |kind: &WorkloadKind| {
-        if target.workloads.is_empty() {
-            target.models.contains(&kind.model()) && !kind.row().must_be_listed
-        } else {
-            target.workloads.contains(kind)
-        }
-    };
-    let taken = WorkloadKind::all().filter(is_taken);
-    let taken = taken.map(|kind| kind.name().to_owned());
-    check_known(target, "workload", workload.name.name(), taken)?;
+
+    // A target that lists no workloads supports the ordinary ones of its models.
+    let supported = WorkloadKind::all()
+        .filter(|kind| {
+            if target.workloads.is_empty() {
+                target.models.contains(&kind.model()) && !kind.row().must_be_listed
+            } else {
+                target.workloads.contains(kind)
+            }
+        })
+        .map(|kind| kind.name().to_owned());
+    check_known(target, "workload", workload.name.name(), supported)?;
     Ok(workload)
 }
 

@@ -23,6 +23,10 @@ impl RunSpec {
     /// Checks that the scenario has the tables that its lab and target need, and none that they
     /// would silently ignore.
     pub(super) fn check_own(&self) -> Result<(), PlanError> {
+        if let Some(problem) = self.compose_problem() {
+            return Err(PlanError::Own(problem));
+        }
+
         let external = self.lab_kind().row().nodes == NodeSource::Running;
         let maelstrom = self.lab_kind().row().nodes == NodeSource::Stdio;
         let containers = self.keys().compose.is_some();
@@ -66,13 +70,12 @@ impl RunSpec {
                 "a program after `--` is for --lab maelstrom",
             ),
         ];
-        if let Some(problem) = self.compose_problem() {
-            return Err(PlanError::Own(problem));
+        for (applies, problem) in problems {
+            if applies {
+                return Err(PlanError::Own(problem.to_owned()));
+            }
         }
-        let found = problems.into_iter().find(|(applies, _)| *applies);
-        if let Some((_, problem)) = found {
-            return Err(PlanError::Own(problem.to_owned()));
-        }
+
         self.check_description()?;
         self.check_services()?;
         self.check_excuses()?;
@@ -107,29 +110,37 @@ impl RunSpec {
         if let Some(problem) = system.problem(&self.node_names(), self.keys().compose.is_some()) {
             return Err(PlanError::Own(problem));
         }
-        let mut endpoints = self
+
+        let has_tcp_node = self
             .external
             .iter()
-            .flat_map(|external| external.nodes.values());
-        if system.uses_http() && endpoints.any(|endpoint| endpoint.scheme() == "tcp") {
+            .flat_map(|external| external.nodes.values())
+            .any(|endpoint| endpoint.scheme() == "tcp");
+        if system.uses_http() && has_tcp_node {
             let problem = "HTTP requests need http:// or https:// in [external.nodes]";
             return Err(PlanError::Own(problem.to_owned()));
         }
-        // A client program names its operations when it starts.
-        match system.client {
-            Some(_) => Ok(()),
-            None if self.keys().own_test.workload.is_some() => Ok(()),
-            None if system.http.is_empty() => Err(PlanError::Own(
+
+        // A client program names its operations when it starts, and the user's own workload needs
+        // no HTTP requests.
+        if system.client.is_some() || self.keys().own_test.workload.is_some() {
+            return Ok(());
+        }
+
+        if system.http.is_empty() {
+            return Err(PlanError::Own(
                 "the scenario does not say how to call the system: add [system.http] or \
                  [system.client], or a program in [system.workload]"
                     .into(),
-            )),
-            None if self.isolation().is_some() => Err(PlanError::Own(
+            ));
+        }
+        if self.isolation().is_some() {
+            return Err(PlanError::Own(
                 "only a client program receives the isolation: write it into [system.http.txn]"
                     .into(),
-            )),
-            None => self.check_requests(&system.http),
+            ));
         }
+        self.check_requests(&system.http)
     }
 
     /// Checks that `[system.http]` describes every operation that the workload calls.

@@ -159,56 +159,57 @@ fn check_workload(workload: &WorkloadParams) -> Result<(), PlanError> {
 }
 
 fn check_mix(workload: &WorkloadParams) -> Result<(), PlanError> {
-    let weighted = workload.name.row().weighted;
-    let foreign = workload
-        .mix
-        .weights()
-        .into_iter()
-        .find(|(f, weight)| *weight > 0 && !weighted.contains(&f.name()));
-    if let Some((function, _)) = foreign {
-        let function = function.name().to_owned();
-        return Err(PlanError::Operation {
-            workload: workload.name.name(),
-            function,
-        });
+    let allowed = workload.name.row().weighted;
+    for (function, weight) in workload.mix.weights() {
+        if weight > 0 && !allowed.contains(&function.name()) {
+            return Err(PlanError::Operation {
+                workload: workload.name.name(),
+                function: function.name().to_owned(),
+            });
+        }
     }
-    let weight = |f: &Function| {
-        let weights = workload.mix.weights();
-        let found = weights.into_iter().find(|(known, _)| known == f);
-        found.map_or(0, |(_, weight)| weight)
-    };
+
+    // Without the operation that shows the state, such as a read, a lost update goes unnoticed.
     let watch = workload.name.watch();
-    let watching = weight(&watch);
-    if watching == 0 {
+    let watch_weight = weight_in(workload, &watch);
+    if watch_weight == 0 {
         return Err(PlanError::Size {
             field: watched_field(&watch),
             value: "0".into(),
             problem: unwatched(&watch),
         });
     }
-    let watched = u64::from(watching) + u64::from(workload.mix.contains);
-    let refuse = |value, problem| {
-        let field = "workload.mix";
-        Err(PlanError::Size {
-            field,
-            value,
-            problem,
-        })
-    };
-    match workload.mix.total() - watched {
+
+    let update_weight = workload.mix.total() - watch_weight - u64::from(workload.mix.contains);
+    if update_weight == 0 {
         // A workload with a single operation, such as unique ids or echo, needs no update in its
         // mix.
-        0 if weighted.len() == 1 => Ok(()),
-        0 => refuse(
-            format!("only {}", watch.name()),
-            "the mix has no update: give an update a weight",
-        ),
-        updates if updates == u64::from(weight(&Function::Remove)) => refuse(
-            format!("only {} and remove", watch.name()),
-            "the mix adds nothing to remove: give an operation that adds a value a weight",
-        ),
-        _ => Ok(()),
+        if allowed.len() == 1 {
+            return Ok(());
+        }
+        return Err(PlanError::Size {
+            field: "workload.mix",
+            value: format!("only {}", watch.name()),
+            problem: "the mix has no update: give an update a weight",
+        });
     }
+    if update_weight == weight_in(workload, &Function::Remove) {
+        return Err(PlanError::Size {
+            field: "workload.mix",
+            value: format!("only {} and remove", watch.name()),
+            problem: "the mix adds nothing to remove: give an operation that adds a value a weight",
+        });
+    }
+    Ok(())
+}
+
+fn weight_in(workload: &WorkloadParams, function: &Function) -> u64 {
+    workload
+        .mix
+        .weights()
+        .into_iter()
+        .find(|(known, _)| known == function)
+        .map_or(0, |(_, weight)| u64::from(weight))
 }
 
 fn watched_field(watch: &Function) -> &'static str {
@@ -229,13 +230,14 @@ fn unwatched(watch: &Function) -> &'static str {
 
 fn check_fault(fault: &Fault) -> Result<(), &'static str> {
     let named: Vec<&Selector> = fault.selectors();
-    let distinct: BTreeSet<&Selector> = named.iter().copied().collect();
     if named.is_empty() {
         return Err("names no node");
     }
+    let distinct: BTreeSet<&Selector> = named.iter().copied().collect();
     if distinct.len() < named.len() {
         return Err("names a node twice");
     }
+
     match fault {
         Fault::Partition { groups }
             if groups.iter().filter(|group| !group.is_empty()).count() < 2 =>

@@ -238,32 +238,33 @@ impl Description {
 
     /// The first table that contradicts another, or that a run would silently ignore.
     pub(crate) fn problem(&self, nodes: &[NodeName], has_containers: bool) -> Option<String> {
-        let mut variations = self.first.iter().chain(&self.upgrade);
         let prepares = self
             .setup
             .as_ref()
             .is_some_and(|setup| setup.prepare.is_some());
-        let varies = variations.clone().count() + self.roles.len() > 0;
+        let varies = self.first.is_some() || self.upgrade.is_some() || !self.roles.is_empty();
+        let needs_start = !has_containers && (varies || prepares || self.members.is_some());
+
+        let misplaces_role_keys = self
+            .first
+            .iter()
+            .chain(&self.upgrade)
+            .any(|variation| !variation.nodes.is_empty() || variation.clients.is_some());
         let roles_without_nodes = self.roles.values().filter(|role| role.nodes.is_empty());
-        let replica = self.replica.as_ref();
+
         let problem = if self.client.is_some() && !self.http.is_empty() {
             "[system.client] and [system.http] both say how to call the system: remove one"
         } else if self.connection.is_some() && !self.uses_http() {
             "[system.connection] is for HTTP requests; a client program connects by itself"
-        } else if let Some(problem) =
-            replica.and_then(|replica| replica.problem(self.client.is_some()))
+        } else if let Some(replica) = &self.replica
+            && let Some(problem) = replica.problem(self.client.is_some())
         {
             problem
-        } else if self.start.is_none()
-            && !has_containers
-            && (varies || prepares || self.members.is_some())
-        {
+        } else if self.start.is_none() && needs_start {
             "`first`, `roles`, `upgrade`, `members` and `setup.prepare` need [system.start]"
         } else if self.start.is_none() && !self.survives.is_empty() {
             "`survives` needs [system.start]: Testimony damages only nodes that it starts"
-        } else if variations
-            .any(|variation| !variation.nodes.is_empty() || variation.clients.is_some())
-        {
+        } else if misplaces_role_keys {
             "`nodes` and `clients` belong in [system.roles.NAME], not in `first` or `upgrade`"
         } else if self.upgrade == Some(Variation::default()) {
             "[system.upgrade] changes nothing: give `program`, `command`, `args` or `env`"

@@ -176,34 +176,32 @@ impl<V: Vocabulary> Template<V> {
         while let Some(at) = rest.find('{') {
             let (before, from_brace) = rest.split_at(at);
             parts.text(before);
-            rest = match placeholder(from_brace) {
-                _ if from_brace.starts_with("{{") => {
-                    parts.text("{");
-                    &from_brace[2..]
-                }
-                _ if let Some(word) = variable(from_brace) => {
-                    parts.variable(allowed::<V>(word)?);
-                    &from_brace[word.len() + 2..]
-                }
-                _ if let Some(word) = prefixed(from_brace, ServiceWord::PREFIX)
-                    && V::HAS_SERVICES =>
-                {
-                    parts.variable(of_service(word)?);
-                    &from_brace[word.len() + 2..]
-                }
-                Some(word) => {
-                    parts.slot(known::<V>(word)?);
-                    &from_brace[word.len() + 2..]
-                }
-                None => {
-                    refuse_misspelt::<V>(from_brace)?;
-                    parts.text("{");
-                    &from_brace[1..]
-                }
+
+            let length = if from_brace.starts_with("{{") {
+                parts.text("{");
+                2
+            } else if let Some(word) = variable(from_brace) {
+                parts.variable(allowed::<V>(word)?);
+                word.len() + 2
+            } else if let Some(word) = prefixed(from_brace, ServiceWord::PREFIX)
+                && V::HAS_SERVICES
+            {
+                parts.variable(of_service(word)?);
+                word.len() + 2
+            } else if let Some(word) = placeholder(from_brace) {
+                parts.slot(known::<V>(word)?);
+                word.len() + 2
+            } else {
+                // Any other brace stands for itself, so that JSON can be written as it is.
+                refuse_misspelt::<V>(from_brace)?;
+                parts.text("{");
+                1
             };
+            rest = &from_brace[length..];
         }
         refuse_unopened::<V>(source)?;
         parts.text(rest);
+
         Ok(Template {
             source: source.to_owned(),
             parts: parts.list,

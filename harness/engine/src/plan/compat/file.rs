@@ -94,6 +94,8 @@ fn read<T: DeserializeOwned>(
     let mut file = DeTable::parse(text)?;
     move_promise(file.get_mut());
     rename_weights(file.get_mut());
+
+    // A `[system]` that holds only the user's own test describes no system.
     let mut description: BTreeMap<String, Description> = take(&mut file, &[SYSTEM])?;
     let own_test = description
         .get_mut(SYSTEM)
@@ -101,14 +103,19 @@ fn read<T: DeserializeOwned>(
         .unwrap_or_default();
     description
         .retain(|_, system| own_test == OwnTest::default() || *system != Description::default());
-    let external = file
-        .get_ref()
-        .get(EXTERNAL)
-        .cloned()
-        .map(ValueDeserializer::from);
-    let external = external.map(External::deserialize).transpose()?;
+
+    // The names of the user's faults have to become kinds before the nemesis and triggers are read.
+    let external = match file.get_ref().get(EXTERNAL) {
+        Some(table) => {
+            let table = ValueDeserializer::from(table.clone());
+            Some(External::deserialize(table)?)
+        }
+        None => None,
+    };
     let declared = DeclaredFaults::new(&own_test, external.as_ref());
     let chosen = rename_faults(file.get_mut(), &declared);
+
+    // `T` refuses unknown keys, so those for which it has no field are taken out first.
     let mut virtual_lab: BTreeMap<String, Virtual> = take(&mut file, &[VIRTUAL])?;
     let mut keys: ScenarioKeys = take(&mut file, ScenarioKeys::NAMES)?;
     keys.own_test = own_test;
@@ -116,6 +123,7 @@ fn read<T: DeserializeOwned>(
         trigger.faults.extend(names);
     }
     let mut value = T::deserialize(Deserializer::from(file))?;
+
     let (system, settings) = fields(&mut value);
     let tables = Scenario {
         keys,
@@ -180,37 +188,43 @@ struct ChosenFaults {
 /// Replaces the names of declared faults, in the nemesis and the triggers, by those of their kinds.
 /// Returns the names that were chosen.
 fn rename_faults(file: &mut DeTable<'_>, declared: &DeclaredFaults) -> ChosenFaults {
-    fn rename(
-        value: &mut DeValue<'_>,
-        key: &str,
-        declared: &DeclaredFaults,
-        names: &mut Vec<String>,
-    ) {
-        let inner = match value {
-            DeValue::String(words) => return *words = declared.to_kinds(words, names).into(),
-            DeValue::Array(items) => items.iter_mut().collect(),
-            DeValue::Table(table) => Vec::from_iter(table.get_mut(key)),
-            _ => return,
-        };
-        for value in inner {
-            rename(value.get_mut(), key, declared, names);
-        }
-    }
     let mut chosen = ChosenFaults::default();
     if let Some(nemesis) = file.get_mut("nemesis") {
-        rename(nemesis.get_mut(), "kinds", declared, &mut chosen.nemesis);
+        rename_faults_in(nemesis.get_mut(), "kinds", declared, &mut chosen.nemesis);
     }
+
     if let Some(DeValue::Array(triggers)) = file.get_mut("triggers").map(Spanned::get_mut) {
         for trigger in triggers.iter_mut() {
-            rename(
-                trigger.get_mut(),
-                "strike",
-                declared,
-                chosen.triggers.push_mut(Vec::new()),
-            );
+            let mut names = Vec::new();
+            rename_faults_in(trigger.get_mut(), "strike", declared, &mut names);
+            chosen.triggers.push(names);
         }
     }
     chosen
+}
+
+/// Renames the declared faults in a string, in the items of an array, or under `key` in a table.
+/// Adds their names to `names`.
+fn rename_faults_in(
+    value: &mut DeValue<'_>,
+    key: &str,
+    declared: &DeclaredFaults,
+    names: &mut Vec<String>,
+) {
+    match value {
+        DeValue::String(words) => *words = declared.to_kinds(words, names).into(),
+        DeValue::Array(items) => {
+            for item in items.iter_mut() {
+                rename_faults_in(item.get_mut(), key, declared, names);
+            }
+        }
+        DeValue::Table(table) => {
+            if let Some(inner) = table.get_mut(key) {
+                rename_faults_in(inner.get_mut(), key, declared, names);
+            }
+        }
+        _ => {}
+    }
 }
 
 /// Makes the error quote its line of `text`, with stars in place of anything that may be a secret.

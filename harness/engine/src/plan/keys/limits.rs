@@ -74,14 +74,20 @@ impl Limit {
                 advice,
             } => {
                 let count = value(spec)?;
-                (!range.contains(&count)).then(|| Excess {
+                if range.contains(&count) {
+                    return None;
+                }
+                Some(Excess {
                     value: count.to_string(),
                     advice,
                 })
             }
             Limit::Share(value) => {
                 let share = value(spec)?;
-                (!(0.0..=1.0).contains(&share)).then(|| Excess {
+                if (0.0..=1.0).contains(&share) {
+                    return None;
+                }
+                Some(Excess {
                     value: share.to_string(),
                     advice: "give a share from 0 to 1",
                 })
@@ -92,7 +98,10 @@ impl Limit {
             }),
             Limit::Span(value) | Limit::PositiveSpan(value) => {
                 let duration = value(spec)?;
-                (duration > SPAN_MAX).then(|| Excess {
+                if duration <= SPAN_MAX {
+                    return None;
+                }
+                Some(Excess {
                     value: span::format(duration),
                     advice: "a duration in a plan is at most one week",
                 })

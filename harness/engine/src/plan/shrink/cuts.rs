@@ -18,49 +18,62 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
     let spec = &RunSpec::of(plan);
     let count = plan.injections.len();
-    let only = |is_kept: &dyn Fn(usize) -> bool| ("injections", with_only(spec, is_kept));
-    let sizes = || {
-        (0..usize::BITS)
-            .map(|power| 1 << power)
-            .take_while(|size| *size < count)
-    };
+    let sizes: Vec<usize> = (0..usize::BITS)
+        .map(|power| 1 << power)
+        .take_while(|size| *size < count)
+        .collect();
+
     // Keep only the last faults: none, then one, two, four, and so on.
-    let mut cuts = Vec::from_iter(
-        [0].into_iter()
-            .chain(sizes())
-            .map(|size| only(&|index| index + size >= count)),
-    );
+    let mut cuts = vec![("injections", with_only(spec, &|_| false))];
+    for &size in &sizes {
+        let last_faults = with_only(spec, &|index| index + size >= count);
+        cuts.push(("injections", last_faults));
+    }
+
+    // Even with all faults kept, the time before the first and after the last may shrink.
     cuts.push(("time", with_only(spec, &|_| true)));
+
     let has_clients = spec.workload_program().is_none();
     if plan.script.is_none() && has_clients {
         let mut one_key = plan.clone();
         one_key.workload.keys = 1;
         cuts.push(("keys", one_key));
     }
+
     // Leave out each half of the faults, then each quarter, and so on. Early faults go first.
-    for size in Vec::from_iter(sizes()).into_iter().rev() {
-        cuts.extend((0..count.div_ceil(size)).map(|part| only(&|index| index / size != part)));
+    for &size in sizes.iter().rev() {
+        for part in 0..count.div_ceil(size) {
+            let other_parts = with_only(spec, &|index| index / size != part);
+            cuts.push(("injections", other_parts));
+        }
     }
-    let without_node = |plan: Plan| fewer::without_node(&plan, plan.nodes);
-    let two_fewer = without_node(plan.clone()).and_then(without_node);
-    cuts.extend(two_fewer.map(|smaller| ("nodes", smaller)));
+
+    if let Some(one_fewer) = fewer::without_node(plan, plan.nodes)
+        && let Some(two_fewer) = fewer::without_node(&one_fewer, one_fewer.nodes)
+    {
+        cuts.push(("nodes", two_fewer));
+    }
+
     if plan.script.is_none() {
         if has_clients {
             let mut fewer_clients = plan.clone();
             fewer_clients.clients /= 2;
             cuts.push(("processes", fewer_clients));
         }
+
         // Halve the time after the last fault.
-        let idle = plan
+        let faults_end = plan
             .injections
             .iter()
             .map(|injection| injection.at + injection.duration)
-            .max();
-        let end = plan.warm_up + (plan.time + idle.unwrap_or_default()) / 2;
+            .max()
+            .unwrap_or_default();
+        let end = plan.warm_up + (plan.time + faults_end) / 2;
         if end + PAUSE_MIN < plan.warm_up + plan.time {
             cuts.push(("time", plan.until(end)));
         }
     }
+
     let mut distinct: Vec<(&str, Plan)> = Vec::new();
     for (what, cut) in cuts {
         if cut != *plan && is_valid(&cut) && distinct.iter().all(|(_, known)| *known != cut) {

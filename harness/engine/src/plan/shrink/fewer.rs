@@ -9,40 +9,49 @@ use crate::plan::{Plan, PlannedCall, RunSpec};
 /// The plan without its `number`-th node. The later nodes move up, faults leave it out, and its
 /// clients call its neighbour.
 pub(super) fn without_node(plan: &Plan, number: u32) -> Option<Plan> {
-    let nodes = plan.nodes.checked_sub(1).filter(|nodes| *nodes > 0)?;
+    if plan.nodes <= 1 {
+        return None;
+    }
     // The user's program may count on its nodes, and would fail for that reason without one.
     let spec = RunSpec::of(plan);
     if spec.workload_program().is_some() || spec.keys().own_test.check.is_some() {
         return None;
     }
-    let renamed = |name: &NodeName| {
-        let place = plan.node_names().iter().position(|known| known == name)?;
-        let place = u32::try_from(place).ok()? + 1;
-        match place.cmp(&number) {
-            std::cmp::Ordering::Less => Some(plan.node(place)),
-            std::cmp::Ordering::Equal => None,
-            std::cmp::Ordering::Greater => Some(plan.node(place - 1)),
-        }
-    };
-    let selector = |selector: &Selector| match selector {
-        Selector::Node(name) => renamed(name).map(Selector::Node),
-        Selector::Follower(k) => (*k < nodes).then_some(Selector::Follower(*k)),
-        Selector::Leader => Some(Selector::Leader),
-    };
+
+    let nodes = plan.nodes - 1;
     let mut fewer = plan.clone();
     fewer.nodes = nodes;
+
     fewer.injections.retain_mut(|injection| {
-        let Some(fault) = injection.fault.renamed(selector) else {
+        let renamed = injection.fault.renamed(|selector| match selector {
+            Selector::Node(name) => name_without_node(plan, number, name).map(Selector::Node),
+            Selector::Follower(place) if *place >= nodes => None,
+            Selector::Follower(_) | Selector::Leader => Some(selector.clone()),
+        });
+        // A fault that hit only the removed node goes with it.
+        let Some(fault) = renamed else {
             return false;
         };
         injection.fault = fault;
         true
     });
+
     for call in calls(&mut fewer) {
         let neighbour = plan.node(number.min(nodes));
-        call.node = renamed(&call.node).unwrap_or(neighbour);
+        call.node = name_without_node(plan, number, &call.node).unwrap_or(neighbour);
     }
     Some(fewer)
+}
+
+/// The new name of a node once the `number`-th is gone. `None` for that node itself.
+fn name_without_node(plan: &Plan, number: u32, name: &NodeName) -> Option<NodeName> {
+    let place = plan.node_names().iter().position(|known| known == name)?;
+    let place = u32::try_from(place).ok()? + 1;
+    match place.cmp(&number) {
+        std::cmp::Ordering::Less => Some(plan.node(place)),
+        std::cmp::Ordering::Equal => None,
+        std::cmp::Ordering::Greater => Some(plan.node(place - 1)),
+    }
 }
 
 /// The plan in which client `to` makes the calls of client `from`. Clients without calls are

@@ -96,10 +96,10 @@ impl RunSpec {
 
 /// A setting of `[system]` that the compose file decides, or that containers cannot support.
 fn ignored_in_containers(system: &Description) -> Option<String> {
-    let changes_start = |variation: &Variation| variation.templates().next().is_some();
     let setup = system.setup.clone().unwrap_or_default();
     let upgrade = system.upgrade.as_ref();
     let image = upgrade.and_then(|upgrade| upgrade.image.as_ref());
+
     let problem = if system.start.is_some() || system.first.is_some() || system.unprivileged {
         "the compose file says how nodes start: remove `start`, `first` and `unprivileged` from \
          [system]"
@@ -117,16 +117,21 @@ fn ignored_in_containers(system: &Description) -> Option<String> {
     } else if image.is_some_and(|image| image.words().next().is_some()) {
         "`image` takes no placeholder but {var.NAME}"
     } else {
-        let commands = [&setup.bootstrap, &setup.join, &setup.command];
-        let words = commands.into_iter().flatten();
-        let mut words = words.flat_map(Template::<InSetup>::words);
-        let word = words.find(|word| !PLACEHOLDERS.contains(word))?;
+        let unknown = [&setup.bootstrap, &setup.join, &setup.command]
+            .into_iter()
+            .flatten()
+            .flat_map(Template::<InSetup>::words)
+            .find(|word| !PLACEHOLDERS.contains(word))?;
         let known = PLACEHOLDERS.map(|word| format!("{{{word}}}")).join(", ");
         return Some(format!(
-            "{{{word}}} has no value in the compose lab, which fills in {known}"
+            "{{{unknown}}} has no value in the compose lab, which fills in {known}"
         ));
     };
     Some(problem.to_owned())
+}
+
+fn changes_start(variation: &Variation) -> bool {
+    variation.templates().next().is_some()
 }
 
 fn files<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {

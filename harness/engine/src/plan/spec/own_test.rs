@@ -102,6 +102,7 @@ impl RunSpec {
     /// Checks that the injections and triggers name only declared faults.
     pub(in crate::plan) fn check_commands(&self) -> Result<(), PlanError> {
         let declared = self.declared_faults();
+
         for injection in &self.injections {
             let (Fault::Command { name, node } | Fault::Once { name, node }) = &injection.fault
             else {
@@ -121,15 +122,17 @@ impl RunSpec {
                 problem,
             });
         }
+
         for (number, trigger) in (1..).zip(&self.keys.triggers) {
-            let is_unknown = |name: &&String| {
-                declared
+            for name in &trigger.faults {
+                // A fault with `as` goes by its built-in name in a trigger.
+                if declared
                     .get(name)
                     .is_none_or(|fault| fault.built_in.is_some())
-            };
-            if let Some(name) = trigger.faults.iter().find(is_unknown) {
-                let problem = format!("there is no [system.faults.{name}] without `as`");
-                return Err(PlanError::Trigger { number, problem });
+                {
+                    let problem = format!("there is no [system.faults.{name}] without `as`");
+                    return Err(PlanError::Trigger { number, problem });
+                }
             }
         }
         Ok(())
@@ -169,40 +172,44 @@ impl RunSpec {
         fault: &DeclaredFault,
         is_leaderless: bool,
     ) -> Option<String> {
-        let nodes = self.lab_kind().row().nodes;
-        let words = Vec::from_iter(fault.steps().flat_map(|(_, step)| step.words()));
+        let node_source = self.lab_kind().row().nodes;
+        let placeholders: Vec<_> = fault.steps().flat_map(|(_, step)| step.words()).collect();
+        let needs_leader = fault.node != Aim::Any
+            || fault.kind() == FaultKind::TransferLeader
+            || placeholders.iter().any(|word| word.starts_with("leader-"));
+
         let is_word = name
             .chars()
             .all(|letter| letter.is_alphanumeric() || "-_".contains(letter));
         let is_taken = NemesisDraft::from_words(name).is_ok() || Strike::from_name(name).is_some();
-        let needs_leader = fault.node != Aim::Any
-            || fault.kind() == FaultKind::TransferLeader
-            || words.iter().any(|word| word.starts_with("leader-"));
-        let alike = self
+        let is_external_too = self
+            .external
+            .iter()
+            .any(|external| external.faults.contains_key(name));
+        // This count includes the fault itself.
+        let with_same_built_in = self
             .keys
             .own_test
             .faults
             .values()
-            .filter(|other| other.built_in.is_some() && other.built_in == fault.built_in);
+            .filter(|other| other.built_in.is_some() && other.built_in == fault.built_in)
+            .count();
+
         let problem = if !is_word || !(1..=NAME_MAX).contains(&name.len()) {
             "a name has 1 to 60 letters, digits, hyphens and underscores"
         } else if is_taken && (fault.built_in.is_none() || fault.kind().name() != name) {
             "a built-in fault has this name: choose another, or supply that fault with `as`"
-        } else if self
-            .external
-            .iter()
-            .any(|external| external.faults.contains_key(name))
-        {
+        } else if is_external_too {
             "[external.faults] has a fault of this name too: remove one"
-        } else if alike.count() > 1 {
+        } else if with_same_built_in > 1 {
             "another fault has the same `as`: remove one"
         } else if needs_leader && is_leaderless {
             "it needs a leader, but no node says that it leads: describe [system.leader]"
         } else if fault.requests().next().is_some() && self.description().is_none() {
             "requests are for a system of your own: give a command, such as curl with {url}"
-        } else if fault.exits && nodes == NodeSource::Running {
+        } else if fault.exits && node_source == NodeSource::Running {
             "this lab sees no exits and restarts no node: use `verify` and `heal`, not `exits`"
-        } else if let Some(word) = words.iter().find(|word| !self.has_placeholder(word)) {
+        } else if let Some(word) = placeholders.iter().find(|word| !self.has_placeholder(word)) {
             return Some(format!(
                 "{{{word}}} has no value for {} in the {} lab",
                 self.system_name(),
@@ -234,36 +241,40 @@ impl RunSpec {
     fn workload_problem(&self, workload: &OwnWorkload) -> Option<&'static str> {
         let keys = &self.keys;
         let nodes = self.lab_kind().row().nodes;
+        if matches!(nodes, NodeSource::Simulated | NodeSource::Stdio) {
+            return Some("the nodes of this lab have no addresses that a program could call");
+        }
+        if workload.kind().unwrap_or_default().model() != self.model() {
+            return Some(
+                "it replaces the bundled workloads: leave out --workload and `workload.name`",
+            );
+        }
+
+        // A workload either lists operations for a client program, or is a program itself.
+        let is_program = workload.operations.is_empty();
+        let system = self.description();
+        if !is_program && system.is_none_or(|system| system.client.is_none()) {
+            return Some("`operations` need a client program: add [system.client]");
+        }
+
         let needs_calls = self.script.is_some()
             || keys.require_progress.is_some()
             || keys.require_recovery.is_some();
-        let reads_keys = self
-            .description()
+        let reads_keys = system
             .and_then(|system| system.replica.as_ref())
             .is_some_and(|replica| replica.read.is_some());
-        let is_program = workload.operations.is_empty();
-        Some(
-            if matches!(nodes, NodeSource::Simulated | NodeSource::Stdio) {
-                "the nodes of this lab have no addresses that a program could call"
-            } else if workload.kind().unwrap_or_default().model() != self.model() {
-                "it replaces the bundled workloads: leave out --workload and `workload.name`"
-            } else if !is_program
-                && self
-                    .description()
-                    .is_none_or(|system| system.client.is_none())
-            {
-                "`operations` need a client program: add [system.client]"
-            } else if is_program && (needs_calls || reads_keys) {
+        if is_program && (needs_calls || reads_keys) {
+            return Some(
                 "the run does not see a program's calls as they happen: remove [script], \
-             `require_progress`, `require_recovery` and `system.replica.read`"
-            } else if !self.has_history()
-                && (self.promise().is_some() || keys.require_availability.is_some())
-            {
-                "`promise` and `require_availability` need a history: name its `model`"
-            } else {
-                return None;
-            },
-        )
+                 `require_progress`, `require_recovery` and `system.replica.read`",
+            );
+        }
+
+        let needs_history = self.promise().is_some() || keys.require_availability.is_some();
+        if needs_history && !self.has_history() {
+            return Some("`promise` and `require_availability` need a history: name its `model`");
+        }
+        None
     }
 
     fn findings_problem(&self) -> Option<&'static str> {

@@ -46,6 +46,8 @@ impl RunSpec {
                 name.as_str().escape_debug()
             ));
         }
+
+        // The remaining rules are about `[system.services]`.
         let system = self.description()?;
         if !system.services.is_empty() && self.lab_kind().row().nodes != NodeSource::Started {
             return Some(format!(
@@ -54,17 +56,19 @@ impl RunSpec {
                 self.lab
             ));
         }
-        let used = system.used_services();
-        if let Some(name) = used
-            .iter()
-            .find(|name| !system.services.contains_key(**name))
-        {
-            return Some(format!(
-                "the scenario uses {{service.{name}.…}}, but has no [system.services.{name}]"
-            ));
+
+        for name in system.used_services() {
+            if !system.services.contains_key(name) {
+                return Some(format!(
+                    "the scenario uses {{service.{name}.…}}, but has no [system.services.{name}]"
+                ));
+            }
         }
-        let mut declared = system.services.keys();
-        let unused = declared.find(|name| !system.tells_nodes_of(name))?;
+
+        let unused = system
+            .services
+            .keys()
+            .find(|name| !system.tells_nodes_of(name))?;
         Some(format!(
             "no node is told where `{unused}` is, so its faults would test nothing: use \
              {{service.{unused}.ip}} and {{service.{unused}.port}} in [system.start]"

@@ -33,36 +33,37 @@ impl RunSpec {
     pub fn pinned(&self, log: &StrikeLog) -> RunSpec {
         let mut spec = self.clone();
         spec.change_keys(|keys| keys.triggers.clear());
+        let plan = &mut spec.plan;
+        let strikes = &log.injections;
+
         if log.backlog.is_some() {
             // Add the longest triggered fault, which kept a node away until it lagged. Its time did
             // not count towards the fault phase.
-            spec.plan.time += log
-                .injections
-                .iter()
-                .map(|strike| strike.duration)
-                .max()
-                .unwrap_or_default();
+            let longest = strikes.iter().map(|strike| strike.duration).max();
+            plan.time += longest.unwrap_or_default();
         }
         if log.has_held {
-            let ends = log
-                .injections
-                .iter()
-                .map(|strike| strike.at + strike.duration);
-            spec.plan.time = ends.fold(spec.plan.time, Duration::max);
+            // Faults that were held may have lasted beyond the planned time.
+            for strike in strikes {
+                plan.time = plan.time.max(strike.at + strike.duration);
+            }
         }
-        let time = spec.plan.time;
-        let within_time = |strike: &PlannedInjection| PlannedInjection {
-            duration: strike.duration.min(time - strike.at),
-            ..strike.clone()
-        };
+
         // Drop each planned kill at an election that has fired: the log has it under the same id,
         // with its actual time.
-        spec.plan
-            .injections
-            .retain(|planned| log.injections.iter().all(|strike| strike.id != planned.id));
-        let strikes = log.injections.iter().filter(|strike| strike.at < time);
-        spec.plan.injections.extend(strikes.map(within_time));
-        spec.plan.injections.sort_by_key(|injection| injection.at);
+        plan.injections
+            .retain(|planned| strikes.iter().all(|strike| strike.id != planned.id));
+
+        // A valid plan has no injection that ends after its time.
+        for strike in strikes {
+            if strike.at < plan.time {
+                plan.injections.push(PlannedInjection {
+                    duration: strike.duration.min(plan.time - strike.at),
+                    ..strike.clone()
+                });
+            }
+        }
+        plan.injections.sort_by_key(|injection| injection.at);
         spec
     }
 
@@ -79,16 +80,19 @@ impl RunSpec {
     pub(in crate::plan) fn check_events(&self) -> Result<(), PlanError> {
         let lab = self.lab_kind();
         for (number, trigger) in (1..).zip(&self.keys.triggers) {
-            let holds = matches!(trigger.on, EventPattern::Before(_))
+            let holds_a_call = matches!(trigger.on, EventPattern::Before(_))
                 || trigger.strike.contains(&Strike::FailCall);
-            if holds && !self.can_hold_calls() {
+            if holds_a_call && !self.can_hold_calls() {
                 let problem = "for `before` and `fail-call`, set `lab` to netns or virtual".into();
                 return Err(PlanError::Trigger { number, problem });
             }
+
+            // The key `holds` keeps faults, not calls, for as long as the simulator asks for them.
             if trigger.holds > 0 && (!lab.is_simulated() || self.keys.sim.patience.is_none()) {
                 let problem = "for `holds`, set `lab` to sim and give a `sim.patience`".into();
                 return Err(PlanError::Trigger { number, problem });
             }
+
             let is_seen = match trigger.on {
                 EventPattern::Sync => lab.can(Capability::Disks),
                 EventPattern::Send => {

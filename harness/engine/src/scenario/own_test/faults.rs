@@ -129,9 +129,18 @@ impl DeclaredFault {
 
     /// The first of its keys that contradicts another.
     pub(crate) fn problem(&self) -> Option<&'static str> {
-        let is_method = |method: &String| {
-            !method.is_empty() && method.bytes().all(|byte| byte.is_ascii_uppercase())
-        };
+        let injects_at_leader =
+            matches!(&self.inject, FaultStep::Request(request) if request.to_leader);
+        let has_bad_path = self
+            .requests()
+            .any(|request| !request.path.source().starts_with('/'));
+        let has_bad_method = self
+            .requests()
+            .filter_map(|request| request.method.as_ref())
+            .any(|method| {
+                method.is_empty() || !method.bytes().all(|byte| byte.is_ascii_uppercase())
+            });
+
         let problem = if self.built_in.is_some() && (self.heal.is_some() || self.node != Aim::Any) {
             "a fault with `as` is over at once, and the nemesis chooses its node: remove `heal` \
              and `node`"
@@ -141,19 +150,11 @@ impl DeclaredFault {
             "`verify_heal` needs `heal`"
         } else if self.exit_log.is_some() && !self.exits {
             "`exit_log` needs `exits = true`"
-        } else if self.exits
-            && matches!(&self.inject, FaultStep::Request(request) if request.to_leader)
-        {
+        } else if self.exits && injects_at_leader {
             r#"`exits` is about the fault's node: write `node = "leader"` in place of `to_leader`"#
-        } else if self
-            .requests()
-            .any(|request| !request.path.source().starts_with('/'))
-        {
+        } else if has_bad_path {
             "a `path` begins with a slash"
-        } else if self
-            .requests()
-            .any(|request| !request.method.iter().all(is_method))
-        {
+        } else if has_bad_method {
             "a `method` is a word in capitals, such as POST"
         } else {
             return None;

@@ -116,34 +116,37 @@ impl OwnWorkload {
     }
 
     pub(crate) fn problem(&self) -> Option<String> {
-        let is_for_a_program = self.repeat
+        let program = self.program();
+        let has_program_keys = self.repeat
             || self.completed.is_some()
             || self.timeout.is_some()
             || self.finding_codes.is_some();
         let is_bundled = self.kind().is_some_and(|kind| kind != WorkloadKind::Own);
-        let problem = match self.program() {
-            Some(_) if !self.operations.is_empty() => "give `command` or `operations`, not both",
-            _ if self.model.is_some() && !is_bundled => {
-                "give either `model`, a bundled model such as kv or set, or `model_program`"
-            }
-            Some(_) if self.kind().is_some() && (self.repeat || self.completed.is_some()) => {
+
+        let problem = if program.is_some() && !self.operations.is_empty() {
+            "give `command` or `operations`, not both"
+        } else if self.model.is_some() && !is_bundled {
+            "give either `model`, a bundled model such as kv or set, or `model_program`"
+        } else if let Some(program) = program {
+            if self.kind().is_some() && (self.repeat || self.completed.is_some()) {
                 "a program that records a history runs once, and its history counts its \
                  operations: remove `repeat` and `completed`"
+            } else {
+                program.problem()?
             }
-            Some(program) => program.problem()?,
-            None if self.operations.is_empty() => "give a `command`, or `operations`",
-            None if self.model_program.is_none() => "`operations` need a `model_program`",
-            None if is_for_a_program => {
-                "`repeat`, `completed`, `timeout` and `finding_codes` need a `command`"
+        } else if self.operations.is_empty() {
+            "give a `command`, or `operations`"
+        } else if self.model_program.is_none() {
+            "`operations` need a `model_program`"
+        } else if has_program_keys {
+            "`repeat`, `completed`, `timeout` and `finding_codes` need a `command`"
+        } else {
+            for (name, operation) in &self.operations {
+                if let Some(problem) = operation.problem(name) {
+                    return Some(format!("the operation `{name}` {problem}"));
+                }
             }
-            None => {
-                return self.operations.iter().find_map(|(name, operation)| {
-                    Some(format!(
-                        "the operation `{name}` {}",
-                        operation.problem(name)?
-                    ))
-                });
-            }
+            return None;
         };
         Some(problem.to_owned())
     }

@@ -202,8 +202,25 @@ fn spellings(character: char) -> Vec<String> {
     if character.is_ascii_alphanumeric() {
         return vec![plain];
     }
-    let in_url = String::from_iter(plain.bytes().map(|byte| format!("%{byte:02X}")));
-    let in_json = String::from_iter(plain.encode_utf16().map(|unit| format!("\\u{unit:04X}")));
+
+    let in_url: String = plain.bytes().map(|byte| format!("%{byte:02X}")).collect();
+    let in_json: String = plain
+        .encode_utf16()
+        .map(|unit| format!("\\u{unit:04X}"))
+        .collect();
+    let code = u32::from(character);
+    let mut all = vec![
+        plain,
+        format!("\\{character}"),
+        in_url.to_lowercase(),
+        in_url,
+        in_json.to_lowercase(),
+        in_json,
+        format!("&#{code};"),
+        format!("&#x{code:x};"),
+    ];
+
+    // Some characters have an escape of their own in JSON, a URL, HTML or a shell.
     let named: &[&str] = match character {
         '\n' => &["\\n"],
         '\r' => &["\\r"],
@@ -216,15 +233,6 @@ fn spellings(character: char) -> Vec<String> {
         '\'' => &["&apos;", r"'\''"],
         _ => &[],
     };
-    let code = u32::from(character);
-    let mut all = vec![plain, format!("\\{character}")];
-    all.extend([
-        in_url.to_lowercase(),
-        in_url,
-        in_json.to_lowercase(),
-        in_json,
-    ]);
-    all.extend([format!("&#{code};"), format!("&#x{code:x};")]);
     all.extend(named.iter().map(|escape| (*escape).to_owned()));
     all
 }

@@ -73,20 +73,24 @@ impl Reader<'_> {
         let mut documents = Vec::new();
         // A pattern of `case` ends with a parenthesis that closes nothing.
         let mut open_cases = 0;
+
         while let Some(character) = self.next() {
             if " \t\n;&|()<>".contains(character) {
-                match (command.words.len(), command.word.as_str()) {
-                    (0, "case") => open_cases += 1,
-                    (0, "esac") => open_cases -= 1,
-                    _ => {}
+                // These two are keywords only as the first word of a command.
+                if command.words.is_empty() {
+                    match command.word.as_str() {
+                        "case" => open_cases += 1,
+                        "esac" => open_cases -= 1,
+                        _ => {}
+                    }
                 }
                 command.end_word();
             }
+
             match character {
                 '\\' => match self.next() {
-                    Some(escaped) => command
-                        .word
-                        .extend(Some(escaped).filter(|escaped| *escaped != '\n')),
+                    Some('\n') => {}
+                    Some(escaped) => command.word.push(escaped),
                     // A trailing backslash would escape the opening quote, so a newline consumes
                     // it.
                     None => return Break(format!("\n{}", command.quote(self.value))),
@@ -105,8 +109,10 @@ impl Reader<'_> {
                 ')' if in_parentheses && open_cases <= 0 => return Continue(()),
                 '#' if command.word.is_empty() => match self.rest.find('\n') {
                     Some(end) => self.rest = &self.rest[end..],
+                    // A newline in the value would end the comment.
                     None => return Break(self.value.replace('\n', " ")),
                 },
+                // `<<` opens a here-document, whose text begins on the next line. `<<<` does not.
                 '<' if !self.eat("<<") && self.eat("<") => documents.push(self.delimiter(&command)),
                 '\n' => {
                     command = SimpleCommand::default();
@@ -119,6 +125,8 @@ impl Reader<'_> {
                 _ => command.word.push(character),
             }
         }
+
+        // The script has ended outside all quotes, and the value is inserted there.
         Break(command.quote(self.value))
     }
 
