@@ -142,6 +142,7 @@ fn events(found: &Counterexample, recording: &Recording) -> Vec<Event> {
     let operations = &drains::joined(found.operations.operations());
     let (mut lines, mut unknown) = lines(found, operations, &originals);
     lines.sort_by_key(|line| (line.position, line.is_return()));
+
     // Evidence has the times of the file, not those that people are shown.
     let zero = crate::findings::understanding::time_zero(recording).unwrap_or(0);
     for event in lines
@@ -151,18 +152,23 @@ fn events(found: &Counterexample, recording: &Recording) -> Vec<Event> {
     {
         event.time = event.time.map(|time| time.saturating_add(zero));
     }
+
     // With a clock error, which the header keeps, the positions follow from the recorded times.
     let has_times = lines.iter().all(|line| line.event.time.is_some());
     let has_clock_error = has_times && recording.header.clock_error() > 0;
     if !has_clock_error && !times_tell_the_order(&lines) {
-        let of_lines = lines.iter_mut().map(|line| &mut line.event);
-        of_lines
-            .chain(unknown.values_mut())
-            .for_each(set_time_aside);
+        for line in &mut lines {
+            set_time_aside(&mut line.event);
+        }
+        for info in unknown.values_mut() {
+            set_time_aside(info);
+        }
+        // Only equal times can say that a process returned and called again at one position.
         if operations.iter().any(|operation| operation.after.is_some()) {
             count_bursts(&mut lines);
         }
     }
+
     let timed = lines.first().is_some_and(|line| line.event.time.is_some());
     if timed {
         lines.sort_by_key(|line| (line.event.time, line.operation, line.is_return()));
@@ -217,33 +223,35 @@ fn lines(
     operations: &[Operation<Call, Answer>],
     originals: &HashMap<u64, &Event>,
 ) -> (Vec<Line>, HashMap<usize, Event>) {
-    let mut lines = Vec::new();
-    let mut unknown = HashMap::new();
-    let own = operations
+    // An operation without a recorded end gets an index beyond all others for its last event.
+    let own_indices = operations
         .iter()
         .map(|operation| operation.end.unwrap_or(operation.call).index);
-    let mut unused = originals
-        .keys()
-        .copied()
-        .chain(own)
-        .max()
-        .map_or(0, |last| last + 1);
+    let last_index = originals.keys().copied().chain(own_indices).max();
+    let mut unused_index = last_index.map_or(0, |last| last + 1);
+
+    let mut lines = Vec::new();
+    let mut unknown = HashMap::new();
     let processes = processes(operations);
     for (number, operation) in operations.iter().enumerate() {
         // An aborted read needs the transaction that failed.
         if operation.outcome == Outcome::Failed && operation.input.f != Function::Txn {
             continue;
         }
+
         let key = operation.input.key.clone().or_else(|| found.key.clone());
-        let original = originals.get(&operation.call.index).copied();
-        let mut call = invocation(operation, processes[number], key, original);
-        let end = operation.end.map_or(unused, |end| end.index);
-        unused += u64::from(operation.end.is_none());
+        let original_call = originals.get(&operation.call.index).copied();
+        let mut call = invocation(operation, processes[number], key, original_call);
+
+        let end_index = operation.end.map_or(unused_index, |end| end.index);
+        if operation.end.is_none() {
+            unused_index += 1;
+        }
+        let original_end = originals.get(&end_index).copied();
         match (&operation.outcome, operation.returned) {
             (Outcome::Completed(answer), Some(position)) => {
-                let original = originals.get(&end).copied();
-                let mut event = completion(operation, &call, answer, end, original);
-                add_recorded(&mut event, original);
+                let mut event = completion(operation, &call, answer, end_index, original_end);
+                add_recorded(&mut event, original_end);
                 lines.push(Line {
                     position,
                     operation: number,
@@ -251,10 +259,9 @@ fn lines(
                 });
             }
             (Outcome::Failed, Some(position)) => {
-                let info = info_event(operation, &call, end, originals.get(&end).copied());
                 let event = Event {
                     kind: Kind::Fail,
-                    ..info
+                    ..info_event(operation, &call, end_index, original_end)
                 };
                 lines.push(Line {
                     position,
@@ -263,11 +270,13 @@ fn lines(
                 });
             }
             _ => {
-                let info = info_event(operation, &call, end, originals.get(&end).copied());
+                let info = info_event(operation, &call, end_index, original_end);
                 unknown.insert(number, info);
             }
         }
-        add_recorded(&mut call, original);
+
+        // The end copies fields of the call, so the call gets its `*_recorded` fields only now.
+        add_recorded(&mut call, original_call);
         lines.push(Line {
             position: operation.called,
             operation: number,
@@ -286,35 +295,32 @@ fn with_info_events(
 ) -> Vec<Event> {
     let mut events: Vec<Event> = Vec::with_capacity(lines.len() + unknown.len());
     let mut open: HashMap<Process, usize> = HashMap::new();
-    for Line {
-        operation, event, ..
-    } in lines
-    {
+    for line in lines {
+        let event = line.event;
         if event.kind == Kind::Invoke {
-            let before = open.insert(event.process.clone(), operation);
-            if let Some(info) = before.and_then(|before| unknown.remove(&before)) {
-                events.push(if timed {
-                    Event {
-                        time: event.time,
-                        ..info
-                    }
-                } else {
-                    info
-                });
+            let previous = open.insert(event.process.clone(), line.operation);
+            if let Some(previous) = previous
+                && let Some(mut info) = unknown.remove(&previous)
+            {
+                if timed {
+                    info.time = event.time;
+                }
+                events.push(info);
             }
         }
         events.push(event);
     }
-    let mut last = events.iter().filter_map(|event| event.time).max();
+
+    // The remaining events go to the end, with times that never decrease.
+    let mut latest = events.iter().filter_map(|event| event.time).max();
     let mut rest: Vec<Event> = unknown.into_values().collect();
     rest.sort_by_key(|event| (event.time, event.index));
-    for info in rest {
-        last = last.max(info.time);
-        events.push(if timed {
-            Event { time: last, ..info }
-        } else {
-            info
-        });
+    for mut info in rest {
+        latest = latest.max(info.time);
+        if timed {
+            info.time = latest;
+        }
+        events.push(info);
     }
     events
 }

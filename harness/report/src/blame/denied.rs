@@ -53,28 +53,36 @@ impl Denied {
     ) -> Option<Self> {
         let updates = Updates::of(found.key.as_ref(), history, initial)?;
         let observations = observations(found, history);
-        let certain = observations.iter().find_map(|(observer, observation)| {
+
+        // Failed updates are certainly to blame if nothing else explains what an operation saw.
+        for (observer, observation) in &observations {
             let denied = updates.denied(observation, *observer);
-            (!denied.is_empty()).then_some((denied, *observer))
-        });
-        if let Some((mut denied, observer)) = certain {
+            if denied.is_empty() {
+                continue;
+            }
             let count = denied.len();
-            let latest = denied.split_off(count.saturating_sub(NAMED_MAX));
+            let latest = &denied[count.saturating_sub(NAMED_MAX)..];
             return Some(Denied {
                 updates: latest
-                    .into_iter()
-                    .map(|number| history.operation(number))
+                    .iter()
+                    .map(|&number| history.operation(number))
                     .collect(),
                 count,
-                seen: Some(seen(history.model(), &history.call(observer).f)),
+                seen: Some(seen(history.model(), &history.call(*observer).f)),
             });
         }
-        let candidates = observations
+
+        // Where values repeat, another update may be the source. A failed one is then named only if
+        // the counterexample passes with it.
+        let candidates: BTreeSet<usize> = observations
             .iter()
-            .map(|(observer, observation)| updates.candidates(observation, *observer));
-        let candidates: BTreeSet<usize> = candidates.flatten().collect();
-        let mut latest = candidates.into_iter().rev().take(RETRIALS_MAX);
-        let update = latest.find(|&number| retrial::is_cleared(found, history, number, initial))?;
+            .flat_map(|(observer, observation)| updates.candidates(observation, *observer))
+            .collect();
+        let update = candidates
+            .into_iter()
+            .rev()
+            .take(RETRIALS_MAX)
+            .find(|&number| retrial::is_cleared(found, history, number, initial))?;
         Some(Denied {
             updates: vec![history.operation(update)],
             count: 1,
@@ -88,21 +96,26 @@ impl Denied {
         let Some(last) = self.updates.last() else {
             return;
         };
-        let end = last.end.map(|end| end.index);
-        let end = events.iter().find(|event| Some(event.index) == end);
-        let error = end.and_then(|event| event.error.as_ref());
-        let error = error.map(|error| phrase::shorten(&phrase::plainly(error), TEXT_MAX));
+
+        let end_index = last.end.map(|end| end.index);
+        let error = events
+            .iter()
+            .find(|event| Some(event.index) == end_index)
+            .and_then(|event| event.error.as_ref())
+            .map(|error| phrase::shorten(&phrase::plainly(error), TEXT_MAX));
         let update = format!("p{}'s {}", process(last, events), noun(&last.input));
         let circumstances = circumstances(last, error.as_deref());
+
         let explanation = &mut found.explanation;
         if let Some(seen) = self.seen {
+            // Nothing else explains what was seen, so the failed update becomes the headline.
             let headline = self.headline(&update, &circumstances, seen, error.is_some());
-            let known = std::mem::replace(&mut explanation.headline, headline);
+            let old_headline = std::mem::replace(&mut explanation.headline, headline);
             if explanation.sentences.len() < 2 {
                 explanation.sentences.clear();
             }
-            let known = format!("{}.", phrase::sentence(&known));
-            explanation.sentences.insert(0, known);
+            let opening = format!("{}.", phrase::sentence(&old_headline));
+            explanation.sentences.insert(0, opening);
         } else {
             explanation.sentences.push(format!(
                 "All of this would fit if {update} had been done, which was recorded as failed \
@@ -110,10 +123,10 @@ impl Denied {
             ));
         }
         explanation.sentences.push(advice(error.as_deref()));
-        let updates = self.updates.iter();
-        explanation
-            .marked
-            .extend(updates.map(|update| update.call.index));
+
+        for update in &self.updates {
+            explanation.marked.push(update.call.index);
+        }
         explanation.marked.sort_unstable();
     }
 

@@ -36,63 +36,57 @@ pub fn explain(
     if outages.is_empty() {
         return;
     }
+
     let evidence = found.operations.operations();
-    let calls = evidence.iter().map(|operation| operation.call.index);
-    let numbers = history.called_at(&calls.collect::<Vec<_>>()).into_iter();
     // Transactions are not in `history`, and reports number them.
     let of_transactions = history.is_empty();
     let recorded: Vec<_> = if of_transactions {
         evidence.to_vec()
     } else {
-        numbers.map(|number| history.operation(number)).collect()
-    };
-    let last = recorded.iter().filter_map(returned).max();
-    // The injection of the first power loss that may have undone an acknowledged operation.
-    let next_loss = |operation: &Recorded| {
-        if !matches!(operation.outcome, Outcome::Completed(_)) {
-            return None;
-        }
-        let end = returned(operation)?;
-        // A loss explains nothing if its node shows the value afterwards.
-        let has_survived = |outage: &Outage| {
-            let mut later =
-                reads_of(&operation.input, events).filter(|read| read.time > Some(outage.at.0));
-            later.any(|read| read.time < last && read.node.as_deref() == Some(outage.node.as_str()))
-        };
-        let next = outages
+        let calls: Vec<_> = evidence
             .iter()
-            .find(|outage| end <= outage.at.0 && !has_survived(outage))?;
-        (Some(next.at.0) < last).then_some(next.injection)
+            .map(|operation| operation.call.index)
+            .collect();
+        history
+            .called_at(&calls)
+            .into_iter()
+            .map(|number| history.operation(number))
+            .collect()
     };
-    let is_marked = |operation: &Recorded| found.explanation.marked.contains(&operation.call.index);
-    let before = recorded
+    let last_return = recorded.iter().filter_map(returned).max();
+
+    // Of the operations before a loss, an update is best, then a marked one, then the latest.
+    let best = recorded
         .iter()
-        .filter_map(|operation| Some((operation, next_loss(operation)?)));
-    let latest = before.max_by_key(|(operation, _)| {
-        (
-            has_updated(operation),
-            is_marked(operation),
-            operation.call.index,
-        )
-    });
-    let Some((shown, injection)) = latest else {
+        .filter_map(|operation| {
+            let injection = next_loss(operation, last_return, events, outages)?;
+            Some((operation, injection))
+        })
+        .max_by_key(|(operation, _)| {
+            let is_marked = found.explanation.marked.contains(&operation.call.index);
+            (has_updated(operation), is_marked, operation.call.index)
+        });
+    let Some((shown, injection)) = best else {
         return;
     };
+
+    // A counterexample of a set or a counter may have a read in place of the updates that it saw.
     let update = if has_updated(shown) {
         Some(shown.clone())
     } else {
-        seen_by(shown, evidence, history).filter(|update| next_loss(update) == Some(injection))
+        seen_by(shown, evidence, history)
+            .filter(|update| next_loss(update, last_return, events, outages) == Some(injection))
     };
     let subject = update.as_ref().unwrap_or(shown);
-    let name = format!(
-        "p{}'s {}",
-        process(subject, events),
-        phrase::call(&subject.input, VALUE_MAX)
-    );
-    let place = evidence
-        .iter()
-        .position(|operation| of_transactions && operation.call == subject.call);
-    let name = place.map_or(name, |place| format!("T{}", place + 1));
+    let name = if of_transactions
+        && let Some(place) = evidence.iter().position(|other| other.call == subject.call)
+    {
+        format!("T{}", place + 1)
+    } else {
+        let call = phrase::call(&subject.input, VALUE_MAX);
+        format!("p{}'s {call}", process(subject, events))
+    };
+
     let called = subject.call.time.unwrap_or_default();
     let acknowledged = returned(subject).unwrap_or_default();
     let mut loss: Vec<&Outage> = outages
@@ -104,6 +98,31 @@ pub fn explain(
         .explanation
         .sentences
         .extend(sentences(&name, called, acknowledged, &loss));
+}
+
+/// The injection of the first power loss that may have undone an acknowledged operation, if it came
+/// before the `last` return of the counterexample.
+fn next_loss(
+    operation: &Recorded,
+    last: Option<u64>,
+    events: &[Event],
+    outages: &[Outage],
+) -> Option<u64> {
+    if !matches!(operation.outcome, Outcome::Completed(_)) {
+        return None;
+    }
+    let end = returned(operation)?;
+
+    for outage in outages.iter().filter(|outage| end <= outage.at.0) {
+        // A loss explains nothing if its node shows the value afterwards.
+        let has_survived = reads_of(&operation.input, events)
+            .filter(|read| read.time > Some(outage.at.0))
+            .any(|read| read.time < last && read.node.as_deref() == Some(outage.node.as_str()));
+        if !has_survived {
+            return (Some(outage.at.0) < last).then_some(outage.injection);
+        }
+    }
+    None
 }
 
 /// A counterexample of a set or a counter may have a read in place of the updates that it saw.
@@ -140,26 +159,25 @@ fn sentences(update: &str, called: u64, acknowledged: u64, loss: &[&Outage]) -> 
         .max()
         .unwrap_or_default();
     let instants = Instants::telling_apart([called, acknowledged, at]);
-    let per_node = |say: &dyn Fn(&Outage) -> String| {
-        Vec::from_iter(loss.iter().map(|outage| say(outage))).join(", ")
-    };
     let crossing = format!(
         "{update} was called at {} s and acknowledged at {} s; {} lost power at {} s.",
         instants.say(called),
         instants.say(acknowledged),
-        per_node(&|outage| outage.node.to_string()),
+        per_node(loss, |outage| outage.node.to_string()),
         instants.say(at),
     );
-    let may_have_synced = |outage: &&Outage| {
+
+    // The lab does not see which bytes held the update, so any sync since its call may have saved
+    // it.
+    let may_have_synced = loss.iter().any(|outage| {
         outage.forgot.writes_through || outage.last_sync.is_some_and(|sync| sync.0 >= called)
-    };
-    if loss.iter().any(may_have_synced) {
-        return [
-            crossing,
-            format!("At that loss {}.", per_node(&Outage::to_string)),
-        ];
+    });
+    if may_have_synced {
+        let forgotten = per_node(loss, Outage::to_string);
+        return [crossing, format!("At that loss {forgotten}.")];
     }
-    let syncs = per_node(&|outage| match outage.last_sync {
+
+    let syncs = per_node(loss, |outage| match outage.last_sync {
         Some(sync) => format!("{} last synced at {} s", outage.node, instants.say(sync.0)),
         None => format!("{} never synced", outage.node),
     });
@@ -167,44 +185,59 @@ fn sentences(update: &str, called: u64, acknowledged: u64, loss: &[&Outage]) -> 
     [crossing, format!("{unsynced}: {syncs}.")]
 }
 
+/// A phrase for each node that lost power, with commas between them.
+fn per_node(loss: &[&Outage], say: impl Fn(&Outage) -> String) -> String {
+    let phrases: Vec<String> = loss.iter().map(|outage| say(outage)).collect();
+    phrases.join(", ")
+}
+
 /// The finding that nodes do not start after a power loss, with the evidence of the first.
 pub fn unavailable(failed: &[FailedRestart], outages: &[Outage]) -> Option<String> {
-    let (
-        FailedRestart {
-            injection,
-            node,
-            failure,
-            last_lines,
-        },
-        others,
-    ) = failed.split_first()?;
+    let (first, others) = failed.split_first()?;
+    let FailedRestart {
+        injection,
+        node,
+        failure,
+        last_lines,
+    } = first;
+
     let mut text = format!(
         "After a power loss (injection {injection}), {node} does not start from what it had \
          synced: it {failure}. It does start from its folder as it was before the loss."
     );
     if !others.is_empty() {
-        let names: BTreeSet<&str> = others.iter().map(|restart| restart.node.as_str()).collect();
-        text += &format!(" The same holds for {}.", Vec::from_iter(names).join(", "));
+        let mut names: Vec<&str> = others.iter().map(|restart| restart.node.as_str()).collect();
+        names.sort_unstable();
+        names.dedup();
+        text += &format!(" The same holds for {}.", names.join(", "));
     }
-    if let Some(outage) = outages
+
+    let outage = outages
         .iter()
-        .find(|outage| (outage.injection, &outage.node) == (*injection, node))
-    {
-        text += &match outage.forgot.files.join(", ").as_str() {
-            "" => format!(" At the loss {outage}."),
-            files => format!(" At the loss {outage}, most of the bytes in {files}."),
-        };
+        .find(|outage| outage.injection == *injection && outage.node == *node);
+    if let Some(outage) = outage {
+        let files = outage.forgot.files.join(", ");
+        if files.is_empty() {
+            text += &format!(" At the loss {outage}.");
+        } else {
+            text += &format!(" At the loss {outage}, most of the bytes in {files}.");
+        }
     }
+
     let before = FailedRestart::BEFORE;
     let after = FailedRestart::AFTER;
     text += &format!(" Both folders are kept: nodes/{node}/{before} and nodes/{node}/{after}.");
+
     let last = &last_lines[last_lines.len().saturating_sub(LINES_MAX)..];
-    let lines = Vec::from_iter(last.iter().map(|line| phrase::shorten(line, LINE_MAX)));
-    text += &if lines.is_empty() {
-        " It printed nothing.".to_owned()
+    if last.is_empty() {
+        text += " It printed nothing.";
     } else {
-        format!(" Its last lines: {}", lines.join(" / "))
-    };
+        let lines: Vec<_> = last
+            .iter()
+            .map(|line| phrase::shorten(line, LINE_MAX))
+            .collect();
+        text += &format!(" Its last lines: {}", lines.join(" / "));
+    }
     Some(phrase::printable(&text))
 }
 

@@ -161,10 +161,14 @@ pub(super) fn accuse_recurrence(
     findings: &mut Vec<Finding>,
     gaps: &mut Vec<Gap>,
 ) {
-    let is_open = |gap: &Gap| matches!(gap.state, ProofState::Open(_));
-    let Some(place) = gaps.iter().position(is_open) else {
+    let first_open = gaps
+        .iter()
+        .position(|gap| matches!(gap.state, ProofState::Open(_)));
+    let Some(place) = first_open else {
         return;
     };
+
+    // The plan of a repeated run names the proofs that the earlier run left open.
     let first = &gaps[place];
     let has_recurred = evidence
         .plan
@@ -176,15 +180,9 @@ pub(super) fn accuse_recurrence(
     if !has_recurred || !is_suspect || evidence.summary.interrupted {
         return;
     }
-    let end = evidence.events.last().and_then(|event| event.time);
-    let stall = |text| {
-        Finding::new(
-            FindingKind::Stall,
-            Nanos(end.unwrap_or(0)),
-            Vec::new(),
-            text,
-        )
-    };
+
+    let last_time = evidence.events.last().and_then(|event| event.time);
+    let end = Nanos(last_time.unwrap_or(0));
     let mut finding = match gaps.remove(place).reason {
         Reason::Symptom(symptom) => {
             findings.retain(|finding| *finding != *symptom);
@@ -197,22 +195,25 @@ pub(super) fn accuse_recurrence(
                 counted(keys, "key"),
                 missing.first().map_or("", String::as_str)
             );
-            stall(text).showing(Symptom::UnreadKey)
+            Finding::new(FindingKind::Stall, end, Vec::new(), text).showing(Symptom::UnreadKey)
         }
         _ => {
             let text = "The simulation used up its events, as it does in a loop of messages.";
-            let mut finding = stall(text.to_owned()).showing(Symptom::MessageLoop);
+            let mut finding = Finding::new(FindingKind::Stall, end, Vec::new(), text.to_owned())
+                .showing(Symptom::MessageLoop);
             // In its remarks, the simulator names the busiest links and kinds of messages.
             finding.lines = evidence.remarks.to_vec();
             finding
         }
     };
+
     finding.severity = Severity::Violation;
     finding.text += " That is a finding, because an earlier run of this plan showed it too.";
     if finding.excuse.take() == Some(Excuse::UnlistedExit) {
         finding.text += " A mistake in that program which only faults reach looks the same, so \
                          read its output first.";
     }
+
     let after_violations = findings.partition_point(Finding::is_violation);
     findings.insert(after_violations, finding);
 }

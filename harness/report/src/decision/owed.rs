@@ -10,15 +10,20 @@ use super::{Evidence, Gap, ProofState, Reason};
 /// from its plan, and from what its nodes show.
 pub(super) fn by(evidence: &Evidence<'_>) -> Vec<Proof> {
     let plan = evidence.plan;
-    let observations = evidence.observations();
-    let can_check = |check| observations.is_none_or(|seen| !seen.unchecked.contains(&check));
     let keys = plan.keys();
     let rules = &keys.findings;
     let is_simulated = plan.lab_kind().is_simulated();
     let has_faults = plan.fault_kinds().next().is_some();
-    let removes = |kind| matches!(kind, FaultKind::Membership | FaultKind::ReplaceNode);
+    let removes_members = plan
+        .fault_kinds()
+        .any(|kind| matches!(kind, FaultKind::Membership | FaultKind::ReplaceNode));
     let has_program = plan.workload_program().is_some();
     let has_probes = plan.script.as_ref().is_none_or(|script| script.probes);
+
+    // A run does not owe a check if the lab has recorded that it cannot make it.
+    let observations = evidence.observations();
+    let can_check = |check| observations.is_none_or(|seen| !seen.unchecked.contains(&check));
+
     let all = [
         (Proof::Recording, true),
         (Proof::History, plan.has_history()),
@@ -32,10 +37,7 @@ pub(super) fn by(evidence: &Evidence<'_>) -> Vec<Proof> {
             is_simulated && keys.sim.audit && can_check(Unchecked::Invariants),
         ),
         // A simulated node that serves and has caught up has shown that it is a member.
-        (
-            Proof::Members,
-            !is_simulated && plan.fault_kinds().any(removes),
-        ),
+        (Proof::Members, !is_simulated && removes_members),
         (Proof::Service, has_probes),
         (Proof::Keys, plan.has_final_reads()),
         (
@@ -48,8 +50,10 @@ pub(super) fn by(evidence: &Evidence<'_>) -> Vec<Proof> {
         (Proof::Workload, has_program),
         (Proof::Check, keys.own_test.check.is_some()),
     ];
-    let owed = all.into_iter().filter(|(_, is_owed)| *is_owed);
-    owed.map(|(proof, _)| proof).collect()
+    all.into_iter()
+        .filter(|(_, is_owed)| *is_owed)
+        .map(|(proof, _)| proof)
+        .collect()
 }
 
 /// The reason against a pass if the run did not finish the step that checks the requirement
@@ -57,6 +61,7 @@ pub(super) fn by(evidence: &Evidence<'_>) -> Vec<Proof> {
 pub(super) fn gap_in(proof: Proof, evidence: &Evidence<'_>) -> Option<Gap> {
     let ending = evidence.ending?;
     let summary = evidence.summary;
+
     let is_seen = match proof {
         Proof::Recording
         | Proof::History
@@ -72,6 +77,10 @@ pub(super) fn gap_in(proof: Proof, evidence: &Evidence<'_>) -> Option<Gap> {
         }
         _ => ending.seen.contains(&proof),
     };
+    if is_seen {
+        return None;
+    }
+
     // A node that got no update to answer, and on which no call failed, has shown no symptom.
     let is_unasked = proof == Proof::Service && summary.recovery == Recovery::NotAsked;
     let state = if summary.interrupted || is_unasked {
@@ -79,7 +88,7 @@ pub(super) fn gap_in(proof: Proof, evidence: &Evidence<'_>) -> Option<Gap> {
     } else {
         ProofState::Open(Blame::Test)
     };
-    (!is_seen).then_some(Gap {
+    Some(Gap {
         proof,
         state,
         reason: Reason::Unseen(proof),

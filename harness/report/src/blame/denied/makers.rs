@@ -243,26 +243,27 @@ impl Earlier<'_> {
     /// The failed writes and appends that would each complete the text `whole`. Empty if the other
     /// updates suffice to build it.
     fn of_text(&self, whole: &str) -> Vec<usize> {
-        let text = |row: &Row| match self.made(row) {
-            Some(Value::Str(text)) => Some(text),
-            _ => None,
-        };
+        // A text consists of a start, which is the initial or a written value, and appended parts.
         let mut starts = Vec::new();
         let mut parts = Vec::new();
-        starts.extend(match self.initial {
-            Value::Str(text) => Some(text.clone()),
-            _ => None,
-        });
+        if let Value::Str(initial) = self.initial {
+            starts.push(initial.clone());
+        }
         for row in self.possible() {
-            let texts = match row.action {
-                Action::Append => &mut parts,
-                _ => &mut starts,
-            };
-            texts.extend(text(row).filter(|text| whole.contains(&**text)));
+            if let Some(Value::Str(text)) = self.made(row)
+                && whole.contains(&*text)
+            {
+                if row.action == Action::Append {
+                    parts.push(text);
+                } else {
+                    starts.push(text);
+                }
+            }
         }
         if whole.len().saturating_mul(parts.len()) > WORK_MAX {
             return Vec::new();
         }
+
         // An append to an absent key starts from the empty text.
         let starts: Vec<&str> = starts.iter().map(|start| &**start).chain([""]).collect();
         let parts: Vec<&str> = parts.iter().map(|part| &**part).collect();
@@ -270,13 +271,22 @@ impl Earlier<'_> {
         if whole.is_made() {
             return Vec::new();
         }
-        let explains = |row: &Row| match (row.action, text(row)) {
-            (Action::Append, Some(part)) => whole.is_made_with(&part),
-            (_, Some(start)) => whole.is_made_from(&start) && self.could_swap(row),
-            _ => false,
-        };
-        let failed = self.failed.iter().filter(|(_, row)| explains(row));
-        failed.map(|(number, _)| *number).collect()
+
+        let mut completing = Vec::new();
+        for (number, row) in self.failed {
+            let Some(Value::Str(text)) = self.made(row) else {
+                continue;
+            };
+            let completes = if row.action == Action::Append {
+                whole.is_made_with(&text)
+            } else {
+                whole.is_made_from(&text) && self.could_swap(row)
+            };
+            if completes {
+                completing.push(*number);
+            }
+        }
+        completing
     }
 
     /// The failed additions that would each make a counter's `sum` reachable. Empty if it is
