@@ -117,8 +117,10 @@ fn example_in_words(example: &Example) -> String {
         let then = describe(then);
         return format!("p{process}: {first}, then {then}, {older}");
     }
-    let operations = example.operations.iter();
-    let mut words: Vec<String> = operations
+
+    let mut words: Vec<String> = example
+        .operations
+        .iter()
         .take(EXAMPLE_MAX)
         .map(describe_with_process)
         .collect();
@@ -126,12 +128,13 @@ fn example_in_words(example: &Example) -> String {
     if more > 0 {
         words.push(format!("{} more", phrase::count(more)));
     }
-    let fit = if example.operations.len() == 1 {
+
+    let conclusion = if example.operations.len() == 1 {
         "nothing explains this"
     } else {
         "no order of all operations explains these"
     };
-    format!("{}: {fit}", words.join("; "))
+    format!("{}: {conclusion}", words.join("; "))
 }
 
 /// The sentence that the history was not examined, and why.
@@ -165,13 +168,14 @@ fn missing(missing: Missing) -> Option<String> {
 fn stale_answers(examination: &Examination) -> Vec<String> {
     let answers = &examination.answers;
     let staleness = &examination.staleness;
-    let wrong = unexplained(answers.unexplained);
+    let never_right = unexplained(answers.unexplained);
     let (Some(worst), [replacer, reader]) = (staleness.reads.first(), &staleness.worst[..]) else {
-        return vec![format!("{}{wrong}.", none_stale(answers.asked))];
+        return vec![format!("{}{never_right}.", none_stale(answers.asked))];
     };
+
     let number = staleness.reads.len() as u64;
     let verb = if number == 1 { "was" } else { "were" };
-    let of = match answers.asked {
+    let subject = match answers.asked {
         1 => "The only answer".to_owned(),
         asked => format!(
             "{} of the {}",
@@ -179,9 +183,8 @@ fn stale_answers(examination: &Examination) -> Vec<String> {
             phrase::counted(asked, "answer")
         ),
     };
-    let unit = examination.unit;
     let mut sentences = vec![
-        format!("{of} that could be checked {verb} stale{wrong}."),
+        format!("{subject} that could be checked {verb} stale{never_right}."),
         format!(
             "The worst: {}, called {} after {} had ended, {}.",
             describe_with_process(reader),
@@ -190,11 +193,13 @@ fn stale_answers(examination: &Examination) -> Vec<String> {
             lacking(worst.versions, examination.counted),
         ),
     ];
+
+    // The stale reads are sorted by their lag, the worst first.
     if number > 2 {
         let median = staleness.reads[staleness.reads.len() / 2].lag;
         sentences.push(format!(
             "Half of them were {} behind or less.",
-            lag(median, unit)
+            lag(median, examination.unit)
         ));
     }
     sentences
@@ -387,22 +392,40 @@ impl Consistency {
 
 impl Examined {
     fn of(examination: &Examination) -> Self {
-        let answers = examination.answers;
+        let unit = match examination.unit {
+            Unit::Nanoseconds => "ns",
+            Unit::Events => "events",
+        };
+        let counted = match examination.counted {
+            Counted::Versions => "versions",
+            Counted::Elements => "elements",
+            Counted::Adds => "adds",
+        };
         let (bound, value) = match examination.delta {
             Delta::Least(delta) => ("exact", Some(delta)),
             Delta::AtLeast(delta) => ("at-least", Some(delta)),
             Delta::Never => ("never", None),
         };
+
+        let missing = if examination.missing.elements > 0 {
+            Some(MissingCounts {
+                elements: examination.missing.elements,
+                of: examination.missing.of,
+            })
+        } else {
+            None
+        };
+        let guarantees = examination
+            .guarantees
+            .by_promise()
+            .into_iter()
+            .map(|(promise, answer)| guarantee(promise, answer))
+            .collect();
+
+        let answers = examination.answers;
         Examined {
-            unit: match examination.unit {
-                Unit::Nanoseconds => "ns",
-                Unit::Events => "events",
-            },
-            counted: match examination.counted {
-                Counted::Versions => "versions",
-                Counted::Elements => "elements",
-                Counted::Adds => "adds",
-            },
+            unit,
+            counted,
             answers: AnswerCounts {
                 all: answers.all,
                 asked: answers.asked,
@@ -411,17 +434,9 @@ impl Examined {
                 unexplained: answers.unexplained,
             },
             stale: stale(examination),
-            missing: (examination.missing.elements > 0).then_some(MissingCounts {
-                elements: examination.missing.elements,
-                of: examination.missing.of,
-            }),
+            missing,
             delta: DeltaJson { bound, value },
-            guarantees: examination
-                .guarantees
-                .by_promise()
-                .map(|(promise, answer)| guarantee(promise, answer))
-                .into_iter()
-                .collect(),
+            guarantees,
         }
     }
 }

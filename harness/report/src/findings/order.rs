@@ -69,32 +69,46 @@ impl Order {
     /// The order that a witness gives the operations of `history`, where each object starts as
     /// `initial`. O(n) for n operations.
     pub fn of(witness: &Witness, history: &CompactHistory, initial: Option<&Value>) -> Self {
-        let has_operations = |part: &&PartitionWitness| !part.order.is_empty();
-        let parts: Vec<&PartitionWitness> =
-            witness.partitions.iter().filter(has_operations).collect();
+        let parts: Vec<&PartitionWitness> = witness
+            .partitions
+            .iter()
+            .filter(|part| !part.order.is_empty())
+            .collect();
         let (shown, others) = parts.split_at(parts.len().min(KEYS_MAX));
-        let wanted = shown.iter().flat_map(|part| &part.order);
-        let mut numbers: HashMap<u64, usize> = wanted.map(|&index| (index, 0)).collect();
+
+        // A witness names an operation by the index of its invocation, and the history by number.
+        let mut numbers: HashMap<u64, usize> = shown
+            .iter()
+            .flat_map(|part| &part.order)
+            .map(|&index| (index, 0))
+            .collect();
         for number in 0..history.len() {
             if let Some(known) = numbers.get_mut(&history.index(number)) {
                 *known = number;
             }
         }
-        let most = SHOWN_MAX / shown.len().max(1);
-        let object = |part: &&PartitionWitness| {
+
+        let most_per_key = SHOWN_MAX / shown.len().max(1);
+        let mut objects = Vec::with_capacity(shown.len());
+        for part in shown {
             let order = part.order.iter().map(|index| numbers[index]);
             let object = Object::starting_as(history.model(), initial);
-            ObjectOrder {
+            objects.push(ObjectOrder {
                 key: part.key.clone(),
-                ..ObjectOrder::of(order, history, object, most)
-            }
-        };
-        let rows = history.rows().iter();
-        let possible = rows.filter(|row| row.fate != Fate::Failed).count();
+                ..ObjectOrder::of(order, history, object, most_per_key)
+            });
+        }
+
+        // An operation that has not failed and has no place takes no effect in this order.
+        let possible = history
+            .rows()
+            .iter()
+            .filter(|row| row.fate != Fate::Failed)
+            .count();
         let placed: usize = parts.iter().map(|part| part.order.len()).sum();
         Order {
             idle: possible.saturating_sub(placed),
-            objects: shown.iter().map(object).collect(),
+            objects,
             other_keys: others.len(),
             other_operations: others.iter().map(|part| part.order.len()).sum(),
         }
@@ -150,40 +164,48 @@ impl ObjectOrder {
         mut object: Object,
         most: usize,
     ) -> Self {
-        let all = order.len();
-        let (first, last) = if all <= most {
-            (all, 0)
+        let total = order.len();
+        let (head, tail) = if total <= most {
+            (total, 0)
         } else {
             (most - most / 4, most / 4)
         };
-        let mut shown = Vec::with_capacity(first + last);
+
+        let mut shown = Vec::with_capacity(head + tail);
         for (place, number) in order.enumerate() {
-            let is_shown = place < first || place >= all - last;
+            // An update that is not shown still changes the state that later steps show.
+            let is_shown = place < head || place >= total - tail;
             if !is_shown && !object::changes(history.rows()[number].action) {
                 continue;
             }
+
             let mut operation = history.operation(number);
-            operation.process =
-                u32::try_from(number).map_or(operation.process, |number| history.client(number));
+            if let Ok(number) = u32::try_from(number) {
+                operation.process = history.client(number);
+            }
             object.apply(&operation);
+
             if is_shown {
+                // Only the user's program knows the states of its model.
+                let then = if history.model() == Model::Own {
+                    None
+                } else {
+                    object.after(&operation)
+                };
                 shown.push(OrderStep {
                     number: place + 1,
-                    then: if history.model() == Model::Own {
-                        None
-                    } else {
-                        object.after(&operation)
-                    },
+                    then,
                     operation,
                 });
             }
         }
+
         ObjectOrder {
             key: None,
             shown,
             omission: Omission {
-                after: first,
-                count: all - first - last,
+                after: head,
+                count: total - head - tail,
             },
         }
     }

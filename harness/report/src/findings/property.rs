@@ -89,33 +89,41 @@ impl Report<'_> {
 
     /// The labelled rows about a promise: its counts, undelivered elements, and the other promises.
     pub(crate) fn promise_rows(&self) -> Vec<(&'static str, String)> {
+        if self.is_broken() {
+            return Vec::new();
+        }
+
         let detail = &self.detail;
         let mut rows = Vec::new();
-        if self.is_broken() {
-            return rows;
-        }
         if detail.is_open_across_keys {
             let note = "each key is linearizable. Where the clock cannot order a client's calls on \
                         different keys, an order across keys was neither found nor ruled out";
             rows.push(("note", note.to_owned()));
         }
-        rows.extend(detail.census.iter().flat_map(census_rows));
+        if let Some(census) = &detail.census {
+            rows.extend(census_rows(census));
+        }
+
         if let Some(counts) = detail.undelivered {
             let advice = "If a dequeue without an answer takes nothing in your system, promise \
                           \"at-least-once-acked\"";
-            rows.push(if counts.excused == counts.missing {
-                ("possibly lost", format!("{counts}. {advice}"))
+            if counts.excused == counts.missing {
+                rows.push(("possibly lost", format!("{counts}. {advice}")));
             } else {
-                ("missing", counts.to_string())
-            });
+                rows.push(("missing", counts.to_string()));
+            }
         }
+
         for standing in [Standing::Holds, Standing::VIOLATED, Standing::Undecided] {
-            let alike = detail
+            let names: Vec<String> = detail
                 .other_promises
                 .iter()
-                .filter(|(_, other)| *other == standing);
-            let names = Vec::from_iter(alike.map(|(promise, _)| promise.to_string())).join(", ");
-            rows.extend((!names.is_empty()).then_some((in_a_word(standing), names)));
+                .filter(|(_, other)| *other == standing)
+                .map(|(promise, _)| promise.to_string())
+                .collect();
+            if !names.is_empty() {
+                rows.push((in_a_word(standing), names.join(", ")));
+            }
         }
         rows
     }

@@ -445,43 +445,50 @@ impl<'a> RunFacts<'a> {
         let summary = self.summary;
         let has_program = self.spec.workload_program().is_some();
         let served = if has_program { "answered" } else { "served" };
+
         let recovery = match &summary.recovery {
             Recovery::NotReached => "the run ended before the cluster was healed".to_owned(),
             Recovery::NotAsked => "recovery was not checked".to_owned(),
             Recovery::Recovered { after } => {
                 let after = phrase::duration(Nanos::from(*after).0);
-                match &self.left_down()[..] {
-                    [] => format!("every node {served} {after} after the last heal"),
-                    down if self.answer_at_end(down) => format!(
-                        "the run did not wait for {} to serve again",
-                        down.join(", ")
-                    ),
-                    down if down.len() == self.plan.node_names().len() => {
-                        format!("{} did not come back", down.join(", "))
-                    }
-                    down => format!(
-                        "{} did not come back; the other nodes {served} {after} after the last heal",
-                        down.join(", ")
-                    ),
+                // The summary may count a dead node as serving, if its clients went on to another.
+                let down = self.left_down();
+                let names = down.join(", ");
+                if down.is_empty() {
+                    format!("every node {served} {after} after the last heal")
+                } else if self.answer_at_end(&down) {
+                    format!("the run did not wait for {names} to serve again")
+                } else if down.len() == self.plan.node_names().len() {
+                    format!("{names} did not come back")
+                } else {
+                    format!(
+                        "{names} did not come back; the other nodes {served} {after} after the \
+                         last heal"
+                    )
                 }
             }
             Recovery::NotRecovered { silent } => {
                 format!("{} took no update after the last heal", silent.join(", "))
             }
         };
-        let read = summary.final_reads.keys_read;
-        let keys = summary.final_reads.keys;
-        let is_excused = read < keys && summary.final_reads.missing.is_empty();
-        let rest = is_excused.then_some(" (no call had completed on the rest)");
+
         let last_steps = self.last_steps_in_words();
         if has_program {
             return recovery + &last_steps;
         }
+
+        let read = summary.final_reads.keys_read;
+        let keys = summary.final_reads.keys;
+        let is_excused = read < keys && summary.final_reads.missing.is_empty();
+        let rest = if is_excused {
+            " (no call had completed on the rest)"
+        } else {
+            ""
+        };
         format!(
-            "{recovery}; {} of {} read at the end{}{last_steps}",
+            "{recovery}; {} of {} read at the end{rest}{last_steps}",
             phrase::count(read),
-            phrase::counted(keys, "key"),
-            rest.unwrap_or_default(),
+            phrase::counted(keys, "key")
         )
     }
 
@@ -608,35 +615,42 @@ impl<'a> RunFacts<'a> {
 
     /// The plan as names and values.
     pub(crate) fn plan_rows(&self) -> Vec<(&'static str, String)> {
+        use testimony_engine::span;
+
         let plan = self.plan;
-        let span = |span: std::time::Duration| testimony_engine::span::format(span);
+        let bug = plan.bug.as_deref().unwrap_or("none");
         let mut rows = vec![
             ("Seed", self.seed()),
             ("Target", self.target()),
-            (
-                "Planted bug",
-                plan.bug.clone().unwrap_or_else(|| "none".to_owned()),
-            ),
+            ("Planted bug", bug.to_owned()),
             ("Lab", plan.lab.clone()),
             ("Nodes", plan.nodes.to_string()),
         ];
+
+        // A workload program makes its own calls, so the clients' settings do not apply to it.
         let has_clients = self.spec.workload_program().is_none();
         if has_clients {
             rows.push(("Clients", self.clients()));
             rows.push(("Operations per second", plan.rate.to_string()));
         }
-        rows.push(("Warm-up", span(plan.warm_up)));
-        rows.push(("Time under faults", span(plan.time)));
+        rows.push(("Warm-up", span::format(plan.warm_up)));
+        rows.push(("Time under faults", span::format(plan.time)));
         if has_clients {
-            rows.push(("Time-out of a call", span(plan.call_timeout)));
+            rows.push(("Time-out of a call", span::format(plan.call_timeout)));
         }
-        let settings = self.spec.listed_settings().into_iter();
-        let settings = settings.map(|(name, value)| format!("{name}={value}"));
-        let settings: Vec<String> = settings.collect();
+
+        let settings: Vec<String> = self
+            .spec
+            .listed_settings()
+            .into_iter()
+            .map(|(name, value)| format!("{name}={value}"))
+            .collect();
         if !settings.is_empty() {
             rows.push(("Settings", settings.join(", ")));
         }
-        rows.extend(self.beyond().map(|beyond| ("Beyond", beyond)));
+        if let Some(beyond) = self.beyond() {
+            rows.push(("Beyond", beyond));
+        }
         rows.push(("Schedule", self.schedule()));
         rows
     }
@@ -686,69 +700,66 @@ impl<'a> RunFacts<'a> {
 
 fn band(injection: &InjectionRecord, end: u64, run: &RunFacts<'_>) -> Band {
     let from = injection.started_at.unwrap_or(injection.requested_at).0;
-    // An instant fault that was not verified has no recorded end either.
-    let open_end = if injection.action.is_instant() {
-        from
-    } else {
-        end
+    let to = match injection.ended_at {
+        Some(ended) => ended.0.max(from),
+        // An instant fault that was not verified has no recorded end either.
+        None if injection.action.is_instant() => from,
+        None => end.max(from),
     };
-    let to = injection
-        .ended_at
-        .map_or(open_end, |ended| ended.0)
-        .max(from);
+
+    let nodes = run.plan.nodes as usize;
+    let name = phrase::printable(injection.name());
+    let action = phrase::printable(&links::action(&injection.action.to_string(), nodes));
     let verified = if injection.verified {
         ""
     } else {
         ", not verified"
     };
     let instants = phrase::Instants::telling_apart([]);
-    let says_from = instants.say(from);
-    let says_to = instants.say(to);
-    let action = phrase::printable(&links::action(
-        &injection.action.to_string(),
-        run.plan.nodes as usize,
-    ));
-    let name = phrase::printable(injection.name());
+    let title = format!(
+        "{name} ({}), {} to {} s{verified}: {action}",
+        run.injection_in_words(injection.injection),
+        instants.say(from),
+        instants.say(to)
+    );
+
     let targets = injection.action.targets().names();
     Band {
         from,
         to,
-        label: links::label(&name, &targets, run.plan.nodes as usize),
+        label: links::label(&name, &targets, nodes),
         verified: injection.verified,
-        title: format!(
-            "{name} ({}), {says_from} to {says_to} s{verified}: {action}",
-            run.injection_in_words(injection.injection)
-        ),
+        title,
     }
 }
 
 /// Describes a group of injections that went wrong for the same reason.
 fn trouble_in_words(group: &[&InjectionTrouble], run: &RunFacts<'_>) -> String {
+    let mut names = Vec::new();
+    for trouble in group.iter().take(NAMED_MAX) {
+        let id = trouble.injection;
+        // The kind does not give the user's name for a fault, but its record or the plan does.
+        let name = if let Some(record) = run.injections.iter().find(|fault| fault.injection == id) {
+            record.name()
+        } else if trouble.kind == FaultKind::Command
+            && let Some(planned) = run.plan.injections.iter().find(|fault| fault.id == id)
+        {
+            planned.name()
+        } else {
+            trouble.kind.name()
+        };
+        names.push(format!("{id} ({})", phrase::printable(name)));
+    }
+    let more = group.len() - names.len();
+    if more > 0 {
+        names.push(format!("and {} more", phrase::count(more as u64)));
+    }
+
     let what = match group[0].trouble {
         Trouble::Skipped | Trouble::OutOfTime | Trouble::NodeRefused => "skipped",
         Trouble::Failed => "not seen to take effect",
         Trouble::HealFailed => "not seen to be healed",
     };
-    let named = |trouble: &&InjectionTrouble| {
-        let id = trouble.injection;
-        let mut records = run.injections.iter();
-        let planned = run
-            .plan
-            .injections
-            .iter()
-            .find(|planned| planned.id == id && trouble.kind == FaultKind::Command);
-        let name = records
-            .find(|record| record.injection == id)
-            .map(|record| record.name())
-            .or(planned.map(|planned| planned.name()));
-        format!(
-            "{id} ({})",
-            phrase::printable(name.unwrap_or(trouble.kind.name()))
-        )
-    };
-    let mut names: Vec<String> = group.iter().take(NAMED_MAX).map(named).collect();
-    let more = group.len() - names.len();
-    names.extend((more > 0).then(|| format!("and {} more", phrase::count(more as u64))));
     format!(
         "{} {} {} {what}: {}",
         phrase::sentence(&phrase::plural(group.len() as u64, "injection")),

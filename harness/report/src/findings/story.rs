@@ -176,13 +176,14 @@ impl Turn {
 /// Turns the run's events up to the violation into sentences. Lost messages are counted between
 /// them, and repeated remarks are dropped.
 fn turns(moments: &[Moment], cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Vec<Turn> {
-    let mut turns = Vec::new();
     // A node reports a step only once it is on disk, a little after the audit of invariants saw it.
     // So the story goes on to the end of the millisecond.
     let end = focus
         .end()
         .map_or(u64::MAX, |end| end.next_multiple_of(1_000_000));
     let moments = &moments[..moments.partition_point(|moment| moment.time.0 <= end)];
+
+    let mut turns = Vec::new();
     let mut lost: BTreeMap<(&str, &str), u64> = BTreeMap::new();
     let mut remarks = BTreeSet::new();
     for moment in causes_first(moments) {
@@ -197,12 +198,14 @@ fn turns(moments: &[Moment], cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> V
         {
             *lost.entry((from, to)).or_default() += 1;
         }
+
         let Some(turn) = turn(moment, cast, focus, stops) else {
             continue;
         };
         if turn.weight == Weight::Remark && !remarks.insert(turn.text.clone()) {
             continue;
         }
+
         // Do not report lost messages before a remark or a late message, or one partition would be
         // told many times.
         if !matches!(moment.what, Happening::Says { .. } | Happening::Late { .. }) {
@@ -251,12 +254,11 @@ fn loss(time: u64, lost: &BTreeMap<(&str, &str), u64>) -> Option<Turn> {
 /// The sentence for one event of the run, with its importance; `None` if the story leaves it out.
 fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Option<Turn> {
     let time = moment.time.0;
-    let mut calls = None;
-    let mut ends = None;
-    let mut weight = Weight::Event;
-    let mut learnt = None;
-    let text = match &moment.what {
+    let mut turn = Turn::new(time, Weight::Event, String::new());
+
+    turn.text = match &moment.what {
         Happening::Message { .. } => return None,
+        // A start at time 0 is no restart.
         Happening::Started { .. } if time == 0 => return None,
         Happening::Injected { injection, .. } | Happening::Healed { injection, .. }
             if stops.is_told_by_its_nodes(*injection) =>
@@ -264,11 +266,11 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
             return None;
         }
         Happening::Campaigns { node, term } => {
-            weight = Weight::Campaign;
+            turn.weight = Weight::Campaign;
             format!("{node} starts an election for term {term}")
         }
         Happening::Says { node, says } => {
-            weight = if focus.is_relevant(time, node, says) {
+            turn.weight = if focus.is_relevant(time, node, says) {
                 Weight::Relevant
             } else {
                 Weight::Remark
@@ -276,7 +278,7 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
             format!("{node} {}", remark_in_words(says))
         }
         Happening::Late { .. } if focus.tells_late_message(moment) => {
-            weight = Weight::Cause;
+            turn.weight = Weight::Cause;
             late_messages::in_words(moment)?
         }
         Happening::Injected { injection, action } => {
@@ -296,7 +298,8 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
             if !cast.calls(process, time) {
                 return None;
             }
-            calls = Some(process.clone());
+            turn.weight = Weight::Relevant;
+            turn.calls = Some(process.clone());
             // The history of a workload program need not name nodes.
             if node.is_empty() {
                 format!("{process} calls {call}")
@@ -312,31 +315,27 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
             if !cast.ends(process, time) {
                 return None;
             }
-            ends = Some(process.clone());
-            learnt = Some(ending.clone());
+            turn.weight = Weight::Relevant;
+            turn.ends = Some(process.clone());
+            turn.ending = Some(ending.clone());
             format!("{process} learns of {call}: {ending}")
         }
         Happening::Unserved { nodes } => {
+            turn.weight = Weight::Needed;
             format!("{} did not serve after the last heal", nodes.join(", "))
         }
-        Happening::Broken { invariant, seen } => format!("{invariant} does not hold: {seen}"),
+        Happening::Broken { invariant, seen } => {
+            turn.weight = Weight::Needed;
+            format!("{invariant} does not hold: {seen}")
+        }
         _ => change_of_a_node(moment, stops)?,
     };
-    let is_finding = matches!(
-        moment.what,
-        Happening::Unserved { .. } | Happening::Broken { .. }
-    );
-    if is_finding || focus.is_of_the_proof(moment) {
-        weight = Weight::Needed;
-    } else if calls.is_some() || ends.is_some() {
-        weight = Weight::Relevant;
+
+    // The operations of the counterexample are the last to go when the story is shortened.
+    if focus.is_of_the_proof(moment) {
+        turn.weight = Weight::Needed;
     }
-    Some(Turn {
-        calls,
-        ends,
-        ending: learnt,
-        ..Turn::new(time, weight, text)
-    })
+    Some(turn)
 }
 
 /// The sentence for a node that stops, starts, leads or steps down.

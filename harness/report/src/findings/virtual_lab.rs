@@ -60,22 +60,24 @@ impl Repetition {
     /// Labelled rows that say whether the run repeats, and where the virtual lab differed from
     /// Linux.
     pub(crate) fn remarks(&self, outcome: RunOutcome) -> Vec<(&'static str, String)> {
-        let listed = |all: &BTreeSet<String>| Vec::from_iter(all.iter().cloned()).join(", ");
-        let repetition = match self.repeated {
-            _ if !self.preempted.is_empty() => format!(
+        let repetition = if !self.preempted.is_empty() {
+            format!(
                 "not repeatable: {} made no system call for so long that it was preempted",
                 listed(&self.preempted)
-            ),
-            Some(true) => "repeatable: two runs gave the same bytes".to_owned(),
-            Some(false) => "not repeatable: a second run, kept in the folder `second`, differs; \
-                            `testimony manual virtual-rules` says how to find the cause"
-                .to_owned(),
-            None if outcome == RunOutcome::Violation => {
-                "run once; `testimony replay` shows whether it is repeatable".to_owned()
-            }
-            None => "run once; only findings are run twice".to_owned(),
+            )
+        } else if self.repeated == Some(true) {
+            "repeatable: two runs gave the same bytes".to_owned()
+        } else if self.repeated == Some(false) {
+            "not repeatable: a second run, kept in the folder `second`, differs; \
+             `testimony manual virtual-rules` says how to find the cause"
+                .to_owned()
+        } else if outcome == RunOutcome::Violation {
+            "run once; `testimony replay` shows whether it is repeatable".to_owned()
+        } else {
+            "run once; only findings are run twice".to_owned()
         };
         let mut remarks = vec![("repetition", repetition)];
+
         if !self.unknown_calls.is_empty() {
             let calls = listed(&self.unknown_calls);
             let text = format!(
@@ -87,6 +89,7 @@ impl Repetition {
             let difference = Difference::in_words(stored);
             remarks.push(("differs", format!("unlike on Linux, {difference}")));
         }
+
         if outcome == RunOutcome::Violation && self.has_drawn_breakpoints {
             remarks.push(("held", HELD.to_owned()));
         }
@@ -95,4 +98,9 @@ impl Repetition {
         }
         remarks
     }
+}
+
+fn listed(names: &BTreeSet<String>) -> String {
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    names.join(", ")
 }

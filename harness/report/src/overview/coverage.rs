@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 use testimony_checker::promises::losses::{Losses, Updates};
-use testimony_engine::{Action, DeclaredExit, FaultKind, InjectionRecord, Stretch};
+use testimony_engine::{Action, FaultKind, InjectionRecord, Stretch};
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::figures::Figures;
@@ -82,51 +82,54 @@ impl Coverage {
             warnings: Vec::new(),
             lines: Vec::new(),
         };
+
         coverage.lines.push(("exercised", coverage.exercised()));
-        let assertions = run.assertions.filter(|assertions| !assertions.is_empty());
-        coverage
-            .lines
-            .extend(assertions.map(|assertions| ("assertions", assertions.to_string())));
-        let outage = coverage.longest_outage.map(Outage::in_words);
-        coverage.lines.extend(outage.map(|words| ("outage", words)));
-        let left_out = advice::left_out(&run.spec.keys().left_out);
-        coverage
-            .lines
-            .extend(left_out.map(|words| ("left out", words)));
+        let lines = &mut coverage.lines;
+        let warnings = &mut coverage.warnings;
+        if let Some(assertions) = run.assertions
+            && !assertions.is_empty()
+        {
+            lines.push(("assertions", assertions.to_string()));
+        }
+        if let Some(outage) = coverage.longest_outage {
+            lines.push(("outage", outage.in_words()));
+        }
+        if let Some(words) = advice::left_out(&run.spec.keys().left_out) {
+            lines.push(("left out", words));
+        }
+
+        // These rows and warnings say what a pass is worth.
         if report.outcome() == RunOutcome::Pass {
             // Skip the row on missing updates if the promise's own counts already report them.
             if report.detail.undelivered.is_none()
                 && report.detail.census.is_none()
                 && report.has_history()
             {
-                coverage.lines.push(("possibly lost", excused(run, losses)));
+                lines.push(("possibly lost", excused(run, losses)));
             }
             let untried = phrase::printable(&run.untried_faults.join(", "));
-            coverage
-                .lines
-                .extend((!untried.is_empty()).then_some(("not tried", untried)));
+            if !untried.is_empty() {
+                lines.push(("not tried", untried));
+            }
             // Only a simulated protocol can be told to show more.
             if let Some(ending) = run.ending
                 && run.spec.lab_kind().is_simulated()
                 && let Some(words) = advice::not_checked(&ending.observations.unchecked)
             {
-                coverage.lines.push(("not checked", words));
+                lines.push(("not checked", words));
             }
-            let no_failover = coverage.leaders.as_ref().and_then(Leaders::warning);
-            coverage.warnings.extend(outages.warning(run));
-            coverage.warnings.extend(no_failover);
-            coverage.warnings.extend(losses.and_then(maybe_lost));
-            coverage.warnings.extend(instability_warning(
-                run,
-                coverage.leaders.as_ref(),
-                &figures,
-            ));
+
+            let leaders = coverage.leaders.as_ref();
+            warnings.extend(outages.warning(run));
+            warnings.extend(leaders.and_then(Leaders::warning));
+            warnings.extend(losses.and_then(maybe_lost));
+            warnings.extend(instability_warning(run, leaders, &figures));
         }
-        coverage.warnings.extend(proposals::of(&figures, run));
-        let stretched = run.stretch.and_then(stretched);
-        coverage
-            .lines
-            .extend(stretched.map(|words| ("delayed", words)));
+
+        warnings.extend(proposals::of(&figures, run));
+        if let Some(words) = run.stretch.and_then(stretched) {
+            lines.push(("delayed", words));
+        }
         coverage
     }
 
@@ -152,53 +155,49 @@ impl Leaders {
         let roles = run.roles();
         let reigns = reigns(&roles);
         let nodes = run.plan.nodes;
-        let faults = run.injections.iter().filter(|fault| fault.verified);
-        let all = Vec::from_iter(faults);
+        let verified: Vec<&InjectionRecord> = run
+            .injections
+            .iter()
+            .filter(|fault| fault.verified)
+            .collect();
+
         let mut on_leader = Vec::new();
-        let mut chances = Vec::new();
-        for &fault in &all {
-            let has_led = |exit: &DeclaredExit| {
+        let mut chances = 0;
+        let mut longest_fault = 0;
+        for &fault in &verified {
+            let has_leader_exited = exits_of(run, fault).any(|exit| {
                 reign_at(&reigns, exit.at.0).is_some_and(|reign| *reign.node == exit.node)
-            };
-            let leader = reign_at(&reigns, fault.requested_at.0);
+            });
+            if has_leader_exited {
+                // The node restarts at once, so no setting would give the others time to elect.
+                on_leader.push(fault);
+                continue;
+            }
+
             // A failpoint or a compaction is not meant to depose a leader. An external cluster has
             // no other faults than declared ones.
             let is_external = run.plan.external.is_some() && !fault.action.is_instant();
             let may_depose = fault.kind != FaultKind::Command || is_external;
-            if exits_of(run, fault).any(has_led) {
-                // The node restarts at once, so no setting would give the others time to elect.
+            let leader = reign_at(&reigns, fault.requested_at.0);
+            if may_depose && leader.is_some_and(|reign| hits(fault, reign.node.as_str(), nodes)) {
                 on_leader.push(fault);
-            } else if may_depose
-                && leader.is_some_and(|reign| hits(fault, reign.node.as_str(), nodes))
-            {
-                on_leader.push(fault);
+
+                // A failover is possible only if the fault stops at most half of the nodes.
                 if nodes > 1 && stopped(&fault.action).len() * 2 <= nodes as usize {
-                    chances.push(fault);
+                    let Span { from, to } = span(run, fault);
+                    chances += 1;
+                    longest_fault = to.min(end).saturating_sub(from).max(longest_fault);
                 }
             }
         }
-        // A fault caused a leader change if it, or the second after its heal, overlaps the gap
-        // between two leaders.
-        let changes_by = |faults: &[&InjectionRecord]| {
-            let is_caused = |pair: &&[Reign<'_>]| {
-                let mut spans = faults.iter().map(|fault| span(run, fault));
-                spans.any(|Span { from, to }| {
-                    from <= pair[1].from && to.saturating_add(AFTERMATH) >= pair[0].to
-                })
-            };
-            reigns.windows(2).filter(is_caused).count() as u64
-        };
-        let length = |fault: &&InjectionRecord| {
-            let Span { from, to } = span(run, fault);
-            to.min(end).saturating_sub(from)
-        };
+
         Leaders {
             changes: reigns.len().saturating_sub(1) as u64,
-            changes_by_faults: changes_by(&all),
+            changes_by_faults: changes_caused_by(&verified, run, &reigns),
             faults_on_leader: on_leader.len() as u64,
-            failovers: changes_by(&on_leader),
-            chances: chances.len() as u64,
-            longest_fault: chances.iter().map(length).max().unwrap_or(0),
+            failovers: changes_caused_by(&on_leader, run, &reigns),
+            chances,
+            longest_fault,
         }
     }
 
@@ -218,6 +217,18 @@ impl Leaders {
             )
         })
     }
+}
+
+/// Counts the leader changes that the faults caused. A fault caused one if it, or the second after
+/// its heal, overlaps the gap between two leaders.
+fn changes_caused_by(faults: &[&InjectionRecord], run: &RunFacts<'_>, reigns: &[Reign<'_>]) -> u64 {
+    let caused = reigns.windows(2).filter(|pair| {
+        faults.iter().any(|fault| {
+            let Span { from, to } = span(run, fault);
+            from <= pair[1].from && to.saturating_add(AFTERMATH) >= pair[0].to
+        })
+    });
+    caused.count() as u64
 }
 
 /// How often a node was started again after a fault had ended it.
@@ -242,6 +253,7 @@ fn excused(run: &RunFacts<'_>, losses: Option<&Losses>) -> String {
         let open = counted(run.summary.unknown(), "operation");
         return format!("not counted; {open} had an unknown outcome");
     };
+
     let mut clauses = Vec::new();
     if losses.excused > 0 {
         let (gone, how) = match losses.updates {
@@ -268,6 +280,7 @@ fn excused(run: &RunFacts<'_>, losses: Option<&Losses>) -> String {
             "nothing: no acknowledged {update} was found missing"
         ));
     }
+
     if losses.unchecked > 0 {
         let unchecked = share(losses, losses.unchecked);
         clauses.push(format!("{unchecked} not checked by a final read"));
@@ -282,30 +295,42 @@ fn instability_warning(
     leaders: Option<&Leaders>,
     figures: &Figures,
 ) -> Option<String> {
-    let summary = run.summary;
-    let workload = run.plan.workload.name;
     if !run.injections.is_empty() || run.plan.script.is_some() {
         return None;
     }
+
+    let summary = run.summary;
     // Transactions abort when they conflict.
-    let failed = if workload.is_transactional() {
+    let failed = if run.plan.workload.name.is_transactional() {
         0
     } else {
         summary.failed()
     };
     let lost = failed + summary.unknown();
     let all = summary.invoked();
-    let calls = format!(
-        "{} of {} did not complete",
-        count(lost),
-        counted(all, "call")
-    );
-    let changes = leaders
-        .map(|leaders| leaders.changes)
-        .filter(|changes| *changes > 1);
-    let changes = changes.map(|changes| format!("the leader changed {} times", count(changes)));
+    let leader_changes = leaders.map_or(0, |leaders| leaders.changes);
+
+    let mut signs = Vec::new();
+    if lost * 4 > all {
+        signs.push(format!(
+            "{} of {} did not complete",
+            count(lost),
+            counted(all, "call")
+        ));
+    }
+    if leader_changes > 1 {
+        signs.push(format!(
+            "the leader changed {} times",
+            count(leader_changes)
+        ));
+    }
+    if signs.is_empty() {
+        return None;
+    }
+
+    // If most of those calls came before the first completed update, the cluster was not ready.
     let lost_later = lost.saturating_sub(lost_at_the_start(figures));
-    let advice = if changes.is_some() || lost_later * 2 >= lost {
+    let advice = if leader_changes > 1 || lost_later * 2 >= lost {
         "If the load is the cause, lower `rate`."
     } else if leaders.is_some() {
         "Most of them came before the cluster first served. Let `[system.ready]`, or the client \
@@ -314,8 +339,8 @@ fn instability_warning(
         "Most of them came before the cluster first served. The clients wait for an election if \
          `[system.leader]`, or the client program's `status`, names the leader."
     };
-    let signs = Vec::from_iter((lost * 4 > all).then_some(calls).into_iter().chain(changes));
-    (!signs.is_empty()).then(|| format!("Without any fault, {}. {advice}", signs.join(", and ")))
+    let signs = signs.join(", and ");
+    Some(format!("Without any fault, {signs}. {advice}"))
 }
 
 /// How many calls did not complete that were made before the first update completed.

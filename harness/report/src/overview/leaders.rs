@@ -23,8 +23,10 @@ pub(super) struct Reign<'a> {
 /// without terms, the one whose claim is newer, since a deposed leader may not know it yet.
 pub(super) fn reigns(samples: &[StatusSample]) -> Vec<Reign<'_>> {
     let mut reigns: Vec<Reign<'_>> = Vec::new();
+    // Since when each node has claimed to lead.
     let mut claims: BTreeMap<&NodeName, u64> = BTreeMap::new();
-    let mut highest = None;
+    let mut highest_term = None;
+
     for sample in samples {
         let now = sample.time.0;
         let mut leader = None;
@@ -36,11 +38,16 @@ pub(super) fn reigns(samples: &[StatusSample]) -> Vec<Reign<'_>> {
                 claims.remove(node);
             }
         }
-        let is_current = |term: Option<u64>| term.is_none() || term >= highest;
-        let Some((term, _, node)) = leader.filter(|&(term, ..)| is_current(term)) else {
+
+        let Some((term, _, node)) = leader else {
             continue;
         };
-        highest = term;
+        // A deposed leader may still claim its old term.
+        if term.is_some() && term < highest_term {
+            continue;
+        }
+        highest_term = term;
+
         match reigns.last_mut() {
             Some(reign) if reign.node == node => reign.to = now,
             _ => reigns.push(Reign {

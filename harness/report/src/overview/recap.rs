@@ -35,12 +35,15 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     if answers.is_empty() {
         return story_of_finding(report).unwrap_or_default();
     }
-    let times = || answers.iter().map(|step| step.time_ns);
-    let (Some(run), Some(first), Some(last)) = (&report.run, times().min(), times().max()) else {
+
+    let first = answers.iter().map(|step| step.time_ns).min();
+    let last = answers.iter().map(|step| step.time_ns).max();
+    let (Some(run), Some(first), Some(last)) = (&report.run, first, last) else {
         return Vec::new();
     };
     let roles = run.roles();
     let reigns = reigns(&roles);
+
     // An update is lost soon after it was last seen, whatever fault is in effect at the later read.
     let seen = last_sighting(report, &scene);
     let fault = match &seen {
@@ -51,15 +54,23 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     };
     let start = fault.map_or(first, |fault| span(run, fault).from.min(first));
     let mut steps = leadership(&reigns, start, last);
+
     if let Some(fault) = fault {
+        // The fault's steps quote the log of one node that it hit: the leader if possible, or else
+        // one that answered.
         let leader = reign_at(&reigns, span(run, fault).from).map(|reign| reign.node.as_str());
         let asked = answers.iter().filter_map(|step| step.node.as_deref());
         let nodes = run.plan.node_names();
         let all = nodes.iter().map(NodeName::as_str);
-        let mut candidates = leader.into_iter().chain(asked).chain(all);
-        let victim = candidates.find(|node| hits(fault, node, run.plan.nodes));
+        let victim = leader
+            .into_iter()
+            .chain(asked)
+            .chain(all)
+            .find(|node| hits(fault, node, run.plan.nodes));
         steps.extend(fault_steps(run, fault, victim.or(leader), last));
     }
+
+    // The node of the last answer may have lost its state in a later fault.
     if seen.is_none()
         && let Some(answer) = answers.iter().max_by_key(|step| step.time_ns)
         && let Some(latest) = latest_fault(run, answer, first)
@@ -67,24 +78,27 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     {
         steps.extend(fault_steps(run, latest, answer.node.as_deref(), last));
     }
+
     // Add the last read that still showed the lost update, unless the counterexample already has
     // it.
-    steps.extend(seen.filter(|seen| times().all(|time| time != seen.time_ns)));
+    if let Some(seen) = seen
+        && answers.iter().all(|step| step.time_ns != seen.time_ns)
+    {
+        steps.push(seen);
+    }
     steps.extend(answers);
     // The report's title names a failed assertion even if there is also a wrong answer, so add its
     // step.
     steps.extend(report.failed_assertion().map(finding_step));
     steps.extend(report.hold_step());
     steps.sort_by_key(|step| step.time_ns);
+
     quote(&mut steps, read_log);
     // Around the first election a node logs its start, which says nothing about a later fault.
-    let elected = reigns
-        .first()
-        .map(|reign| reign.from)
-        .filter(|elected| *elected < start);
-    if let Some(step) = steps
-        .first_mut()
-        .filter(|step| Some(step.time_ns) == elected)
+    if let Some(first_reign) = reigns.first()
+        && first_reign.from < start
+        && let Some(step) = steps.first_mut()
+        && step.time_ns == first_reign.from
     {
         step.log.clear();
     }
@@ -298,7 +312,13 @@ fn fault_steps(
     node: Option<&str>,
     last: u64,
 ) -> Vec<Step> {
-    let names = Vec::from_iter(fault.action.lives().into_iter().map(NodeName::as_str)).join(", ");
+    let down: Vec<&str> = fault
+        .action
+        .lives()
+        .into_iter()
+        .map(NodeName::as_str)
+        .collect();
+    let names = down.join(", ");
     let (what, undone) = match fault.action {
         Action::Kill { .. } | Action::Upgrade { .. } => {
             (format!("{names} killed"), format!("{names} restarted"))
@@ -316,8 +336,9 @@ fn fault_steps(
     };
     let injection = run.injection_in_words(fault.injection);
     let what = format!("{what} ({}, {injection})", fault.name());
-    let mut began = fault.started_at.unwrap_or(fault.requested_at).0;
+
     // A fault may be verified only after the exit or the violation that it has caused.
+    let mut began = fault.started_at.unwrap_or(fault.requested_at).0;
     if began > last || exits_of(run, fault).any(|exit| exit.at.0 <= began) {
         began = fault.requested_at.0;
     }
@@ -328,12 +349,15 @@ fn fault_steps(
     {
         steps.push(Step::new(healed.0, node, &undone));
     }
-    let exits = exits_of(run, fault).filter(|exit| exit.at.0 <= last);
-    if let Some(exit) = exits.last() {
+
+    let last_exit = exits_of(run, fault).filter(|exit| exit.at.0 <= last).last();
+    if let Some(exit) = last_exit {
         let name = exit.node.as_str();
         let text = format!("{name} exited, as {} allows", fault.name());
         steps.push(Step::new(exit.at.0, Some(name), &text));
-        if let Some(back) = exit.back_at.filter(|back| back.0 <= last) {
+        if let Some(back) = exit.back_at
+            && back.0 <= last
+        {
             steps.push(Step::new(back.0, Some(name), &format!("{name} restarted")));
         }
     }

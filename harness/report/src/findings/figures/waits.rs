@@ -125,6 +125,8 @@ impl Waiting {
             }
             Kind::Ok => {
                 self.open = self.open.saturating_sub(1);
+
+                // Only a wait that may be the longest, or may earn a warning, is kept.
                 let from_ns = self.since.unwrap_or(now);
                 let length_ns = now.saturating_sub(from_ns);
                 let is_longest = self.outages.is_empty() || length_ns > self.record;
@@ -137,8 +139,10 @@ impl Waiting {
                         asked_until: now.saturating_sub(self.pause),
                     });
                 }
+
+                // The next wait begins at once if other calls are still open.
+                self.since = if self.open > 0 { Some(now) } else { None };
                 self.first_call = None;
-                self.since = (self.open > 0).then_some(now);
                 self.pause = 0;
                 self.first_completion.get_or_insert(now);
                 self.last_completion = now;

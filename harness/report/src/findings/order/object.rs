@@ -53,6 +53,7 @@ impl Object {
     pub(super) fn apply(&mut self, operation: &Operation<Call, Answer>) {
         let f = &operation.input.f;
         let value = || operation.input.value.clone().unwrap_or_default();
+
         match (&mut *self, f) {
             (Object::Cell(_, appended), Function::Append) => {
                 if let Value::Str(text) = value() {
@@ -88,13 +89,13 @@ impl Object {
                     Outcome::Completed(answer) if *f == Function::Dequeue => &answer.value,
                     _ => &operation.input.value,
                 };
-                match all
-                    .iter()
-                    .position(|element| Some(element) == taken.as_ref())
-                {
-                    Some(place) => drop(all.remove(place)),
-                    None if taken.is_none() => *self = Object::Untracked,
-                    None => {}
+                let Some(taken) = taken else {
+                    // An unknown element has left, so the contents are no longer known.
+                    *self = Object::Untracked;
+                    return;
+                };
+                if let Some(place) = all.iter().position(|element| element == taken) {
+                    all.remove(place);
                 }
             }
             _ => {}

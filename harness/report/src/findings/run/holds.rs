@@ -82,11 +82,14 @@ impl Report<'_> {
     }
 
     fn operations_of_story(&self) -> Vec<Operation<'_>> {
+        // Only a run with holds needs its operations.
         let Some(run) = self.run.as_ref().filter(|run| !run.holds.is_empty()) else {
             return Vec::new();
         };
+
         let numbered = self.numbered_operations();
         let mut operations = Vec::new();
+        // For each process, the place of its open call in `operations`.
         let mut open = BTreeMap::new();
         for Moment { time, what } in run.story {
             match what {

@@ -61,14 +61,20 @@ fn with_role_changes(samples: &[StatusSample], story: &[Moment]) -> Vec<StatusSa
     let mut dated: Vec<StatusSample> = Vec::new();
     // How many samples there were after the last change of each node.
     let mut settled: BTreeMap<NodeName, usize> = BTreeMap::new();
+
     for change in story.iter().filter_map(RoleChange::of) {
         while let Some(sample) = samples.next_if(|sample| sample.time <= change.time) {
             dated.push(sample.clone());
         }
+
+        // A node leads only when its disk has the new term, but a sample since its previous change
+        // may already say so.
         let since = settled.insert(change.node.clone(), dated.len() + 1);
         if change.role == Some(Role::Leader) {
             postpone_lead(&mut dated[since.unwrap_or(0)..], &change);
         }
+
+        // In the extra sample, the other nodes are as they were.
         let mut nodes = dated
             .last()
             .map(|last| last.nodes.clone())
@@ -85,6 +91,7 @@ fn with_role_changes(samples: &[StatusSample], story: &[Moment]) -> Vec<StatusSa
             nodes,
         });
     }
+
     dated.extend(samples.cloned());
     dated
 }

@@ -36,17 +36,16 @@ impl Report<'_> {
         let Some((scene, found)) = self.scene().zip(self.counterexample()) else {
             return Vec::new();
         };
-        let mut accusations = found.explanation.accusations.iter();
-        let blamed =
-            accusations.find(|accusation| accusation.headline == found.explanation.headline);
-        let returned = |shown: &Shown| match shown.outcome {
-            Outcome::Unknown => None,
-            Outcome::Completed(_) | Outcome::Failed => shown.to,
-        };
+
+        let explanation = &found.explanation;
+        let blamed = explanation
+            .accusations
+            .iter()
+            .find(|accusation| accusation.headline == explanation.headline);
         let answered = scene
             .operations
             .iter()
-            .filter(|shown| returned(shown).is_some());
+            .filter(|shown| returned_at(shown).is_some());
         let wrong = answered.max_by_key(|shown| {
             let is_blamed = blamed.is_some_and(|blamed| blamed.operation == shown.invocation.index);
             // Prefer an operation that returns a value: a slow write may return after the read that
@@ -57,18 +56,23 @@ impl Report<'_> {
             );
             (is_blamed, shown.marked, !is_blind, shown.to)
         });
-        let numbered = |shown: &Shown| {
-            Some(NumberedOperation {
+
+        let mut numbered = Vec::new();
+        for shown in &scene.operations {
+            let Some(called) = shown.from else {
+                continue;
+            };
+            numbered.push(NumberedOperation {
                 number: shown.number,
                 process: shown.process,
                 label: shown.label(VALUE_MAX),
                 node: shown.route.last().map(str::to_owned),
-                called: shown.from?,
-                returned: returned(shown),
+                called,
+                returned: returned_at(shown),
                 is_wrong: wrong.is_some_and(|wrong| wrong.number == shown.number),
-            })
-        };
-        scene.operations.iter().filter_map(numbered).collect()
+            });
+        }
+        numbered
     }
 
     /// The command that stops a virtual run at its finding, unless the run is known not to repeat.
@@ -78,5 +82,13 @@ impl Report<'_> {
         let replay = self.replay.as_ref()?;
         (may_repeat && self.outcome() == RunOutcome::Violation)
             .then(|| format!("{replay} --stop-at finding"))
+    }
+}
+
+/// When an operation returned. A client that gave up has seen no return.
+fn returned_at(shown: &Shown) -> Option<u64> {
+    match shown.outcome {
+        Outcome::Unknown => None,
+        Outcome::Completed(_) | Outcome::Failed => shown.to,
     }
 }

@@ -41,27 +41,29 @@ impl Focus {
     pub(crate) fn of(report: &Report<'_>, story: &[Moment], cast: &Cast) -> Self {
         let window = report.counterexample().and_then(|_| cast.window());
         let wrong_answer_at = window.map(|(_, end)| end);
-        // A finding about the whole run has the time 0.
-        let found_at = report
-            .finding()
-            .map(|finding| finding.time.0)
-            .filter(|time| *time > 0);
-        let mut times = Vec::from_iter(found_at.into_iter().chain(wrong_answer_at));
-        // A finding after the wrong answer did not lead to it.
-        times.retain(|time| wrong_answer_at.is_none_or(|end| *time <= end));
-        let mut named = window.map(|_| cast.nodes(story)).unwrap_or_default();
-        named.extend(
-            report
-                .finding()
-                .iter()
-                .flat_map(|finding| &finding.nodes)
-                .map(|node| node.as_str()),
-        );
+
+        let mut times = Vec::new();
+        let mut named = BTreeSet::new();
+        if let Some(finding) = report.finding() {
+            // A finding about the whole run has the time 0, and one after the wrong answer did not
+            // lead to it.
+            let found_at = finding.time.0;
+            if found_at > 0 && wrong_answer_at.is_none_or(|end| found_at <= end) {
+                times.push(found_at);
+            }
+            named.extend(finding.nodes.iter().map(|node| node.as_str()));
+        }
+        if let Some(time) = wrong_answer_at {
+            times.push(time);
+            named.extend(cast.nodes(story));
+        }
+
         let end = times.last().copied().unwrap_or(u64::MAX);
-        let remarks = report
-            .signature()
-            .map(|_| relevant_remarks(story, &named, end));
-        let remarks = remarks.unwrap_or_default();
+        let remarks = if report.signature().is_some() {
+            relevant_remarks(story, &named, end)
+        } else {
+            BTreeSet::new()
+        };
         let proof = Cast::of_counterexample(report, story);
         Focus {
             late_messages: late_messages::relevant(story, end),
@@ -112,6 +114,7 @@ impl Focus {
 /// `named` nodes come first, and of their remarks those about members, which decide what a majority
 /// is.
 fn relevant_remarks(story: &[Moment], named: &BTreeSet<&str>, end: u64) -> BTreeSet<NodeRemark> {
+    // Remarks that differ only in their numbers are of one kind.
     let mut counts = BTreeMap::new();
     let mut last = BTreeMap::new();
     for moment in story.iter().filter(|moment| moment.time.0 <= end) {
@@ -126,17 +129,17 @@ fn relevant_remarks(story: &[Moment], named: &BTreeSet<&str>, end: u64) -> BTree
             last.insert((kind, node), remark);
         }
     }
-    let mut last = Vec::from_iter(last);
-    last.sort_by_cached_key(|((kind, node), remark)| {
+
+    // Counts are compared by their magnitude, so among about equally rare kinds the latest wins.
+    let mut ranked: Vec<_> = last.into_iter().collect();
+    ranked.sort_by_cached_key(|((kind, node), remark)| {
         let is_other = !named.is_empty() && !named.contains(node.as_str());
-        (
-            is_other,
-            !kind.contains(MEMBER),
-            counts[kind].ilog2(),
-            end - remark.time,
-        )
+        let is_about_members = kind.contains(MEMBER);
+        let age = end - remark.time;
+        (is_other, !is_about_members, counts[kind].ilog2(), age)
     });
-    last.into_iter()
+    ranked
+        .into_iter()
         .take(REMARKS_MAX)
         .map(|(_, remark)| remark)
         .collect()

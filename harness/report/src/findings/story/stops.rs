@@ -27,9 +27,13 @@ impl<'a> Stops<'a> {
         faults: &'a [InjectionRecord],
         exits: &'a [DeclaredExit],
     ) -> Self {
-        let faults = BTreeMap::from_iter(faults.iter().map(|fault| (fault.injection, fault)));
+        let faults: BTreeMap<u64, &InjectionRecord> = faults
+            .iter()
+            .map(|fault| (fault.injection, fault))
+            .collect();
         let mut last_crashes = BTreeMap::new();
         let mut stops = Stops::default();
+
         for moment in story {
             if let Happening::Crashed { node, .. } = &moment.what {
                 last_crashes.insert(node.as_str(), moment.time);
@@ -40,6 +44,7 @@ impl<'a> Stops<'a> {
             let Some(fault) = faults.get(&injection) else {
                 continue;
             };
+
             let action = &fault.action;
             match action {
                 Action::Kill { .. }
@@ -48,9 +53,12 @@ impl<'a> Stops<'a> {
                 | Action::Ambush { .. } => {
                     stops.plain.insert(injection);
                 }
+                // These stop their nodes too, but do more, and so keep a sentence of their own.
                 Action::Wipe { .. } | Action::Damage { .. } => {}
                 _ => continue,
             }
+
+            let stop = Stop::Injected(injection);
             for node in action.lives() {
                 // A kill is recorded when its last node is dead, so attribute this node's earlier
                 // crash to it too.
@@ -58,20 +66,15 @@ impl<'a> Stops<'a> {
                     && let Some(crash) = last_crashes.get(node.as_str())
                     && *crash >= fault.requested_at
                 {
-                    stops
-                        .all
-                        .insert((crash.0, node.as_str()), Stop::Injected(injection));
+                    stops.all.insert((crash.0, node.as_str()), stop);
                 }
-                stops
-                    .all
-                    .insert((moment.time.0, node.as_str()), Stop::Injected(injection));
+                stops.all.insert((moment.time.0, node.as_str()), stop);
             }
         }
+
         for exit in exits {
-            stops.all.insert(
-                (exit.at.0, exit.node.as_str()),
-                Stop::Allowed(exit.injection),
-            );
+            let stop = Stop::Allowed(exit.injection);
+            stops.all.insert((exit.at.0, exit.node.as_str()), stop);
         }
         stops
     }
