@@ -131,20 +131,23 @@ fn why(out: &mut String, report: &Report<'_>) {
         let advice = advice::after_undecided(&exhausted.reason);
         let _ = writeln!(out, "{} {advice}\n", plain(&report.reason()));
     }
+
     for finding in report.findings() {
         if report.is_left_to_the_story(finding) {
             continue;
         }
         let _ = writeln!(out, "{}\n", plain(&in_words(finding)));
     }
-    for remark in report
-        .shortcomings()
-        .into_iter()
-        .filter(|shortcoming| !report.has_said(shortcoming))
-        .chain(report.remarks_in_sentences())
-    {
+
+    for shortcoming in report.shortcomings() {
+        if !report.has_said(&shortcoming) {
+            let _ = writeln!(out, "- {}", plain(&shortcoming));
+        }
+    }
+    for remark in report.remarks_in_sentences() {
         let _ = writeln!(out, "- {}", plain(&remark));
     }
+
     if let Some(advice) = report.after_broken() {
         let _ = writeln!(out, "\n{advice}\n");
     }
@@ -152,13 +155,12 @@ fn why(out: &mut String, report: &Report<'_>) {
 
 fn contradiction(out: &mut String, scene: &Scene) {
     let _ = writeln!(out, "**{}**\n", plain(&scene.headline));
-    for sentence in scene
-        .sentences
-        .iter()
-        .filter(|sentence| **sentence != scene.headline)
-    {
-        let _ = writeln!(out, "{}\n", plain(sentence));
+    for sentence in &scene.sentences {
+        if *sentence != scene.headline {
+            let _ = writeln!(out, "{}\n", plain(sentence));
+        }
     }
+
     let _ = writeln!(
         out,
         "| | # | process | operation → answer | called | returned | node |"
@@ -171,15 +173,12 @@ fn contradiction(out: &mut String, scene: &Scene) {
         let _ = writeln!(out, "\n{sentence}");
     }
     out.push('\n');
-    for because in &scene.cycle {
-        let _ = writeln!(
-            out,
-            "- {} before {}: {}",
-            because.from,
-            because.to,
-            plain(&because.why)
-        );
+
+    for edge in &scene.cycle {
+        let why = plain(&edge.why);
+        let _ = writeln!(out, "- {} before {}: {why}", edge.from, edge.to);
     }
+
     if !scene.faults.is_empty() {
         let _ = writeln!(out, "\nFaults around it:\n");
     }

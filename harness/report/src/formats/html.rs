@@ -34,7 +34,6 @@ impl Report<'_> {
 }
 
 fn banner(report: &Report<'_>) -> Banner {
-    let outcome = report.outcome();
     let mut meaning = Vec::new();
     // The reason of a broken run lists all its shortcomings anyway.
     if let Some(run) = &report.run
@@ -50,27 +49,41 @@ fn banner(report: &Report<'_>) -> Banner {
     {
         meaning.push(finding.text.clone());
     }
-    let advice = report
-        .exhausted()
-        .map(|exhausted| advice::after_undecided(&exhausted.reason));
-    meaning.extend(advice.or(report.after_broken()).map(str::to_owned));
+    if let Some(exhausted) = report.exhausted() {
+        meaning.push(advice::after_undecided(&exhausted.reason).to_owned());
+    } else if let Some(advice) = report.after_broken() {
+        meaning.push(advice.to_owned());
+    }
     meaning.extend(report.remarks_in_sentences());
+
+    let outcome = report.outcome();
     let word = phrase::sentence(outcome.name());
-    let title = match (outcome, report.claim()) {
-        _ if report.run.is_some() => format!("{word}: {}", report.title()),
-        (RunOutcome::Broken, _) => "Broken: nothing was tested".to_owned(),
-        (_, Some(claim)) => format!("{word}: the history {claim}"),
-        (RunOutcome::Violation, None) => "Violation: not linearizable".to_owned(),
-        (RunOutcome::Undecided, None) => word,
-        (RunOutcome::Pass, None) => "Linearizable".to_owned(),
+    let title = if report.run.is_some() {
+        format!("{word}: {}", report.title())
+    } else {
+        match (outcome, report.claim()) {
+            (RunOutcome::Broken, _) => "Broken: nothing was tested".to_owned(),
+            (_, Some(claim)) => format!("{word}: the history {claim}"),
+            (RunOutcome::Violation, None) => "Violation: not linearizable".to_owned(),
+            (RunOutcome::Undecided, None) => word,
+            (RunOutcome::Pass, None) => "Linearizable".to_owned(),
+        }
     };
-    let what = report.run.as_ref().map(|run| {
-        let variant = run.variant().into_iter();
-        run.what() + &String::from_iter(variant.map(|(word, text)| format!("; {word} {text}")))
-    });
+
+    let what = match &report.run {
+        Some(run) => {
+            let mut what = run.what();
+            for (label, text) in run.variant() {
+                what += &format!("; {label} {text}");
+            }
+            what
+        }
+        None => report.name.clone(),
+    };
+
     Banner {
         outcome,
-        what: what.unwrap_or_else(|| report.name.clone()),
+        what,
         title,
         meaning,
         warnings: report.warnings(),

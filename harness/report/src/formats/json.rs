@@ -308,16 +308,10 @@ pub fn shrinking(log: &ShrinkLog) -> Json {
 
 fn judged<'a>(report: &'a Report<'_>, judgement: &'a Judgement) -> Judged<'a> {
     let detail = &report.detail;
-    let asked = match report.property {
-        Property::Promise(promise) => Some(promise.to_string()),
-        _ => None,
-    };
-    let others = detail.other_promises.iter();
-    let others = others.map(|(promise, standing)| (promise.to_string(), standing.name()));
     let mut judged = Judged {
         verdict: verdict_name(report.property, judgement.verdict.standing()),
-        other_promises: asked.is_some().then(|| Json::from_iter(others)),
-        promise: asked,
+        promise: None,
+        other_promises: None,
         undelivered: detail.undelivered.map(|counts| {
             serde_json::json!({
                 "acknowledged": counts.acknowledged,
@@ -347,6 +341,17 @@ fn judged<'a>(report: &'a Report<'_>, judgement: &'a Judgement) -> Judged<'a> {
         consistency: detail.examination.as_ref().map(Consistency::of),
         undecided: None,
     };
+
+    if let Property::Promise(asked) = report.property {
+        let others: Json = detail
+            .other_promises
+            .iter()
+            .map(|(promise, standing)| (promise.to_string(), standing.name()))
+            .collect();
+        judged.promise = Some(asked.to_string());
+        judged.other_promises = Some(others);
+    }
+
     match &judgement.verdict {
         Verdict::Linearizable(_) => {}
         Verdict::Illegal(found) => {

@@ -119,9 +119,11 @@ fn document(suite: &str, cases: &[Case], skipped: &[SkippedCase]) -> String {
 fn write_case(suite: &str, case: &Case, xml: &mut String) {
     let name = attribute(&case.name);
     let seconds = case.seconds;
-    let open =
-        format!("    <testcase classname=\"{suite}\" name=\"{name}\" time=\"{seconds:.3}\">");
-    let _ = writeln!(xml, "{open}");
+    let _ = writeln!(
+        xml,
+        "    <testcase classname=\"{suite}\" name=\"{name}\" time=\"{seconds:.3}\">"
+    );
+
     if !case.properties.is_empty() {
         xml.push_str("      <properties>\n");
         for (name, value) in &case.properties {
@@ -131,6 +133,7 @@ fn write_case(suite: &str, case: &Case, xml: &mut String) {
         }
         xml.push_str("      </properties>\n");
     }
+
     let text = text(&case.text);
     let element = match case.outcome {
         RunOutcome::Pass => None,

@@ -33,24 +33,29 @@ impl Report<'_> {
     pub fn to_text(&self, layout: Layout) -> String {
         let mut screen = Screen::new(layout);
         let page = &mut screen;
+
         let outcome = page.paint.outcome(self.outcome());
         page.line(&format!("{outcome}  {}", phrase::printable(&self.title())));
         page.gap();
         run::findings(page, self);
+
+        // The shortcomings of the run as a whole come first. The others follow the verdict.
         let mut shortcomings = self.shortcomings();
         shortcomings.retain(|shortcoming| !self.has_said(shortcoming));
         let leading = self
             .run
             .as_ref()
             .map_or(0, |run| run.leading_shortcomings());
-        let mut untested_reasons =
-            Vec::from_iter(shortcomings.drain(..leading.min(shortcomings.len())));
+        let mut untested_reasons: Vec<String> = shortcomings
+            .drain(..leading.min(shortcomings.len()))
+            .collect();
         // A node that cannot start gives the same reason at every try, so print it once.
         untested_reasons.dedup();
         for reason in untested_reasons {
             page.ranked(Rank::Remark).sentences(&reason);
             page.gap();
         }
+
         overview::harm(page, Harm::of(self));
         if let Some(run) = &self.run {
             overview::story(page, run);
@@ -59,12 +64,14 @@ impl Report<'_> {
         if let Some(run) = &self.run {
             overview::coverage(page, &Coverage::of(self, run));
         }
+
         if let Some((assessment, judgement)) = self.levels() {
             isolation::levels(page, assessment, judgement, self.recording);
         }
         for (word, text) in self.promise_rows() {
             page.ranked(Rank::Remark).paragraph(word, &text, 86);
         }
+
         if let Some(run) = &self.run {
             run::counts(page, self, run);
         } else if let Some(tally) = &self.tally {
@@ -74,6 +81,7 @@ impl Report<'_> {
             page.entries("records", &understanding::records(self.recording));
             page.entries("examples", &understanding::examples(self.recording));
         }
+
         page.ranked(Rank::Detail);
         if let Some(judgement) = self.judgement
             && self.has_history()
@@ -83,6 +91,7 @@ impl Report<'_> {
         if let Some(timings) = self.timings {
             page.entry("took", &took(timings));
         }
+
         page.ranked(Rank::Notice)
             .verbatim("more", "--verbose prints the whole report");
         if let Some(run) = &self.run {
@@ -91,6 +100,8 @@ impl Report<'_> {
         if self.run.is_some() || self.outcome() != RunOutcome::Pass {
             page.ranked(Rank::Claim).verbatim("again", &self.command);
         }
+
+        // Only a violation is cut to fit the room, by dropping its passages of the lowest ranks.
         match layout.room_beside(CLOSING_LINES) {
             Some(room) if self.outcome() == RunOutcome::Violation => screen.into_text_within(room),
             _ => screen.into_text(),

@@ -112,14 +112,17 @@ impl CampaignPage {
 
 /// The findings, below a button for each of their kinds.
 fn filtered(findings: &[&CauseEntry]) -> Markup {
-    let mut kinds = Vec::from_iter(findings.iter().map(|finding| &finding.kind));
+    let mut kinds: Vec<_> = findings.iter().map(|finding| &finding.kind).collect();
     kinds.sort();
     kinds.dedup();
+
+    // The page has no script, so a rule of style hides the other kinds while a button is checked.
     let mut style = String::new();
     for number in 0..kinds.len() {
         let others = format!("#kind-{number}:checked ~ div:not(.kind-{number})");
         let _ = writeln!(style, "{others} {{ display: none; }}");
     }
+
     html! {
         style { (PreEscaped(style)) }
         p.note {
@@ -149,8 +152,10 @@ fn cause_section(title: &str, causes: &[&CauseEntry]) -> Markup {
 }
 
 fn cause_card(cause: &CauseEntry) -> Markup {
+    // The smallest run has a row of its own, and the page may list only some of the others.
     let shown = cause.others.len() as u64;
     let others = cause.count.saturating_sub(1);
+
     html! {
         article.cause.red[cause.is_red()] {
             h3 {
@@ -173,6 +178,7 @@ fn cause_card(cause: &CauseEntry) -> Markup {
                 dt { "repeat it" } dd { (command(&cause.smallest.command)) }
                 @if let Some(next) = &cause.next { dt { "next" } dd { (command(next)) } }
             }
+
             @if !cause.shared.rows.is_empty() { (table(&cause.shared)) }
             @if shown > 0 { details {
                 summary { @if shown < others { (shown) " of " } (counted(others, "other run")) }

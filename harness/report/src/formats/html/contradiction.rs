@@ -79,27 +79,26 @@ fn drawing(scene: &Scene) -> Markup {
     let Some(timeline) = Sheet::both(|sheet| timeline(sheet, scene)) else {
         return html! {};
     };
-    let has = |class: &str| scene.operations.iter().any(|shown| shown.class() == class);
+
+    // The legend lists only what is drawn. A contradicting operation has the contradiction's
+    // colour, whatever its outcome.
+    let operations = &scene.operations;
     let mut entries = vec![("accuse", "part of the contradiction")];
-    // A contradicting operation has the contradiction's colour, whatever its outcome.
-    let is_coloured = |class: &str| {
-        scene
-            .operations
-            .iter()
-            .any(|shown| !shown.marked && shown.class() == class)
-    };
-    if is_coloured("completed") {
+    let unmarked = operations.iter().filter(|shown| !shown.marked);
+    let colours: Vec<&str> = unmarked.map(Shown::class).collect();
+    if colours.contains(&"completed") {
         entries.push(("completed", "other operations"));
     }
-    if is_coloured("unknown") {
+    if colours.contains(&"unknown") {
         entries.push(("unknown", "outcome unknown"));
     }
-    if has("failed") {
+    if operations.iter().any(|shown| shown.class() == "failed") {
         entries.push(("failed", "recorded as failed: dashed"));
     }
     if !scene.faults.is_empty() {
         entries.push(("fault", "fault active"));
     }
+
     html! {
         figure {
             (legend(&entries))

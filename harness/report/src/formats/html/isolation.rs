@@ -93,13 +93,8 @@ fn contradiction(found: &Contradiction, recording: &Recording, bands: &[Band]) -
 }
 
 fn levels(assessment: &Assessment) -> Markup {
-    let cell = |&(level, standing): &(Level, Standing)| {
-        html! {
-            span.bad[standing == Standing::VIOLATED] { (in_a_word(standing)) }
-            @if assessment.asked == Some(level) { b { " (asked for)" } }
-            br; span.note { (level) }
-        }
-    };
+    // The table has a column for each kind of order that some level demands, and a row for each
+    // rule.
     let mut forms = FORMS.to_vec();
     forms.retain(|(form, _)| {
         assessment
@@ -110,6 +105,7 @@ fn levels(assessment: &Assessment) -> Markup {
     let rows = assessment
         .levels
         .chunk_by(|(left, _), (right, _)| left.rule() == right.rule());
+
     html! {
         div.scroll tabindex="0" role="group" aria-label="All levels" {
             table {
@@ -120,12 +116,22 @@ fn levels(assessment: &Assessment) -> Markup {
                             @for (form, _) in &forms {
                                 @let entry =
                                     row.iter().find(|(level, _)| level.precedence() == *form);
-                                td { @if let Some(entry) = entry { (cell(entry)) } }
+                                td { @if let Some(&(level, standing)) = entry {
+                                    (level_cell(assessment, level, standing))
+                                } }
                             }
                         }
                     }
                 }
             }
         }
+    }
+}
+
+fn level_cell(assessment: &Assessment, level: Level, standing: Standing) -> Markup {
+    html! {
+        span.bad[standing == Standing::VIOLATED] { (in_a_word(standing)) }
+        @if assessment.asked == Some(level) { b { " (asked for)" } }
+        br; span.note { (level) }
     }
 }

@@ -66,6 +66,8 @@ pub(crate) fn page(banner: &Banner, content: &Markup) -> String {
             }
         }
     };
+
+    // Maud escapes markup, but not the control characters that could disguise text.
     sanitized(&markup.into_string())
 }
 

@@ -1,7 +1,7 @@
 //! The sections of a run's page.
 
 use maud::{Markup, html};
-use testimony_engine::InjectionRecord;
+use testimony_engine::{InjectionRecord, Nanos};
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::errors::HEADS;
@@ -29,6 +29,9 @@ pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
     html! {
         (overview::files(run))
         (overview::story(run))
+
+        // A violation leads with its proof, and any other run with what it has tested. The errors
+        // of a broken run move up too.
         @if outcome != RunOutcome::Violation { (tested) }
         @if outcome == RunOutcome::Broken { (section("Errors", &errors(report))) }
         (proof(report))
@@ -36,6 +39,7 @@ pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
         (story_section(report))
         (guarantees(report))
         @if outcome == RunOutcome::Violation { (tested) }
+
         (section("Run it again", &html! {
             (command(&report.command))
             @if let Some(stop) = report.stop_command() {
@@ -116,15 +120,20 @@ fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
     let status = run.roles();
     let figures = report.figures();
     let samples = &figures.samples.ended;
-    let endings = [
+
+    // The legend of throughput and latency lists only what they show.
+    let mut endings = vec![
         ("completed", "completed"),
         ("failed", "failed"),
         ("unknown", "outcome unknown"),
     ];
-    let mut shaded = endings.to_vec();
-    shaded.retain(|(class, _)| samples.iter().any(|sample| sample.ending.name() == *class));
-    shaded.extend(bands.first().map(|_| ("fault", "fault active")));
+    endings.retain(|(class, _)| samples.iter().any(|sample| sample.ending.name() == *class));
+    if !bands.is_empty() {
+        endings.push(("fault", "fault active"));
+    }
     let (roles_title, lanes) = lanes(run);
+
+    // All plots share the axis of time and the faults. One with nothing to draw is left out.
     let figure =
         |title: &str, entries: &[(&str, &str)], draw: &dyn Fn(&Frame) -> Option<Markup>| {
             let drawing = Sheet::both(|sheet| draw(&Frame::new(sheet, end, bands.clone())));
@@ -135,6 +144,7 @@ fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
                 }
             }
         };
+
     section(
         "Over time",
         &html! {
@@ -144,8 +154,8 @@ fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
             @if samples.is_empty() { p.note { "Nothing was recorded that could be drawn." } }
             (figure("Faults", &[], &faults))
             (figure(roles_title, lanes, &|frame| roles(frame, &status)))
-            (figure("Throughput", &shaded, &|frame| throughput(frame, samples)))
-            (figure("Latency", &shaded, &|frame| latency(frame, samples)))
+            (figure("Throughput", &endings, &|frame| throughput(frame, samples)))
+            (figure("Latency", &endings, &|frame| latency(frame, samples)))
         },
     )
 }
@@ -205,32 +215,6 @@ fn errors(report: &Report<'_>) -> Markup {
 }
 
 fn injections(run: &RunFacts<'_>) -> Markup {
-    let instants = phrase::Instants::telling_apart([]);
-    let at = |time: Option<testimony_engine::Nanos>| time.map(|time| instants.say(time.0));
-    let yes = |yes: bool| {
-        if yes {
-            html! { "yes" }
-        } else {
-            html! { span.bad { "no" } }
-        }
-    };
-    let nodes = run.plan.nodes as usize;
-    let row = |injection: &InjectionRecord| {
-        let action = links::action(&injection.action.to_string(), nodes);
-        html! {
-            tr {
-                td.number { (injection.injection) }
-                th scope="row" { (phrase::printable(injection.name())) }
-                td.words { (phrase::printable(&action)) }
-                td.number { (instants.say(injection.requested_at.0)) }
-                td.number { (at(injection.started_at).unwrap_or_else(|| "–".to_owned())) }
-                td.number { (at(injection.ended_at).unwrap_or_else(|| "–".to_owned())) }
-                td { (yes(injection.verified)) }
-                td { (yes(injection.healed)) }
-                td.words { (prose(injection.note.as_deref().unwrap_or_default())) }
-            }
-        }
-    };
     let heads = [
         "Kind",
         "What was done",
@@ -241,8 +225,14 @@ fn injections(run: &RunFacts<'_>) -> Markup {
         "Healed",
         "Note",
     ];
+    let time_columns = 2..=4;
+
+    let nodes = run.plan.nodes as usize;
     let mut listed: Vec<&InjectionRecord> = run.injections.iter().collect();
     listed.sort_by_key(|injection| (injection.requested_at, injection.injection));
+    listed.truncate(INJECTIONS_MAX);
+    let left_out = run.injections.len() - listed.len();
+
     html! {
         p { (phrase::sentence(&run.faults_in_words())) "." }
         @if !run.injections.is_empty() {
@@ -251,24 +241,53 @@ fn injections(run: &RunFacts<'_>) -> Markup {
                     thead { tr {
                         th.number { "#" }
                         @for (column, head) in heads.iter().enumerate() {
-                            th.number[(2..=4).contains(&column)] { (head) }
+                            th.number[time_columns.contains(&column)] { (head) }
                         }
                     } }
                     tbody {
-                        @for injection in listed.iter().take(INJECTIONS_MAX) {
-                            (row(injection))
-                        }
+                        @for injection in listed { (injection_row(injection, nodes)) }
                     }
                 }
             }
         }
-        @for trouble in run.troubles().iter().take(INJECTIONS_MAX) { p.note { (prose(trouble)) "." } }
-        @if run.injections.len() > INJECTIONS_MAX {
-            p.note {
-                (phrase::counted((run.injections.len() - INJECTIONS_MAX) as u64, "more injection"))
-                " in injections.jsonl."
-            }
+        @for trouble in run.troubles().iter().take(INJECTIONS_MAX) {
+            p.note { (prose(trouble)) "." }
         }
+        @if left_out > 0 {
+            p.note { (phrase::counted(left_out as u64, "more injection")) " in injections.jsonl." }
+        }
+    }
+}
+
+fn injection_row(injection: &InjectionRecord, nodes: usize) -> Markup {
+    let action = links::action(&injection.action.to_string(), nodes);
+    html! {
+        tr {
+            td.number { (injection.injection) }
+            th scope="row" { (phrase::printable(injection.name())) }
+            td.words { (phrase::printable(&action)) }
+            td.number { (seconds_or_dash(Some(injection.requested_at))) }
+            td.number { (seconds_or_dash(injection.started_at)) }
+            td.number { (seconds_or_dash(injection.ended_at)) }
+            td { (yes_or_no(injection.verified)) }
+            td { (yes_or_no(injection.healed)) }
+            td.words { (prose(injection.note.as_deref().unwrap_or_default())) }
+        }
+    }
+}
+
+fn seconds_or_dash(time: Option<Nanos>) -> String {
+    match time {
+        Some(time) => phrase::Instants::telling_apart([]).say(time.0),
+        None => "–".to_owned(),
+    }
+}
+
+fn yes_or_no(is_yes: bool) -> Markup {
+    if is_yes {
+        html! { "yes" }
+    } else {
+        html! { span.bad { "no" } }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use serde_json::{Map, Value as Json, json};
-use testimony_checker::transactions::{Assessment, Contradiction, Dependency};
+use testimony_checker::transactions::{Assessment, Contradiction};
 use testimony_core::{Level, Outcome};
 
 use crate::findings::property::names;
@@ -50,36 +50,43 @@ pub(crate) fn levels(assessment: &Assessment) -> Levels {
 
 fn contradiction(found: &Contradiction) -> Json {
     let operations = found.evidence.operations.operations();
-    let transactions = operations.iter().map(|operation| {
+
+    let mut transactions = Vec::new();
+    for operation in operations {
+        // Only an answer has the values that were read.
         let (kind, value) = match &operation.outcome {
             Outcome::Completed(answer) => ("ok", &answer.value),
             Outcome::Failed => ("fail", &operation.input.value),
             Outcome::Unknown => ("info", &operation.input.value),
         };
-        json!({
+        transactions.push(json!({
             "index": operation.call.index,
             "line": operation.call.line,
             "process": operation.process,
             "type": kind,
             "value": value.as_ref().map(phrase::json),
-        })
-    });
-    let dependency = |dependency: &Dependency| {
-        json!({
+        }));
+    }
+
+    // A dependency names transactions by their places in the evidence, and JSON by their `index`.
+    let mut dependencies = Vec::new();
+    for dependency in &found.dependencies {
+        dependencies.push(json!({
             "from": operations[dependency.from as usize].call.index,
             "to": operations[dependency.to as usize].call.index,
             "why": dependency.why.name(),
             "key": dependency.key.as_ref().map(phrase::json),
-        })
-    };
+        }));
+    }
+
     json!({
         "levels": names(&found.levels),
         "name": found.name,
         "anomalies": found.anomalies,
         "headline": found.evidence.explanation.headline,
         "sentences": found.evidence.explanation.sentences,
-        "transactions": Json::from_iter(transactions),
-        "dependencies": Json::from_iter(found.dependencies.iter().map(dependency)),
+        "transactions": transactions,
+        "dependencies": dependencies,
         "confirmed_by": found.evidence.confirmed_by.name(),
     })
 }

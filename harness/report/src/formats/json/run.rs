@@ -107,6 +107,14 @@ impl<'a> Run<'a> {
         let outcome = report.outcome();
         let plan = &run.spec;
         let program = plan.keys().server.ran.as_ref();
+
+        // Simulated runs omit this field, so that their stored files stay byte-identical.
+        let unavailable = if plan.lab_kind().is_simulated() {
+            None
+        } else {
+            run.found(FindingKind::Stall)
+        };
+
         Run {
             outcome,
             exit_code: outcome.exit_code(),
@@ -120,12 +128,7 @@ impl<'a> Run<'a> {
             findings: &run.findings,
             shortcomings: report.shortcomings(),
             invariant: run.found(FindingKind::Invariant),
-            // Simulated runs omit this field, so that their stored files stay byte-identical.
-            unavailable: if plan.lab_kind().is_simulated() {
-                None
-            } else {
-                run.found(FindingKind::Stall)
-            },
+            unavailable,
             repetition: Repetition::of(plan),
             summary: run.summary,
             errors: report.errors(),

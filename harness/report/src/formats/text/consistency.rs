@@ -28,6 +28,7 @@ fn examined(page: &mut Screen, examination: &Examination) {
         sentences.push(delta(examination));
     }
     wrapped(page, "how bad", &sentences.join(" "));
+
     let mut holds = Vec::new();
     let mut violated = Vec::new();
     let mut unknown = Vec::new();
@@ -46,6 +47,7 @@ fn examined(page: &mut Screen, examination: &Examination) {
             Standing::Undecided => unknown.push(promise),
         }
     }
+
     for (why, names) in by_reason(violated) {
         wrapped(page, "violated", &format!("{}: {why}", names.join(", ")));
     }

@@ -29,22 +29,29 @@ pub(super) fn levels(
     for (word, text) in level_rows(assessment, judgement) {
         page.paragraph(word, &text, 86);
     }
-    let is_illegal = matches!(judgement.verdict, Verdict::Illegal(_));
+
     // A pass does not need the proof that a level which was not asked for is broken.
     if judgement.verdict.holds() {
-        let files = assessment
+        let files: Vec<String> = assessment
             .contradictions
             .iter()
-            .map(|found| format!("breaks-{}.jsonl", found.levels[0]));
-        let files = Vec::from_iter(files).join(", ");
+            .map(|found| format!("breaks-{}.jsonl", found.levels[0]))
+            .collect();
         if !files.is_empty() {
+            let files = files.join(", ");
             let text =
                 format!("the violated level was not asked for; the evidence has it in {files}");
             page.paragraph("", &text, 86);
         }
         return;
     }
-    let others = assessment.contradictions.iter().skip(is_illegal.into());
+
+    // The verdict on an illegal history has already shown the first contradiction.
+    let already_shown = match judgement.verdict {
+        Verdict::Illegal(_) => 1,
+        _ => 0,
+    };
+    let others = assessment.contradictions.iter().skip(already_shown);
     page.demoted(Rank::Detail, |page| {
         for (at, found) in others.enumerate() {
             if at == 0 {
@@ -61,25 +68,29 @@ pub(super) fn levels(
 impl Layout {
     /// The beginning of the order in which transactions keep a level.
     pub fn commits(self, witness: &Witness, level: Level, history: &Transactions) -> String {
-        let order = witness
-            .partitions
-            .first()
-            .map_or(&[][..], |partition| &partition.order);
+        let order: &[u64] = match witness.partitions.first() {
+            Some(partition) => &partition.order,
+            None => &[],
+        };
         let shown = &order[..order.len().min(ROWS_MAX)];
+
+        // A witness names a transaction by the index of its invocation, and the history by number.
         let wanted: HashSet<&u64> = shown.iter().collect();
-        let numbers = history
+        let numbers: HashMap<u64, u32> = history
             .numbers()
-            .map(|number| (history.index(number), number));
-        let numbers: HashMap<u64, u32> = numbers
+            .map(|number| (history.index(number), number))
             .filter(|(index, _)| wanted.contains(index))
             .take(wanted.len())
             .collect();
+
         let mut rows = vec![["event", "process", "", ""].map(str::to_owned).to_vec()];
         for (at, index) in shown.iter().enumerate() {
             let Some(&number) = numbers.get(index) else {
                 continue;
             };
             let operation = history.transaction(number).as_recorded();
+            // Under snapshot isolation the order has a transaction twice: at its start and its
+            // commit.
             let starts = level.rule() == Rule::Snapshot && !shown[..at].contains(index);
             rows.push(vec![
                 index.to_string(),
@@ -88,6 +99,7 @@ impl Layout {
                 phrase::operation(&operation.input, &operation.outcome, VALUE_MAX),
             ]);
         }
+
         let mut page = Screen::new(self);
         page.gap();
         page.sentences(&format!("This order keeps {level}:"));

@@ -89,26 +89,31 @@ pub(super) fn where_to_look(page: &mut Screen, report: &Report<'_>, run: &RunFac
     for (word, text) in report.remarks() {
         page.ranked(Rank::Caveat).entry(word, &text);
     }
+
+    if let Some(command) = &run.search {
+        // A simulated run repeats exactly without a search, which only tries it on real servers.
+        let label = if run.spec.lab_kind().is_simulated() {
+            "in virtual lab"
+        } else {
+            "replay exactly"
+        };
+        page.ranked(Rank::Claim).verbatim(label, command);
+    }
+    if let Some(command) = report.stop_command() {
+        page.ranked(Rank::Claim).verbatim("debug", &command);
+    }
+
     let outcome = report.outcome();
     let folder = &report.name;
-    let mut row = |rank, word, text: Option<String>| {
-        if let Some(text) = text {
-            page.ranked(rank).verbatim(word, &text);
-        }
-    };
-    // A simulated run repeats exactly without a search, which only tries it on real servers.
-    let search = if run.spec.lab_kind().is_simulated() {
-        "in virtual lab"
-    } else {
-        "replay exactly"
-    };
-    row(Rank::Claim, search, run.search.clone());
-    row(Rank::Claim, "debug", report.stop_command());
     if outcome != RunOutcome::Pass && !run.logs.is_empty() {
-        row(Rank::Remark, "logs", Some(format!("{folder}/nodes")));
+        page.ranked(Rank::Remark)
+            .verbatim("logs", &format!("{folder}/nodes"));
     }
-    row(Rank::Claim, "folder", Some(folder.clone()));
-    row(Rank::Claim, "report", run.page.clone());
+    page.ranked(Rank::Claim).verbatim("folder", folder);
+    if let Some(path) = &run.page {
+        page.ranked(Rank::Claim).verbatim("report", path);
+    }
+
     if outcome == RunOutcome::Undecided {
         // `check` knows only the history, and so nothing of the scenario's excuses.
         let recheck = if run.spec.keys().findings.excuses.is_empty() {
@@ -116,7 +121,7 @@ pub(super) fn where_to_look(page: &mut Screen, report: &Report<'_>, run: &RunFac
         } else {
             format!("testimony report {folder}")
         };
-        row(Rank::Claim, "recheck", Some(recheck));
+        page.ranked(Rank::Claim).verbatim("recheck", &recheck);
     }
 }
 

@@ -18,6 +18,7 @@ pub(super) fn why(page: &mut Screen, report: &Report<'_>, shortcomings: &[String
     page.ranked(Rank::Claim);
     if let Some((found, scene)) = report.counterexample().zip(report.scene()) {
         contradiction(page, &scene);
+
         page.ranked(Rank::Remark);
         if let Some(lines) = lines_in_file(&scene) {
             page.paragraph("lines", &lines, 86);
@@ -35,6 +36,7 @@ pub(super) fn why(page: &mut Screen, report: &Report<'_>, shortcomings: &[String
         page.sentences(&report.reason());
         page.gap();
     }
+
     page.ranked(Rank::Background);
     for shortcoming in shortcomings {
         page.sentences(shortcoming);
@@ -77,22 +79,23 @@ fn lines_in_file(scene: &Scene) -> Option<String> {
 
 /// Says how many operations the counterexample has kept of how many, and what confirmed it.
 pub(crate) fn shrunk(found: &Counterexample) -> String {
-    let kept = found.operations.operations().len() as u64;
-    let key = found.key.as_ref();
-    let of = key
-        .map(|key| format!(" on key {}", phrase::key_name(key)))
-        .unwrap_or_default();
-    let mut calls = found
-        .operations
-        .operations()
+    let operations = found.operations.operations();
+    let kept = operations.len() as u64;
+
+    let original = found.original_operations as u64;
+    let has_transactions = operations
         .iter()
-        .map(|operation| &operation.input.f);
-    let whole = found.original_operations as u64;
-    let whole = if calls.any(|f| *f == Function::Txn) {
-        phrase::counted(whole, "transaction") + ", with all else erased"
+        .any(|operation| operation.input.f == Function::Txn);
+    let whole = if has_transactions {
+        phrase::counted(original, "transaction") + ", with all else erased"
     } else {
-        phrase::counted(whole, "operation")
+        phrase::counted(original, "operation")
     };
+    let on_key = match &found.key {
+        Some(key) => format!(" on key {}", phrase::key_name(key)),
+        None => String::new(),
+    };
+
     let them = if kept == 1 { "it" } else { "them" };
     let confirmed = match found.confirmed_by {
         ConfirmedBy::Oracle => format!("brute force over every order confirms {them}"),
@@ -107,7 +110,8 @@ pub(crate) fn shrunk(found: &Counterexample) -> String {
             "only the algorithm that found {them} confirms {them}: any other takes too long"
         ),
     };
-    format!("{} of {whole}{of}; {confirmed}", phrase::count(kept))
+
+    format!("{} of {whole}{on_key}; {confirmed}", phrase::count(kept))
 }
 
 /// Describes the judged history. Only JSON names the algorithms.
