@@ -159,35 +159,29 @@ impl Scene {
         if model == Some(Model::Txn) {
             return Scene::of_transactions(found, recording, faults);
         }
+
         let records = Records::of(found, model, recording);
         let (chosen, unseen) = chosen(found, &records);
         let hidden = found.operations.operations().len() - unseen - chosen.len();
         let operations = shown(found, &chosen, &records);
-        let of_index = |index: u64| {
-            operations
-                .iter()
-                .find(|shown| shown.invocation.index == index)
-        };
-        let because = |edge: &CycleEdge| {
-            let from = of_index(edge.from)?;
-            let to = of_index(edge.to)?;
-            Some(Because {
-                from: from.number,
-                to: to.number,
-                why: why(edge.why, from, to),
-            })
-        };
+
         let cycle = found.explanation.cycle.as_deref().unwrap_or_default();
-        let edges: Option<Vec<Because>> = cycle.iter().map(because).collect();
+        // The cycle is told only if all its operations are shown.
+        let edges: Option<Vec<Because>> = cycle
+            .iter()
+            .map(|edge| because(edge, &operations))
+            .collect();
         // The cycle of a stale answer only says again what the headline and the table show.
-        let is_stale = |cycle: &[CycleEdge]| {
-            let reasons = cycle.iter().map(|edge| edge.why);
-            reasons.eq([Why::RealTime, Why::WriteOrder])
-        };
+        let repeats_headline = cycle
+            .iter()
+            .map(|edge| edge.why)
+            .eq([Why::RealTime, Why::WriteOrder]);
+
         let mut sentences = found.explanation.sentences.clone();
         sentences.extend(records.threads(&chosen));
+
         Scene {
-            repeats_headline: is_stale(cycle),
+            repeats_headline,
             headline: phrase::sentence(&found.explanation.headline),
             sentences,
             cycle: edges.unwrap_or_default(),
@@ -250,15 +244,19 @@ impl Scene {
             };
             return (instants.say(from), to);
         }
+
         // Formats without times list whole transactions, and have no events to name.
         let line = shown.invocation.line;
-        let on_line = self
+        let ending_on_line = self
             .operations
             .iter()
-            .filter(|other| other.end.is_some_and(|end| end.line == line));
-        if shown.call.f == Function::Txn && on_line.map(|other| other.number).eq([shown.number]) {
+            .filter(|other| other.end.is_some_and(|end| end.line == line))
+            .map(|other| other.number);
+        if shown.call.f == Function::Txn && ending_on_line.eq([shown.number]) {
             return (format!("line {line}"), String::new());
         }
+
+        // All rows name their events in the same way, so the naming is chosen from all of them.
         let origins = self
             .operations
             .iter()
@@ -296,6 +294,21 @@ impl Scene {
         processes.dedup();
         processes
     }
+}
+
+/// An edge of the cycle between numbered rows; `None` if one of its operations is not shown.
+fn because(edge: &CycleEdge, operations: &[Shown]) -> Option<Because> {
+    let from = operations
+        .iter()
+        .find(|shown| shown.invocation.index == edge.from)?;
+    let to = operations
+        .iter()
+        .find(|shown| shown.invocation.index == edge.to)?;
+    Some(Because {
+        from: from.number,
+        to: to.number,
+        why: why(edge.why, from, to),
+    })
 }
 
 /// Chooses the operations to show, preferring those that the explanation names. Also returns how
@@ -369,37 +382,39 @@ fn is_unseen(operation: &Recorded, seen: &HashSet<&Value>) -> bool {
 /// violation.
 fn shown(found: &Counterexample, chosen: &[&Recorded], records: &Records<'_>) -> Vec<Shown> {
     let marked: HashSet<u64> = found.explanation.marked.iter().copied().collect();
-    let all = chosen.iter().copied().chain(&records.denied);
-    let mut shown: Vec<Shown> = all
-        .map(|operation| {
-            let recorded = records.recorded(operation);
-            let (outcome, left_out) = records::shortened(recorded, operation);
-            let (called, returned) = records.span(recorded);
-            let key = recorded.input.key.clone().or_else(|| found.key.clone());
-            Shown {
-                process: operation.process,
-                call: Call {
-                    key,
-                    ..recorded.input.clone()
-                },
-                outcome,
-                left_out,
-                called,
-                returned,
-                route: records.route(recorded),
-                marked: marked.contains(&operation.call.index),
-                note: records.note(found, operation),
-                ..Shown::of(recorded)
-            }
-        })
-        .collect();
-    shown.sort_by_key(|shown| (shown.called, !shown.marked));
-    // The dequeues of a drain are one row, marked if any of them is.
-    shown.dedup_by(|next, first| first.call.f.is_drain() && first.invocation == next.invocation);
-    for (number, shown) in (1..).zip(&mut shown) {
-        shown.number = number;
+
+    let mut rows = Vec::new();
+    for operation in chosen.iter().copied().chain(&records.denied) {
+        // Shrinking drops answers that the proof does not need, so a row shows what was recorded.
+        let recorded = records.recorded(operation);
+        let (outcome, left_out) = records::shortened(recorded, operation);
+        let (called, returned) = records.span(recorded);
+        let key = recorded.input.key.clone().or_else(|| found.key.clone());
+        rows.push(Shown {
+            process: operation.process,
+            call: Call {
+                key,
+                ..recorded.input.clone()
+            },
+            outcome,
+            left_out,
+            called,
+            returned,
+            route: records.route(recorded),
+            marked: marked.contains(&operation.call.index),
+            note: records.note(found, operation),
+            ..Shown::of(recorded)
+        });
     }
-    shown
+
+    // The dequeues of a drain are one row, marked if any of them is.
+    rows.sort_by_key(|row| (row.called, !row.marked));
+    rows.dedup_by(|next, first| first.call.f.is_drain() && first.invocation == next.invocation);
+
+    for (number, row) in (1..).zip(&mut rows) {
+        row.number = number;
+    }
+    rows
 }
 
 /// The faults that were active while the marked operations ran, or had just ended.

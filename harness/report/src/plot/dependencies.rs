@@ -49,11 +49,15 @@ pub(crate) fn dependencies(
     if !(1..=ROWS_MAX).contains(&rows) {
         return None;
     }
+
+    // Calls and returns are placed by their rank. Without real time, all bars have the full width.
     let mut instants = Vec::new();
     if has_real_time {
         for shown in &scene.operations {
             instants.push((shown.called, shown.from));
-            instants.extend(shown.returned.map(|returned| (returned, shown.to)));
+            if let Some(returned) = shown.returned {
+                instants.push((returned, shown.to));
+            }
         }
         instants.sort_unstable();
     }
@@ -62,6 +66,7 @@ pub(crate) fn dependencies(
         right: sheet.width() - 320.0,
         nodes: sheet.width() - 160.0,
     };
+
     let bottom = y(rows - 1) + 30.0;
     let content = html! {
         (times(scene, &places, bottom))
@@ -131,30 +136,25 @@ fn bar(shown: &Shown, places: &Places) -> Markup {
 
 /// Arrows down swing to the right and arrows up to the left, so that a cycle looks like one.
 fn arrow(dependency: &Dependency, nodes: f64, is_labelled: bool) -> Markup {
-    let from = y(dependency.from as usize);
-    let to = y(dependency.to as usize);
-    let side = if from < to { 1.0 } else { -1.0 };
-    let from = from + side * 5.0;
-    let to = to - side * 5.0;
-    let near = nodes + side * 14.0;
-    let tip = nodes + side * 22.0;
-    let far =
-        nodes + side * (28.0 + 12.0 * f64::from(dependency.from.abs_diff(dependency.to).min(3)));
+    let from_row = y(dependency.from as usize);
+    let to_row = y(dependency.to as usize);
+    let side = if from_row < to_row { 1.0 } else { -1.0 };
+    let from = from_row + side * 5.0;
+    let to = to_row - side * 5.0;
+
+    // The curve leaves the rim of one badge, swings out further the more rows it spans, and ends at
+    // the base of the arrow's head.
+    let rows_apart = dependency.from.abs_diff(dependency.to).min(3);
+    let rim = Px(nodes + side * 14.0);
+    let base = Px(nodes + side * 22.0);
+    let far = Px(nodes + side * (28.0 + 12.0 * f64::from(rows_apart)));
     let path = format!(
-        "M{} {} C{2} {1} {2} {3} {4} {3}",
-        Px(near),
-        Px(from),
-        Px(far),
-        Px(to),
-        Px(tip)
+        "M{rim} {from} C{far} {from} {far} {to} {base} {to}",
+        from = Px(from),
+        to = Px(to)
     );
-    let head = format!(
-        "M{} {} L{} {} v8 z",
-        Px(near),
-        Px(to),
-        Px(tip),
-        Px(to - 4.0)
-    );
+    let head = format!("M{rim} {} L{base} {} v8 z", Px(to), Px(to - 4.0));
+
     let word = match dependency.why {
         Why::RealTime => "ended before",
         Why::Session => "ran before",
@@ -169,6 +169,7 @@ fn arrow(dependency: &Dependency, nodes: f64, is_labelled: bool) -> Markup {
     let x = Px(nodes + side * 56.0);
     let y = from + side * (ROW / 2.0 - 5.0) - 8.0;
     let anchor = if from < to { "start" } else { "end" };
+
     html! {
         path.because d=(path) {}
         g.marked { path.badge d=(head) {} }

@@ -98,27 +98,39 @@ impl Strip {
 
 pub(crate) fn draw(scene: &Scene, faults: &[Band]) -> Markup {
     let strip = Strip::of(scene);
-    let faults = Vec::from_iter(faults.iter().filter(|fault| strip.overlaps(fault)));
-    let extent = |fault: &&Band| {
+    let faults: Vec<&Band> = faults
+        .iter()
+        .filter(|fault| strip.overlaps(fault))
+        .collect();
+
+    // The faults take the upper lanes. A brief one still needs room for its label.
+    let mut fault_extents = Vec::new();
+    for fault in &faults {
         let from = strip.x(fault.from);
-        let labelled = from + width(&fault.label, 11.0) + 2.0 * STEP;
-        Extent {
-            from,
-            to: labelled.max(strip.x(fault.to)),
-        }
-    };
-    let (fault_lane, fault_lanes) = lanes::pack(&Vec::from_iter(faults.iter().map(extent)));
-    let extents = Vec::from_iter(strip.bars.iter().map(|bar| Extent {
-        from: bar.start,
-        to: bar.end,
-    }));
+        let label_end = from + width(&fault.label, 11.0) + 2.0 * STEP;
+        let to = label_end.max(strip.x(fault.to));
+        fault_extents.push(Extent { from, to });
+    }
+    let (fault_lane, fault_lanes) = lanes::pack(&fault_extents);
+
+    let extents: Vec<Extent> = strip
+        .bars
+        .iter()
+        .map(|bar| Extent {
+            from: bar.start,
+            to: bar.end,
+        })
+        .collect();
     let (lane, lanes) = lanes::pack(&extents);
-    let top = |lane: usize| lane as f64 * ROW + 2.0;
-    let bottom = top(fault_lanes + lanes);
+    let bottom = lane_top(fault_lanes + lanes);
+
     let ticks = strip.labelled_ticks();
     let instants = Instants::telling_apart(ticks.iter().map(|tick| tick.time));
+
+    // A link on the page scrolls to the last operation of the contradiction.
     let last_marked = scene.operations.iter().rposition(|shown| shown.marked);
     let anchor = last_marked.map_or(0.0, |place| strip.bars[place].start);
+
     html! {
         span.anchor id=(ANCHOR) style={ "left:" (Px(anchor)) "px" } {}
         svg xmlns="http://www.w3.org/2000/svg" role="img" aria-label="The operations on the key"
@@ -129,13 +141,17 @@ pub(crate) fn draw(scene: &Scene, faults: &[Band]) -> Markup {
                 text class="tick" x=(x) y=(Px(bottom + 16.0)) { (instants.say(tick.time)) " s" }
             }
             @for (fault, lane) in faults.iter().zip(fault_lane) {
-                (fault_bar(&strip, fault, top(lane)))
+                (fault_bar(&strip, fault, lane_top(lane)))
             }
             @for (place, shown) in scene.operations.iter().enumerate() {
-                (bar(shown, &strip.bars[place], top(fault_lanes + lane[place])))
+                (bar(shown, &strip.bars[place], lane_top(fault_lanes + lane[place])))
             }
         }
     }
+}
+
+fn lane_top(lane: usize) -> f64 {
+    lane as f64 * ROW + 2.0
 }
 
 /// Draws a fault. Its bar may be several screens wide, so its label is repeated.

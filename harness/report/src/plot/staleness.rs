@@ -20,12 +20,15 @@ pub(crate) fn staleness(sheet: Sheet, buckets: &[Bucket], unit: Unit) -> Option<
     let scale = Linear::new(0.0, highest as f64 * 1.05, BOTTOM, TOP);
     let width = ((sheet.right() - LEFT) / buckets.len() as f64).min(BAR_MAX);
     let right = LEFT + width * buckets.len() as f64;
+
     // Buckets grow by 1, 2, 5. If their labels do not all fit, label one for each power of ten.
     let label_every = if width < label::width("500 ms ", 11.0) {
         3
     } else {
         1
     };
+
+    // Answers are counted in whole numbers, so a tick between two of them gets no line.
     let counts = scale.ticks(4);
     let content = html! {
         @for &count in counts.iter().filter(|count| count.fract() == 0.0) {
@@ -33,6 +36,7 @@ pub(crate) fn staleness(sheet: Sheet, buckets: &[Bucket], unit: Unit) -> Option<
             line class="grid" x1=(Px(LEFT)) x2=(Px(right)) y1=(Px(y)) y2=(Px(y)) {}
             text class="tick" x=(Px(LEFT - 6.0)) y=(Px(y + 4.0)) text-anchor="end" { (tick(count)) }
         }
+
         @for (number, bucket) in buckets.iter().enumerate() {
             @let x = LEFT + width * number as f64;
             @let y = scale.place(bucket.reads as f64);
@@ -52,6 +56,7 @@ pub(crate) fn staleness(sheet: Sheet, buckets: &[Bucket], unit: Unit) -> Option<
             }
         }
     };
+
     let label = "Stale answers by how far behind they were";
     Some(sheet.drawing(label, BOTTOM + 26.0, &content))
 }

@@ -21,6 +21,8 @@ pub(crate) fn throughput(frame: &Frame, samples: &[Sample]) -> Option<Markup> {
     if samples.is_empty() {
         return None;
     }
+
+    // The lines of all outcomes share one scale.
     let rates = Ending::ALL.map(|ending| (ending, rates(frame.end, samples, ending)));
     let highest = rates
         .iter()
@@ -28,6 +30,7 @@ pub(crate) fn throughput(frame: &Frame, samples: &[Sample]) -> Option<Markup> {
         .copied()
         .fold(0.0, f64::max);
     let scale = Linear::new(0.0, highest * 1.05, BOTTOM, TOP);
+
     let content = html! {
         (frame.seconds(TOP, BOTTOM))
         (frame.shades(TOP, BOTTOM))
@@ -44,11 +47,8 @@ pub(crate) fn throughput(frame: &Frame, samples: &[Sample]) -> Option<Markup> {
             }
         }
     };
-    Some(
-        frame
-            .sheet
-            .drawing("Operations per second over time", BOTTOM + 26.0, &content),
-    )
+    let label = "Operations per second over time";
+    Some(frame.sheet.drawing(label, BOTTOM + 26.0, &content))
 }
 
 /// Operations per second with this `ending`, in bins of equal length.

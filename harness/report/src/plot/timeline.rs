@@ -62,14 +62,14 @@ impl Axis {
     fn of(sheet: Sheet, scene: &Scene) -> Self {
         let mut events = events(scene);
         events.sort_unstable();
+
         // A fault keeps its place in the order, but its time outside the operations takes no room.
-        let is_operation = |mark| matches!(mark, Mark::Called(_) | Mark::Returned(_));
-        let mut inside = events
+        let mut of_operations = events
             .iter()
-            .filter(|event| is_operation(event.mark))
+            .filter(|event| matches!(event.mark, Mark::Called(_) | Mark::Returned(_)))
             .map(|event| event.instant);
-        let first = inside.next().unwrap_or(0);
-        let last = inside.next_back().unwrap_or(first);
+        let first = of_operations.next().unwrap_or(0);
+        let last = of_operations.next_back().unwrap_or(first);
         let mut instants: Vec<u64> = events
             .iter()
             .map(|event| event.instant.clamp(first, last))
@@ -83,13 +83,17 @@ impl Axis {
             instants,
             places: Vec::new(),
         };
-        let labelled = |shown: &Shown| width(&shown.label(VALUE_MAX), 12.0) + BESIDE;
+
         // If the drawing is too narrow for all labels, the contradicting operations are the last to
         // lose theirs.
         let wishes = [
-            axis.rooms(scene, &labelled),
+            axis.rooms(scene, &labelled_width),
             axis.rooms(scene, &|shown| {
-                if shown.marked { labelled(shown) } else { BADGE }
+                if shown.marked {
+                    labelled_width(shown)
+                } else {
+                    BADGE
+                }
             }),
             axis.rooms(scene, &|_| BADGE),
             axis.rooms(scene, &|shown| if shown.marked { BADGE } else { 0.0 }),
@@ -172,13 +176,20 @@ impl Axis {
     }
 }
 
+/// The width of a bar that holds its operation's label.
+fn labelled_width(shown: &Shown) -> f64 {
+    width(&shown.label(VALUE_MAX), 12.0) + BESIDE
+}
+
 /// The calls and returns of a scene, and the starts and ends of its faults, unsorted.
 fn events(scene: &Scene) -> Vec<AxisEvent> {
+    // In a scene without times, the position in the order of events stands for the time.
     let timed = scene.is_timed();
     let at = |time: Option<u64>, position: u32| match time {
         Some(time) if timed => time,
         _ => u64::from(position),
     };
+
     let mut events = Vec::new();
     for (number, shown) in scene.operations.iter().enumerate() {
         events.push(AxisEvent {
@@ -194,6 +205,8 @@ fn events(scene: &Scene) -> Vec<AxisEvent> {
             });
         }
     }
+
+    // At one instant, a fault begins before all calls and returns, and ends after them.
     for (number, band) in scene.faults.iter().enumerate() {
         events.push(AxisEvent {
             instant: band.from,
@@ -253,22 +266,25 @@ pub(crate) fn timeline(sheet: Sheet, scene: &Scene) -> Option<Markup> {
     if scene.operations.is_empty() {
         return None;
     }
+
     // Without times a fault has no place among the operations.
     let mut scene = scene.clone();
     if !scene.is_timed() {
         scene.faults.clear();
     }
     let scene = &scene;
+
     let axis = Axis::of(sheet, scene);
     let rows = rows(scene, &axis);
-    let (strip, strips) = faults(scene, &axis);
-    let top = strips as f64 * STRIP + 10.0;
+    let (fault_names, fault_lanes) = faults(scene, &axis);
+    let top = fault_lanes as f64 * STRIP + 10.0;
     let bottom = top + rows.len() as f64 * ROW;
     let right = sheet.width();
+
     let content = html! {
         (fade(sheet))
         (shades(scene, &axis, bottom))
-        (strip)
+        (fault_names)
         @for (number, row) in rows.iter().enumerate() {
             @let middle = top + (number as f64 + 0.5) * ROW;
             line class="lane" x1=(Px(LEFT)) x2=(Px(right)) y1=(Px(middle)) y2=(Px(middle)) {}
@@ -279,10 +295,9 @@ pub(crate) fn timeline(sheet: Sheet, scene: &Scene) -> Option<Markup> {
         }
         (ticks(scene, &axis, bottom, right))
     };
-    let label = format!(
-        "Timeline of {}",
-        phrase::counted(scene.operations.len() as u64, "operation")
-    );
+
+    let operations = phrase::counted(scene.operations.len() as u64, "operation");
+    let label = format!("Timeline of {operations}");
     Some(sheet.drawing(&label, bottom + 44.0, &content))
 }
 
@@ -361,6 +376,7 @@ fn bar(scene: &Scene, axis: &Axis, number: usize, middle: f64) -> Markup {
     let Extent { from, to } = axis.span(scene, number);
     let top = middle - BAR / 2.0;
     let marked = if shown.marked { " marked" } else { "" };
+
     html! {
         g class={ (shown.class()) (marked) } {
             title { (title(scene, shown)) }
@@ -370,6 +386,8 @@ fn bar(scene: &Scene, axis: &Axis, number: usize, middle: f64) -> Markup {
                 rect class={ "bar " (shown.class()) (marked) } x=(Px(from)) y=(Px(top))
                     width=(Px(to - from)) height=(Px(BAR)) rx="3" {}
             }
+
+            // An operation outside the counterexample has the number 0, and gets no badge.
             @if shown.number > 0 && to - from + 1.0 >= BADGE {
                 @let x = Px(from + BADGE / 2.0);
                 circle class="badge" cx=(x) cy=(Px(middle)) r="8.5" {}
@@ -377,6 +395,8 @@ fn bar(scene: &Scene, axis: &Axis, number: usize, middle: f64) -> Markup {
                     (shown.number)
                 }
             }
+
+            // A label that does not fit into its bar stands above it.
             @let label = shown.label(VALUE_MAX);
             @if let Some(above) = axis.above(scene, number) {
                 text class="above" x=(Px(above.from)) y=(Px(top - 4.0)) { (label) }

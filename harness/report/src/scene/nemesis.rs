@@ -77,37 +77,27 @@ fn is_nemesis(name: &str, events: &[&Event]) -> bool {
 /// The actions of a nemesis, in order. If it records every action twice, the two events are the
 /// start and the end.
 fn actions<'a>(nemesis: &'a str, events: &[&'a Event]) -> Vec<NemesisAction<'a>> {
-    let runs = || events.chunk_by(|event, next| event.f == next.f);
-    let step = if runs().all(|run| run.len() % 2 == 0) {
-        2
-    } else {
-        1
-    };
-    let action = |same: &[&'a Event]| {
-        let first = same[0];
-        let last = same[same.len() - 1];
-        let has_value = |event: &&&'a Event| {
-            event
-                .value
-                .as_ref()
-                .is_some_and(|value| *value != Value::Null)
-        };
-        NemesisAction {
+    let runs = events.chunk_by(|event, next| event.f == next.f);
+    let records_twice = runs.clone().all(|run| run.len() % 2 == 0);
+    let events_per_action = if records_twice { 2 } else { 1 };
+
+    let mut actions = Vec::new();
+    for of_action in runs.flat_map(|run| run.chunks(events_per_action)) {
+        let first = of_action[0];
+        let last = of_action[of_action.len() - 1];
+        let value = of_action
+            .iter()
+            .filter_map(|event| event.value.as_ref())
+            .rfind(|value| **value != Value::Null);
+        actions.push(NemesisAction {
             nemesis,
             word: Word::of(first.f.name()),
             from: first.time.unwrap_or_default(),
             to: last.time.unwrap_or_default(),
-            value: same
-                .iter()
-                .rev()
-                .find(has_value)
-                .and_then(|event| event.value.as_ref()),
-        }
-    };
-    runs()
-        .flat_map(|run| run.chunks(step))
-        .map(action)
-        .collect()
+            value,
+        });
+    }
+    actions
 }
 
 /// Pairs each action that begins a fault with the later action that heals it.
@@ -169,42 +159,51 @@ fn injections(events: &[&Event], nodes: usize) -> Vec<Band> {
             .or_default()
             .push(event);
     }
-    let bands = injections.iter().filter_map(|(number, events)| {
-        let is = |state: &str| {
-            let state = Value::str(state);
-            events
-                .iter()
-                .find(|event| extra_field(event, "state") == Some(&state))
-        };
-        let start = is("start")?;
-        let end = is("end");
-        let from = start.time?;
-        let to = end.and_then(|end| end.time);
-        let instants = Instants::telling_apart([]);
-        let until = to.map_or(" s to the end".to_owned(), |to| {
-            format!(" to {} s", instants.say(to))
-        });
-        let name = phrase::printable(start.f.name());
-        let what = extra_field(start, "action")
-            .or(start.value.as_ref())
-            .map(|what| links::action(&phrase::plainly(what), nodes));
-        let what = what.map(|what| format!(": {what}")).unwrap_or_default();
-        let targets = match &start.value {
-            Some(Value::List(targets)) => targets.iter().map(phrase::plainly).collect(),
-            _ => Vec::new(),
-        };
-        Some(Band {
-            from,
-            to: to.unwrap_or(u64::MAX),
-            verified: true,
-            title: format!(
-                "{name} (injection {number}), {}{until}{what}",
-                instants.say(from)
-            ),
-            label: links::label(&name, &targets, nodes),
-        })
-    });
-    bands.collect()
+
+    injections
+        .iter()
+        .filter_map(|(number, events)| injection_band(number, events, nodes))
+        .collect()
+}
+
+/// The fault that the events of one injection show; `None` if it never started.
+fn injection_band(number: &str, events: &[&Event], nodes: usize) -> Option<Band> {
+    let start = event_in_state(events, "start")?;
+    let from = start.time?;
+    let to = event_in_state(events, "end").and_then(|end| end.time);
+
+    let instants = Instants::telling_apart([]);
+    let begins = instants.say(from);
+    let span = match to {
+        Some(to) => format!("{begins} to {} s", instants.say(to)),
+        None => format!("{begins} s to the end"),
+    };
+
+    let name = phrase::printable(start.f.name());
+    let what = match extra_field(start, "action").or(start.value.as_ref()) {
+        Some(action) => format!(": {}", links::action(&phrase::plainly(action), nodes)),
+        None => String::new(),
+    };
+    let targets = match &start.value {
+        Some(Value::List(targets)) => targets.iter().map(phrase::plainly).collect(),
+        _ => Vec::new(),
+    };
+
+    Some(Band {
+        from,
+        to: to.unwrap_or(u64::MAX),
+        verified: true,
+        title: format!("{name} (injection {number}), {span}{what}"),
+        label: links::label(&name, &targets, nodes),
+    })
+}
+
+fn event_in_state<'a>(events: &[&'a Event], state: &str) -> Option<&'a Event> {
+    let state = Value::str(state);
+    events
+        .iter()
+        .copied()
+        .find(|event| extra_field(event, "state") == Some(&state))
 }
 
 /// The value of an event's extra field.

@@ -43,30 +43,38 @@ impl<'a> Records<'a> {
     /// Looks up the operations of a counterexample. O(n) for a recording of n events.
     pub(super) fn of(found: &Counterexample, model: Option<Model>, all: &'a Recording) -> Self {
         let operations = found.operations.operations();
-        let denied = denied::blamed(found);
+        let blamed = denied::blamed(found);
         let drains = drains(operations, all);
-        let calls = operations
+
+        let calls: HashSet<u64> = operations
             .iter()
             .map(|operation| operation.call.index)
-            .chain(drains.values().copied());
-        let events = events_of(&calls.chain(denied.iter().copied()).collect(), &all.events);
+            .chain(drains.values().copied())
+            .chain(blamed.iter().copied())
+            .collect();
+        let events = events_of(&calls, &all.events);
         let mut paired = paired(&events, model);
+
         // If the recording was renumbered, these indices belong to other operations.
-        let is_another = |operation: &Recorded| {
-            let recorded = paired.get(&operation.call.index);
-            recorded.is_some_and(|recorded| recorded.call.time != operation.call.time)
-        };
-        if operations.iter().any(is_another) {
+        let is_renumbered = operations.iter().any(|operation| {
+            paired
+                .get(&operation.call.index)
+                .is_some_and(|recorded| recorded.call.time != operation.call.time)
+        });
+        if is_renumbered {
             paired.clear();
         }
         set_line_numbers(&mut paired, all);
-        let denied = denied.iter().filter_map(|index| paired.get(index));
-        let denied = denied
+
+        let denied = blamed
+            .iter()
+            .filter_map(|index| paired.get(index))
             .filter(|operation| operation.outcome == Outcome::Failed)
-            .cloned();
+            .cloned()
+            .collect();
         Records {
             positions: positions(found, &events),
-            denied: denied.collect(),
+            denied,
             events: events.iter().map(|event| (event.index, *event)).collect(),
             operations: paired,
             drains,

@@ -109,46 +109,50 @@ impl Scene {
         model: Model,
         recording: &Recording,
     ) -> Option<Scene> {
-        let is_call = |event: &&Event| {
-            event.kind == Kind::Invoke
-                && event.key == found.key
-                && matches!(event.process, Process::Client(_))
-        };
         let of_key: Vec<u64> = recording
             .events
             .iter()
-            .filter(is_call)
+            .filter(|event| {
+                event.kind == Kind::Invoke
+                    && event.key == found.key
+                    && matches!(event.process, Process::Client(_))
+            })
             .map(|event| event.index)
             .collect();
-        let near = window.among(found, &of_key, |&index| index).iter();
+
+        // The contradicting operations are shown even if they lie outside the window.
+        let near = window.among(found, &of_key, |&index| index);
         let marked = self
             .operations
             .iter()
             .filter(|shown| shown.marked)
             .map(|shown| shown.invocation.index);
-        let calls: HashSet<u64> = near.copied().chain(marked).collect();
+        let calls: HashSet<u64> = near.iter().copied().chain(marked).collect();
+
         let events = events_of(&calls, &recording.events);
         let paired = paired(&events, Some(model));
-        let events: HashMap<u64, &Event> =
+        let by_index: HashMap<u64, &Event> =
             events.iter().map(|event| (event.index, *event)).collect();
-        let show = |operation| {
-            self.annotate(Shown {
-                route: Route::of(operation, |index| events.get(&index).copied()),
-                ..Shown::of(operation)
-            })
-        };
-        let happened = paired
-            .values()
-            .filter(|operation| operation.outcome != Outcome::Failed);
-        let mut operations: Vec<Shown> = happened.map(show).collect();
+
+        let mut operations = Vec::new();
+        for operation in paired.values() {
+            if operation.outcome != Outcome::Failed {
+                operations.push(self.annotate(Shown {
+                    route: Route::of(operation, |index| by_index.get(&index).copied()),
+                    ..Shown::of(operation)
+                }));
+            }
+        }
         operations.sort_by_key(|shown| shown.called);
-        operations
-            .iter()
-            .any(|shown| shown.number == 0)
-            .then(|| Scene {
-                operations,
-                ..Scene::default()
-            })
+
+        // Only the operations that this scene already shows have a number.
+        if operations.iter().all(|shown| shown.number != 0) {
+            return None;
+        }
+        Some(Scene {
+            operations,
+            ..Scene::default()
+        })
     }
 
     /// Gives `other` its number, mark and note if this scene shows it too. It keeps its positions.

@@ -19,28 +19,34 @@ impl Scene {
         faults: &[Band],
     ) -> Self {
         let all = found.operations.operations();
-        let origins = all
+
+        // The nodes and errors of the transactions stand only in their recorded events.
+        let indices: HashSet<u64> = all
             .iter()
-            .flat_map(|operation| operation.end.into_iter().chain([operation.call]));
-        let indices: HashSet<u64> = origins.map(|origin| origin.index).collect();
-        let events = recording
+            .flat_map(|operation| operation.end.into_iter().chain([operation.call]))
+            .map(|origin| origin.index)
+            .collect();
+        let events: HashMap<u64, &Event> = recording
             .events
             .iter()
-            .filter(|event| indices.contains(&event.index));
-        let events: HashMap<u64, &Event> = events.map(|event| (event.index, event)).collect();
-        let shown = (1..=OPERATIONS_MAX).zip(all).map(|(number, operation)| {
+            .filter(|event| indices.contains(&event.index))
+            .map(|event| (event.index, event))
+            .collect();
+
+        let mut operations = Vec::new();
+        for (number, operation) in (1..=OPERATIONS_MAX).zip(all) {
             let error = operation
                 .end
                 .and_then(|end| events.get(&end.index)?.error.as_ref());
-            Shown {
+            operations.push(Shown {
                 number,
                 marked: true,
                 route: Route::of(operation, |index| events.get(&index).copied()),
                 note: error.map(|error| phrase::shorten(&phrase::plainly(error), ERROR_MAX)),
                 ..Shown::of(operation)
-            }
-        });
-        let operations: Vec<Shown> = shown.collect();
+            });
+        }
+
         Scene {
             headline: phrase::sentence(&found.explanation.headline),
             sentences: found.explanation.sentences.clone(),

@@ -13,17 +13,21 @@ pub(crate) fn phrases(
     if call.f != Function::Txn {
         return None;
     }
+
+    // Only an answer has the values that were read. Without one, a read shows `?`.
     let (encoded, ending) = match outcome {
         Outcome::Completed(answer) => (&answer.value, None),
         Outcome::Failed => (&call.value, Some("failed")),
         Outcome::Unknown => (&call.value, Some("outcome unknown")),
     };
     let micros = Micro::decode(encoded.as_ref()?)?;
-    let phrase = |micro: &Micro| {
+
+    let mut phrases = Vec::new();
+    for micro in &micros {
         let name = key(&micro.key);
         let what = value(&micro.value);
         let answer = if ending.is_some() { "?" } else { &what };
-        match (micro.verb, Predicate::of(&micro.key)) {
+        phrases.push(match (micro.verb, Predicate::of(&micro.key)) {
             (Verb::Delete, _) => format!("delete {name}"),
             (Verb::Select, Some(Predicate::Unstated)) => format!("select → {answer}"),
             (Verb::Read, _) => format!("read {name} → {answer}"),
@@ -34,13 +38,11 @@ pub(crate) fn phrases(
             (Verb::Append, _) => format!("append {what} to {name}"),
             (Verb::Write, _) => format!("write {name}={what}"),
             (Verb::Insert, _) => format!("insert {name}={what}"),
-        }
-    };
-    Some(
-        micros
-            .iter()
-            .map(phrase)
-            .chain(ending.map(str::to_owned))
-            .collect(),
-    )
+        });
+    }
+
+    if let Some(ending) = ending {
+        phrases.push(ending.to_owned());
+    }
+    Some(phrases)
 }

@@ -83,11 +83,17 @@ impl Extract {
     pub(super) fn of(report: &Report<'_>, run: &RunFacts<'_>) -> Option<Self> {
         let cast = Cast::of(report, run.story);
         let window = window(report, run.story, &cast)?;
-        let nodes = run.plan.node_names();
-        let nodes = nodes.iter().map(|node| node.as_str().to_owned());
+
+        let lanes = run
+            .plan
+            .node_names()
+            .iter()
+            .map(|node| node.as_str().to_owned())
+            .chain(cast.processes())
+            .collect();
         let mut extract = Extract {
             window,
-            lanes: nodes.chain(cast.processes()).collect(),
+            lanes,
             arrows: Vec::new(),
             bars: Vec::new(),
             stretches: Vec::new(),
@@ -95,6 +101,7 @@ impl Extract {
             faults: Vec::new(),
             left_out: BTreeMap::new(),
         };
+
         let focus = Focus::of(report, run.story, &cast);
         for moment in run.story {
             extract.add_moment(moment, &cast);
@@ -104,6 +111,9 @@ impl Extract {
                 extract.sign(node, "remark", moment.time.0, &remark_in_words(says));
             }
         }
+
+        // A node may lead or be down since before the window, so all such times were collected, and
+        // are cut to the window only now.
         extract.close(window.to);
         extract
             .stretches
@@ -112,6 +122,7 @@ impl Extract {
             stretch.from = stretch.from.max(window.from);
             stretch.to = stretch.to.min(window.to);
         }
+
         extract.limit_arrows();
         extract.faults = faults(report, window);
         Some(extract)
@@ -253,6 +264,7 @@ impl Extract {
         match &moment.what {
             Happening::Leads { node, term } => {
                 self.end(node, "leads", at);
+                // A system without terms has term 0.
                 let label = match term {
                     0 => "leads".to_owned(),
                     term => format!("term {term}"),
@@ -341,59 +353,76 @@ impl Extract {
         for arrow in &self.arrows {
             *kinds.entry(&arrow.kind).or_default() += 1;
         }
-        let common = kinds.iter().max_by_key(|(_, count)| **count);
-        let common = common.map(|(kind, _)| (*kind).to_owned());
-        let is_common = |arrow: &Arrow| Some(&arrow.kind) == common.as_ref();
-        let under_way = |arrow: &Arrow| {
-            let mut bars = self.bars.iter();
-            bars.any(|bar| bar.from <= arrow.at && arrow.sent <= bar.to)
-        };
-        let dispensability = |arrow: &Arrow| match arrow {
-            _ if arrow.kind == "request" => 0,
-            _ if arrow.kind.starts_with("heartbeat") => 4,
-            _ if !is_common(arrow) => 1,
-            _ if under_way(arrow) => 2,
-            _ => 3,
-        };
+        let most_common = kinds
+            .iter()
+            .max_by_key(|(_, count)| **count)
+            .map(|(kind, _)| *kind);
+
+        // The sort is stable, so the latest messages of each group come last.
         let mut order: Vec<usize> = (0..self.arrows.len()).collect();
-        order.sort_by_key(|place| dispensability(&self.arrows[*place]));
+        order.sort_by_key(|place| self.dispensability(&self.arrows[*place], most_common));
         let left_out = order.split_off(order.len().min(ARROWS_MAX));
         for place in &left_out {
             let kind = self.arrows[*place].kind.clone();
             *self.left_out.entry(kind).or_default() += 1;
         }
+
         order.sort_unstable();
         self.arrows = order
             .iter()
             .map(|place| self.arrows[*place].clone())
             .collect();
     }
+
+    /// How readily a message is left out. Those with the highest number go first.
+    fn dispensability(&self, arrow: &Arrow, most_common: Option<&str>) -> u8 {
+        if arrow.kind == "request" {
+            return 0;
+        }
+        if arrow.kind.starts_with("heartbeat") {
+            return 4;
+        }
+        if Some(arrow.kind.as_str()) != most_common {
+            return 1;
+        }
+
+        let is_during_an_operation = self
+            .bars
+            .iter()
+            .any(|bar| bar.from <= arrow.at && arrow.sent <= bar.to);
+        if is_during_an_operation { 2 } else { 3 }
+    }
 }
 
 /// The time to draw: the whole run if it has few messages, or else the time around its violation.
 fn window(report: &Report<'_>, story: &[Moment], cast: &Cast) -> Option<TimeWindow> {
     let last = story.last()?.time.0;
-    let messages = story.iter();
-    let messages = messages.filter(|moment| matches!(moment.what, Happening::Message { .. }));
-    if messages.count() <= WHOLE {
+    let messages = story
+        .iter()
+        .filter(|moment| matches!(moment.what, Happening::Message { .. }))
+        .count();
+    if messages <= WHOLE {
         return Some(TimeWindow {
             from: 0,
             to: last,
             is_whole_run: true,
         });
     }
-    let broken = story.iter().find_map(|moment| match &moment.what {
+
+    let broken_at = story.iter().find_map(|moment| match &moment.what {
         Happening::Broken { .. } => Some(moment.time.0),
         _ => None,
     });
+    // A finding about the whole run has the time 0.
     let found_at = report
         .finding()
         .map(|finding| finding.time.0.min(last))
         .filter(|time| *time > 0);
-    let (from, to) = match broken.or(found_at) {
+    let (from, to) = match broken_at.or(found_at) {
         Some(at) if report.counterexample().is_none() => (at.saturating_sub(BEFORE), at),
         _ => cast.window()?,
     };
+
     let margin = ((to - from) / 20).max(AROUND);
     Some(TimeWindow {
         from: from.saturating_sub(margin),
