@@ -82,7 +82,7 @@ impl Hunt {
         mut choices: Choices,
     ) -> Result<Hunt, PlanError> {
         Hunt::blind(&mut target);
-        let mut scenario = Scenario::of(scenario);
+        let mut scenario = Scenario::from_draft(scenario);
         scenario.add_own_test(&mut target);
         scenario.draft.seed = Some(0);
 

@@ -64,7 +64,7 @@ impl TryFrom<&Plan> for RunSpec {
 impl Scenario {
     /// Takes the tables out of a draft's settings. One that cannot be read stays there, and
     /// [`check_readable`](Self::check_readable) reports it.
-    pub(crate) fn of(mut draft: Draft) -> Self {
+    pub(crate) fn from_draft(mut draft: Draft) -> Self {
         let settings = &mut draft.settings;
         let keys = take(settings, KEYS, read);
         let virtual_lab = take(settings, VIRTUAL, table);
@@ -222,7 +222,9 @@ impl Plan {
     /// # Errors
     /// If a word is unknown to the target, a size is impossible, or an injection is.
     pub fn resolve(draft: Draft, target: &TargetInfo) -> Result<Plan, PlanError> {
-        Scenario::of(draft).resolve(target).map(RunSpec::into_plan)
+        Scenario::from_draft(draft)
+            .resolve(target)
+            .map(RunSpec::into_plan)
     }
 }
 
@@ -231,7 +233,9 @@ impl Draft {
     /// also takes the place of injections that were listed one by one.
     #[must_use]
     pub fn overlay(self, over: Draft) -> Draft {
-        Scenario::of(self).overlay(Scenario::of(over)).into()
+        Scenario::from_draft(self)
+            .overlay(Scenario::from_draft(over))
+            .into()
     }
 
     /// The table `[virtual]` as it was written.
@@ -259,7 +263,7 @@ impl Draft {
     /// If a word names no fault.
     pub fn choose_faults(&mut self, words: &str, scenario: &Draft) -> Result<(), UnknownFaultKind> {
         let mut chosen = Vec::new();
-        let declared = Scenario::of(scenario.clone()).declared_faults();
+        let declared = Scenario::from_draft(scenario.clone()).declared_faults();
         let kinds = declared.to_kinds(words, &mut chosen);
         self.nemesis = Some(NemesisDraft::from_words(&kinds)?);
         put_chosen(&chosen, &mut self.settings);

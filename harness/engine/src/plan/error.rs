@@ -14,7 +14,7 @@ use crate::units::number::counted;
 #[non_exhaustive]
 pub enum PlanError {
     /// Not a plan at all, an unknown key, a missing one, a value of the wrong kind.
-    #[error("{}", excerpt::of(.0))]
+    #[error("{}", excerpt::shorten(.0))]
     Toml(Box<toml::de::Error>),
     /// Written for another version.
     #[error("the plan's format has version {version}; this program reads version 1")]

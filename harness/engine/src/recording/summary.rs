@@ -235,12 +235,12 @@ impl RunSummary {
     /// Why the run tested too little to mean anything; empty if it tested enough. A run with a
     /// shortcoming is broken unless something worse was found.
     pub fn shortcomings(&self) -> Vec<Shortcoming> {
-        shortcoming::of(self, None)
+        shortcoming::find_all(self, None)
     }
 
     /// Like [`shortcomings`](Self::shortcomings), for a run of `plan`. If the plan lists its calls,
     /// the run is judged by those calls, however few they are.
     pub fn shortcomings_of(&self, plan: &Plan) -> Vec<Shortcoming> {
-        shortcoming::of(self, Some(plan))
+        shortcoming::find_all(self, Some(plan))
     }
 }

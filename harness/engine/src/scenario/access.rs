@@ -51,7 +51,10 @@ impl ClientProgram {
 
     /// The command with these values in place of its `{var.NAME}`. It has no other placeholders.
     pub fn command_with(&self, variables: &BTreeMap<String, String>) -> Vec<String> {
-        let words = self.command.iter().map(|word| Template::of_variables(word));
+        let words = self
+            .command
+            .iter()
+            .map(|word| Template::parse_variables(word));
         let words: Vec<Template<InCommand>> = words.collect();
         Template::filled_command(&words, variables, |_| String::new())
     }

@@ -186,7 +186,7 @@ impl<V: Vocabulary> Template<V> {
             } else if let Some(word) = prefixed(from_brace, ServiceWord::PREFIX)
                 && V::HAS_SERVICES
             {
-                parts.variable(of_service(word)?);
+                parts.variable(check_service_word(word)?);
                 word.len() + 2
             } else if let Some(word) = placeholder(from_brace) {
                 parts.slot(known::<V>(word)?);
@@ -210,7 +210,7 @@ impl<V: Vocabulary> Template<V> {
     }
 
     /// Reads a text in which only `{var.NAME}` is a placeholder, and `{{` stays as it is.
-    pub(super) fn of_variables(source: &str) -> Self {
+    pub(super) fn parse_variables(source: &str) -> Self {
         let mut parts = Parts::default();
         let mut rest = source;
         while let Some(at) = rest.find('{') {
@@ -390,7 +390,7 @@ fn value(
 
 /// The names of all `{var.NAME}` in a text.
 pub(crate) fn variables_in(text: &str) -> Vec<String> {
-    let parts = Template::<InCommand>::of_variables(text).parts;
+    let parts = Template::<InCommand>::parse_variables(text).parts;
     let name = |part| match part {
         Part::Variable { word, .. } => Some(word[VARIABLE.len()..].to_owned()),
         _ => None,
@@ -410,7 +410,7 @@ fn prefixed<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
     (length > 0 && name[length..].starts_with('}')).then(|| &text[1..=prefix.len() + length])
 }
 
-fn of_service(word: &str) -> Result<&str, String> {
+fn check_service_word(word: &str) -> Result<&str, String> {
     match ServiceWord::parse(word) {
         Some(_) => Ok(word),
         None => Err(format!(

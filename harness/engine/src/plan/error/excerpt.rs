@@ -6,7 +6,7 @@ const CONTEXT: usize = 120;
 /// The characters allowed for the parser's message: enough to list all keys of a table.
 const MESSAGE_MAX: usize = 700;
 
-pub(super) fn of(error: &toml::de::Error) -> String {
+pub(super) fn shorten(error: &toml::de::Error) -> String {
     let text = error.to_string();
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
     // The parser writes a title, a gutter, the line after its number, and carets below that.

@@ -86,7 +86,7 @@ fn an_overlay_keeps_a_hidden_table_that_cannot_be_read() {
     broken
         .settings
         .insert("scenario keys".to_owned(), "=".to_owned());
-    let both = Scenario::of(broken.overlay(draft("value_size = 100")));
+    let both = Scenario::from_draft(broken.overlay(draft("value_size = 100")));
     assert!(both.check_readable().is_err());
 }
 

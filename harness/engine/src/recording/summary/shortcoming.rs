@@ -127,7 +127,7 @@ pub enum Shortcoming {
 
 /// All shortcomings of a run. `plan` matters only if it lists its calls, or has a workload of the
 /// user's own.
-pub(super) fn of(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> {
+pub(super) fn find_all(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> {
     let gave_up = summary.finished && !summary.interrupted && !summary.reached_faults;
     if gave_up && summary.completed() == 0 {
         // No operation completed. The other shortcomings follow from that, and advice about them
