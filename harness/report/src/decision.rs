@@ -204,7 +204,7 @@ impl Decision {
 /// pass (*proofs*) that follow from its plan. A run passes only if it met all of them.
 pub fn decide(evidence: &Evidence<'_>) -> Decision {
     let mut findings = findings::weighed(evidence);
-    let mut gaps = gaps::of(evidence, &findings);
+    let mut gaps = gaps::find_all(evidence, &findings);
     findings::accuse_recurrence(evidence, &mut findings, &mut gaps);
 
     let has_violation = findings.iter().any(Finding::is_violation);

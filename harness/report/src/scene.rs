@@ -150,17 +150,17 @@ impl Shown {
 
 impl Scene {
     /// The scene of a counterexample found in `recording`, a history of this model, among `faults`.
-    pub(crate) fn of(
+    pub(crate) fn new(
         found: &Counterexample,
         model: Option<Model>,
         recording: &Recording,
         faults: &[Band],
     ) -> Self {
         if model == Some(Model::Txn) {
-            return Scene::of_transactions(found, recording, faults);
+            return Scene::from_transactions(found, recording, faults);
         }
 
-        let records = Records::of(found, model, recording);
+        let records = Records::look_up(found, model, recording);
         let (chosen, unseen) = chosen(found, &records);
         let hidden = found.operations.operations().len() - unseen - chosen.len();
         let operations = shown(found, &chosen, &records);
@@ -500,7 +500,7 @@ mod tests {
         let Verdict::Illegal(found) = judgement.verdict else {
             panic!("it is illegal");
         };
-        let scene = Scene::of(&found, Some(Model::Set), &recording, &[]);
+        let scene = Scene::new(&found, Some(Model::Set), &recording, &[]);
         let labels: Vec<String> = scene
             .operations
             .iter()

@@ -51,7 +51,7 @@ impl Denied {
         history: &CompactHistory,
         initial: Option<&Value>,
     ) -> Option<Self> {
-        let updates = Updates::of(found.key.as_ref(), history, initial)?;
+        let updates = Updates::find(found.key.as_ref(), history, initial)?;
         let observations = observations(found, history);
 
         // Failed updates are certainly to blame if nothing else explains what an operation saw.

@@ -26,7 +26,7 @@ const RULES: [Rule; 9] = [
 ];
 
 /// Applies all rules, and returns each reason why the run did not meet a requirement for a pass.
-pub(super) fn of(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
+pub(super) fn find_all(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let mut gaps = Vec::from_iter(RULES.iter().flat_map(|rule| rule(evidence, findings)));
     // If the virtual lab behaved unlike Linux, it may have caused any symptom, so attribute all to
     // the lab.

@@ -382,7 +382,7 @@ impl Consistency {
     /// The machine-readable form of an examination.
     pub(crate) fn of(examination: &Result<Examination, String>) -> Self {
         match examination {
-            Ok(examination) => Consistency::Examined(Box::new(Examined::of(examination))),
+            Ok(examination) => Consistency::Examined(Box::new(Examined::new(examination))),
             Err(why) => Consistency::NotExamined {
                 not_examined: why.clone(),
             },
@@ -391,7 +391,7 @@ impl Consistency {
 }
 
 impl Examined {
-    fn of(examination: &Examination) -> Self {
+    fn new(examination: &Examination) -> Self {
         let unit = match examination.unit {
             Unit::Nanoseconds => "ns",
             Unit::Events => "events",

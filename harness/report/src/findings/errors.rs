@@ -87,7 +87,7 @@ impl ErrorCount {
 
 impl Errors {
     /// The kinds of errors, the most frequent first. Beyond `KINDS_MAX`, the rarest share a row.
-    pub(crate) fn of(all: &ErrorCounts) -> Vec<Errors> {
+    pub(crate) fn from_counts(all: &ErrorCounts) -> Vec<Errors> {
         let groups = all.0.iter();
         let groups = groups.map(|(error, counts)| (error.clone(), Vec::from_iter(counts)));
         let mut kinds = ids::merge(groups.collect());
@@ -204,7 +204,7 @@ mod tests {
         for event in &recording.events {
             counts.add(event);
         }
-        Errors::of(&counts)
+        Errors::from_counts(&counts)
             .iter()
             .map(|errors| errors.row().join("|"))
             .collect()

@@ -24,7 +24,7 @@ pub struct Figures {
 }
 
 impl Figures {
-    pub(crate) fn of(events: &[Event]) -> Self {
+    pub(crate) fn from_events(events: &[Event]) -> Self {
         let mut figures = Figures::default();
         for event in events {
             figures.add(event);

@@ -95,7 +95,7 @@ impl Order {
             let object = Object::starting_as(history.model(), initial);
             objects.push(ObjectOrder {
                 key: part.key.clone(),
-                ..ObjectOrder::of(order, history, object, most_per_key)
+                ..ObjectOrder::replay(order, history, object, most_per_key)
             });
         }
 
@@ -158,7 +158,7 @@ impl Order {
 impl ObjectOrder {
     /// Applies the operations to `object` in this order, and keeps at most `most` of them to show:
     /// three quarters from the beginning, and a quarter from the end.
-    fn of(
+    fn replay(
         order: impl ExactSizeIterator<Item = usize>,
         history: &CompactHistory,
         mut object: Object,

@@ -241,7 +241,7 @@ impl<'a> Report<'a> {
     /// The counterexample as it is shown, if there is one.
     pub(crate) fn scene(&self) -> Option<Scene> {
         let found = self.counterexample()?;
-        let mut scene = Scene::of(found, Some(self.model), self.recording, &self.bands());
+        let mut scene = Scene::new(found, Some(self.model), self.recording, &self.bands());
         if self.is_initial_unknown {
             scene.sentences.insert(0, self.assumed_start());
         }
@@ -275,7 +275,7 @@ impl<'a> Report<'a> {
     pub(crate) fn figures(&self) -> Cow<'a, Figures> {
         match self.figures {
             Some(figures) => Cow::Borrowed(figures),
-            None => Cow::Owned(Figures::of(&self.recording.events)),
+            None => Cow::Owned(Figures::from_events(&self.recording.events)),
         }
     }
 

@@ -176,7 +176,7 @@ impl Report<'_> {
 
     /// The operations that were not completed, by their errors.
     pub(crate) fn errors(&self) -> Vec<Errors> {
-        Errors::of(&self.figures().errors)
+        Errors::from_counts(&self.figures().errors)
     }
 
     /// The remarks on what a run has adjusted and on its virtual lab, each with a one-word label.

@@ -79,10 +79,10 @@ impl Report<'_> {
     #[doc(hidden)]
     pub fn story_within(&self, room: usize) -> Vec<String> {
         let moments = self.run.as_ref().map_or(&[][..], |run| run.story);
-        let cast = Cast::of(self, moments);
-        let focus = Focus::of(self, moments, &cast);
+        let cast = Cast::choose(self, moments);
+        let focus = Focus::find(self, moments, &cast);
         let stops = match &self.run {
-            Some(run) => Stops::of(moments, run.injections, run.exits),
+            Some(run) => Stops::attribute(moments, run.injections, run.exits),
             None => Stops::default(),
         };
         let mut turns = joined(turns(moments, &cast, &focus, &stops));
@@ -431,7 +431,7 @@ mod tests {
 
     fn told_under(moments: &[Moment], faults: &[InjectionRecord]) -> Vec<String> {
         let focus = Focus::default();
-        let stops = Stops::of(moments, faults, &[]);
+        let stops = Stops::attribute(moments, faults, &[]);
         let turns = shortened(
             joined(turns(moments, &Cast::of_all(moments), &focus, &stops)),
             &focus,

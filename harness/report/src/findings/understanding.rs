@@ -332,7 +332,7 @@ fn group(warning: &Warning) -> Option<Json> {
 }
 
 impl<'a> Understood<'a> {
-    pub(crate) fn of(report: &Report<'_>, tally: &'a Tally) -> Self {
+    pub(crate) fn new(report: &Report<'_>, tally: &'a Tally) -> Self {
         Understood {
             model: report.model.name(),
             keys: keys(report),

@@ -33,7 +33,7 @@ impl Report<'_> {
     /// The report as a step summary, in GitHub's Markdown.
     pub fn to_markdown(&self) -> String {
         let mut out = heading(self.outcome(), &self.title());
-        if let Some(harm) = Harm::of(self) {
+        if let Some(harm) = Harm::assess(self) {
             let _ = writeln!(out, "**{}.**\n", plain(&harm.headline));
         }
         if let Some(run) = &self.run {
@@ -41,7 +41,7 @@ impl Report<'_> {
         }
         why(&mut out, self);
         if let Some(run) = &self.run {
-            coverage(&mut out, &Coverage::of(self, run));
+            coverage(&mut out, &Coverage::measure(self, run));
         }
         for (word, text) in self.promise_rows() {
             let _ = writeln!(out, "**{word}:** {}\n", plain(&text));

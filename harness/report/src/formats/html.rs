@@ -29,7 +29,7 @@ impl Report<'_> {
             Some(run) => run::sections(self, run),
             None => sections_of_file(self),
         };
-        page::page(&banner(self).leading_with(Harm::of(self)), &content)
+        page::page(&banner(self).leading_with(Harm::assess(self)), &content)
     }
 }
 

@@ -32,8 +32,8 @@ impl Report<'_> {
 impl Serialize for Report<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match &self.run {
-            Some(run) => run::Run::of(self, run).serialize(serializer),
-            None => File::of(self).serialize(serializer),
+            Some(run) => run::Run::new(self, run).serialize(serializer),
+            None => File::new(self).serialize(serializer),
         }
     }
 }
@@ -63,7 +63,7 @@ pub fn of_history<'a>(
     history: &'a Report<'a>,
     objection: Option<&'a RunObjection<'a>>,
 ) -> impl Serialize + 'a {
-    let mut file = File::of(history);
+    let mut file = File::new(history);
     if let Some(objection) = objection {
         file.outcome = objection.outcome();
         file.exit_code = file.outcome.exit_code();
@@ -238,7 +238,7 @@ struct RunReasons<'a> {
 }
 
 impl<'a> File<'a> {
-    fn of(report: &'a Report<'_>) -> Self {
+    fn new(report: &'a Report<'_>) -> Self {
         let outcome = report.outcome();
         File {
             file: &report.name,
@@ -248,10 +248,10 @@ impl<'a> File<'a> {
             understood: report
                 .tally
                 .as_ref()
-                .map(|tally| Understood::of(report, tally)),
+                .map(|tally| Understood::new(report, tally)),
             judged: report.judgement.map(|judgement| judged(report, judgement)),
             warnings: warnings(report),
-            harm: Harm::of(report),
+            harm: Harm::assess(report),
             levels: report.detail.levels.as_ref().map(isolation::levels),
             run_reasons: None,
         }

@@ -56,13 +56,13 @@ impl Report<'_> {
             page.gap();
         }
 
-        overview::harm(page, Harm::of(self));
+        overview::harm(page, Harm::assess(self));
         if let Some(run) = &self.run {
             overview::story(page, run);
         }
         verdict::why(page, self, &shortcomings);
         if let Some(run) = &self.run {
-            overview::coverage(page, &Coverage::of(self, run));
+            overview::coverage(page, &Coverage::measure(self, run));
         }
 
         if let Some((assessment, judgement)) = self.levels() {

@@ -64,12 +64,12 @@ struct Counts {
 }
 
 impl Coverage {
-    pub(crate) fn of(report: &Report<'_>, run: &RunFacts<'_>) -> Self {
+    pub(crate) fn measure(report: &Report<'_>, run: &RunFacts<'_>) -> Self {
         let losses = report.detail.losses.as_ref();
         let figures = report.figures();
-        let outages = Outages::of(&figures.waits, report.end());
+        let outages = Outages::from_waits(&figures.waits, report.end());
         let mut coverage = Coverage {
-            leaders: run.is_led().then(|| Leaders::of(run, report.end())),
+            leaders: run.is_led().then(|| Leaders::count(run, report.end())),
             restarts: restarts_of(run),
             longest_outage: outages.longest(),
             updates: losses.map(|losses| Counts {
@@ -126,7 +126,7 @@ impl Coverage {
             warnings.extend(instability_warning(run, leaders, &figures));
         }
 
-        warnings.extend(proposals::of(&figures, run));
+        warnings.extend(proposals::propose(&figures, run));
         if let Some(words) = run.stretch.and_then(stretched) {
             lines.push(("delayed", words));
         }
@@ -151,7 +151,7 @@ impl Coverage {
 }
 
 impl Leaders {
-    fn of(run: &RunFacts<'_>, end: u64) -> Self {
+    fn count(run: &RunFacts<'_>, end: u64) -> Self {
         let roles = run.roles();
         let reigns = reigns(&roles);
         let nodes = run.plan.nodes;
@@ -389,7 +389,7 @@ fn stretched(stretch: &Stretch) -> Option<String> {
 impl Report<'_> {
     /// The caveats of a run's pass, in sentences.
     pub fn warnings(&self) -> Vec<String> {
-        let coverage = self.run.as_ref().map(|run| Coverage::of(self, run));
+        let coverage = self.run.as_ref().map(|run| Coverage::measure(self, run));
         coverage.map_or_else(Vec::new, |coverage| coverage.warnings)
     }
 }

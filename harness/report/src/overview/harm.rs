@@ -38,19 +38,19 @@ pub(crate) struct Harm {
 impl Report<'_> {
     /// The kind of harm that the headline names, if it names one.
     pub fn harm(&self) -> Option<HarmKind> {
-        Some(Harm::of(self)?.kind)
+        Some(Harm::assess(self)?.kind)
     }
 
     /// The reason for the outcome, after the harm if there is any.
     pub(crate) fn harm_and_reason(&self) -> String {
-        let harm = Harm::of(self).map(|harm| harm.headline + ". ");
+        let harm = Harm::assess(self).map(|harm| harm.headline + ". ");
         harm.unwrap_or_default() + &self.reason()
     }
 }
 
 impl Harm {
     /// The harm to show; `None` unless the history is illegal and its harm can be counted.
-    pub(crate) fn of(report: &Report<'_>) -> Option<Self> {
+    pub(crate) fn assess(report: &Report<'_>) -> Option<Self> {
         report.counterexample()?;
         let mut harm = Harm::in_recording(&report.detail, &report.recording.header)?;
         if is_counterexample(&report.recording.header) {

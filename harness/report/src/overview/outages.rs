@@ -14,7 +14,7 @@ pub(super) struct Outages(Vec<Outage>);
 
 impl Outages {
     /// The outages of a run that went on until `end`.
-    pub(super) fn of(waits: &Waits, end: u64) -> Self {
+    pub(super) fn from_waits(waits: &Waits, end: u64) -> Self {
         Outages(waits.outages(end))
     }
 

@@ -15,7 +15,7 @@ const REDIRECTS: [u16; 2] = [307, 308];
 
 /// Suggests a line for the scenario for each HTTP redirect, and each 404 on a read, that came back
 /// and that the scenario does not list.
-pub(super) fn of(figures: &Figures, run: &RunFacts<'_>) -> Vec<String> {
+pub(super) fn propose(figures: &Figures, run: &RunFacts<'_>) -> Vec<String> {
     let Some(system) = run.plan.description() else {
         return Vec::new();
     };

@@ -40,7 +40,7 @@ struct Tick {
 }
 
 impl Strip {
-    fn of(scene: &Scene) -> Self {
+    fn lay_out(scene: &Scene) -> Self {
         let mut events = Vec::new();
         for (place, shown) in scene.operations.iter().enumerate() {
             events.push((shown.called, false, place));
@@ -97,7 +97,7 @@ impl Strip {
 }
 
 pub(crate) fn draw(scene: &Scene, faults: &[Band]) -> Markup {
-    let strip = Strip::of(scene);
+    let strip = Strip::lay_out(scene);
     let faults: Vec<&Band> = faults
         .iter()
         .filter(|fault| strip.overlaps(fault))

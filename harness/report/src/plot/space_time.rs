@@ -25,14 +25,14 @@ const CROSS: f64 = 3.5;
 
 /// The drawing and what it leaves out, in a sentence; nothing if the run has no story.
 pub(crate) fn space_time(report: &Report<'_>) -> Option<(Markup, String)> {
-    let extract = Extract::of(report, report.run.as_ref()?)?;
+    let extract = Extract::select(report, report.run.as_ref()?)?;
     let top = extract.faults.len() as f64 * STRIP + 8.0;
     let bottom = top + extract.lanes.len() as f64 * ROW;
     let drawing = Sheet::both(|sheet| {
         let picture = Picture {
             sheet,
             extract: &extract,
-            axis: SpaceTimeAxis::of(sheet, &extract),
+            axis: SpaceTimeAxis::lay_out(sheet, &extract),
             top,
             bottom,
         };

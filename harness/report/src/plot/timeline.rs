@@ -59,7 +59,7 @@ struct Axis {
 }
 
 impl Axis {
-    fn of(sheet: Sheet, scene: &Scene) -> Self {
+    fn lay_out(sheet: Sheet, scene: &Scene) -> Self {
         let mut events = events(scene);
         events.sort_unstable();
 
@@ -274,7 +274,7 @@ pub(crate) fn timeline(sheet: Sheet, scene: &Scene) -> Option<Markup> {
     }
     let scene = &scene;
 
-    let axis = Axis::of(sheet, scene);
+    let axis = Axis::lay_out(sheet, scene);
     let rows = rows(scene, &axis);
     let (fault_names, fault_lanes) = faults(scene, &axis);
     let top = fault_lanes as f64 * STRIP + 10.0;

@@ -41,7 +41,11 @@ pub(super) struct Records<'a> {
 
 impl<'a> Records<'a> {
     /// Looks up the operations of a counterexample. O(n) for a recording of n events.
-    pub(super) fn of(found: &Counterexample, model: Option<Model>, all: &'a Recording) -> Self {
+    pub(super) fn look_up(
+        found: &Counterexample,
+        model: Option<Model>,
+        all: &'a Recording,
+    ) -> Self {
         let operations = found.operations.operations();
         let blamed = denied::blamed(found);
         let drains = drains(operations, all);

@@ -13,7 +13,7 @@ use crate::words::phrase;
 const ERROR_MAX: usize = 60;
 
 impl Scene {
-    pub(crate) fn of_transactions(
+    pub(crate) fn from_transactions(
         found: &Counterexample,
         recording: &Recording,
         faults: &[Band],

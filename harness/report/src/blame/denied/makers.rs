@@ -35,7 +35,7 @@ impl Observation {
         };
         let call = &operation.input;
         match model.contents() {
-            Contents::Value => of_cell(call, answer),
+            Contents::Value => observe_cell(call, answer),
             Contents::Number => {
                 let told = answer.value.as_ref().or(answer.result.as_ref());
                 match told.map(Value::canonical) {
@@ -43,7 +43,7 @@ impl Observation {
                     _ => Vec::new(),
                 }
             }
-            Contents::Set | Contents::Sequence | Contents::Bag => of_elements(call, answer),
+            Contents::Set | Contents::Sequence | Contents::Bag => observe_elements(call, answer),
             Contents::Holder => Vec::new(),
         }
     }
@@ -58,7 +58,7 @@ impl Observation {
     }
 }
 
-fn of_cell(call: &Call, answer: &Answer) -> Vec<Observation> {
+fn observe_cell(call: &Call, answer: &Answer) -> Vec<Observation> {
     let observation = match (&call.f, &answer.result, &call.value) {
         (Function::Read, ..) => Some(Observation::Whole(answer.value.clone().unwrap_or_default())),
         (Function::Cas, _, Some(Value::List(pair))) if answer.swapped == Some(true) => {
@@ -76,7 +76,7 @@ fn of_cell(call: &Call, answer: &Answer) -> Vec<Observation> {
     observation.into_iter().collect()
 }
 
-fn of_elements(call: &Call, answer: &Answer) -> Vec<Observation> {
+fn observe_elements(call: &Call, answer: &Answer) -> Vec<Observation> {
     let elements = match (&call.f, &answer.value, &answer.result) {
         (Function::Read, Some(Value::List(elements)), _) => elements.to_vec(),
         (Function::Read, _, Some(element)) => vec![element.clone()],
@@ -104,7 +104,7 @@ pub(super) struct Updates<'a> {
 
 impl<'a> Updates<'a> {
     /// The updates of the object with this key, if any of them was recorded as failed. O(n).
-    pub(super) fn of(
+    pub(super) fn find(
         key: Option<&Value>,
         history: &'a CompactHistory,
         initial: Option<&Value>,
@@ -165,8 +165,8 @@ impl Earlier<'_> {
     /// another update does.
     fn denied(&self, observation: &Observation) -> Vec<usize> {
         match observation {
-            Observation::Whole(Value::Str(text)) if self.has_appends() => self.of_text(text),
-            Observation::Sum(sum) => self.of_sum(*sum),
+            Observation::Whole(Value::Str(text)) if self.has_appends() => self.complete_text(text),
+            Observation::Sum(sum) => self.complete_sum(*sum),
             _ => {
                 let has_other_source = self.is_from_start(observation)
                     || self
@@ -242,7 +242,7 @@ impl Earlier<'_> {
 
     /// The failed writes and appends that would each complete the text `whole`. Empty if the other
     /// updates suffice to build it.
-    fn of_text(&self, whole: &str) -> Vec<usize> {
+    fn complete_text(&self, whole: &str) -> Vec<usize> {
         // A text consists of a start, which is the initial or a written value, and appended parts.
         let mut starts = Vec::new();
         let mut parts = Vec::new();
@@ -267,7 +267,7 @@ impl Earlier<'_> {
         // An append to an absent key starts from the empty text.
         let starts: Vec<&str> = starts.iter().map(|start| &**start).chain([""]).collect();
         let parts: Vec<&str> = parts.iter().map(|part| &**part).collect();
-        let whole = Text::of(whole, &starts, &parts);
+        let whole = Text::new(whole, &starts, &parts);
         if whole.is_made() {
             return Vec::new();
         }
@@ -291,7 +291,7 @@ impl Earlier<'_> {
 
     /// The failed additions that would each make a counter's `sum` reachable. Empty if it is
     /// reachable without them. An addition that returns the sum counts towards that sum.
-    fn of_sum(&self, sum: i64) -> Vec<usize> {
+    fn complete_sum(&self, sum: i64) -> Vec<usize> {
         let added = |row: &Row| match self.made(row) {
             Some(Value::Int(added)) => Some(added),
             _ => None,

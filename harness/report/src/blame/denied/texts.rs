@@ -12,7 +12,7 @@ pub(super) struct Text<'a> {
 
 impl<'a> Text<'a> {
     /// Finds the prefixes and suffixes of `whole` that can be built, in O(length × parts).
-    pub(super) fn of(whole: &'a str, starts: &[&str], parts: &[&str]) -> Self {
+    pub(super) fn new(whole: &'a str, starts: &[&str], parts: &[&str]) -> Self {
         let mut begins = vec![false; whole.len() + 1];
         let mut ends = vec![false; whole.len() + 1];
         for start in starts.iter().filter(|start| whole.starts_with(*start)) {
@@ -65,10 +65,10 @@ mod tests {
 
     #[test]
     fn a_text_is_made_of_its_parts() {
-        let text = Text::of("a1ü2", &["a", ""], &["1", "2"]);
+        let text = Text::new("a1ü2", &["a", ""], &["1", "2"]);
         assert!(!text.is_made());
         assert!(text.is_made_with("ü") && text.is_made_from("a1ü"));
         assert!(!text.is_made_with("1") && !text.is_made_from("a"));
-        assert!(Text::of("a1212", &["a"], &["1", "2"]).is_made());
+        assert!(Text::new("a1212", &["a"], &["1", "2"]).is_made());
     }
 }

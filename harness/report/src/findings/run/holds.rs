@@ -77,7 +77,7 @@ impl Report<'_> {
         }
         let holds = self.holds_before_finding().iter().enumerate();
         holds
-            .map(|(index, hold)| Overtaking::of(index, hold, operations))
+            .map(|(index, hold)| Overtaking::new(index, hold, operations))
             .max_by_key(|overtaking| (overtaking.evidence(), !overtaking.others.is_empty()))
     }
 
@@ -121,7 +121,7 @@ impl Report<'_> {
 }
 
 impl<'a> Overtaking<'a> {
-    fn of(index: usize, hold: &'a ThreadHold, operations: &'a [Operation<'a>]) -> Self {
+    fn new(index: usize, hold: &'a ThreadHold, operations: &'a [Operation<'a>]) -> Self {
         let begun = operations.partition_point(|operation| operation.called <= hold.until.0);
         let mut during: Option<&Operation<'_>> = None;
         let mut others = Vec::new();

@@ -23,7 +23,7 @@ pub(crate) struct Cast {
 
 impl Cast {
     /// All operations of a run if they are few, and otherwise those of its counterexample.
-    pub(crate) fn of(report: &Report<'_>, story: &[Moment]) -> Self {
+    pub(crate) fn choose(report: &Report<'_>, story: &[Moment]) -> Self {
         let all = Cast::of_all(story);
         if all.called.len() <= FEW {
             return all;

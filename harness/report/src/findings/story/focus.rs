@@ -38,7 +38,7 @@ pub(crate) struct Focus {
 impl Focus {
     /// Finds when the violation showed, and the nodes' remarks and late messages that may explain
     /// it.
-    pub(crate) fn of(report: &Report<'_>, story: &[Moment], cast: &Cast) -> Self {
+    pub(crate) fn find(report: &Report<'_>, story: &[Moment], cast: &Cast) -> Self {
         let window = report.counterexample().and_then(|_| cast.window());
         let wrong_answer_at = window.map(|(_, end)| end);
 

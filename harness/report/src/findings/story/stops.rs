@@ -22,7 +22,7 @@ pub(super) struct Stops<'a> {
 }
 
 impl<'a> Stops<'a> {
-    pub(super) fn of(
+    pub(super) fn attribute(
         story: &[Moment],
         faults: &'a [InjectionRecord],
         exits: &'a [DeclaredExit],

@@ -66,7 +66,7 @@ fn contradiction_section(
 }
 
 fn contradiction(found: &Contradiction, recording: &Recording, bands: &[Band]) -> Markup {
-    let scene = Scene::of_transactions(&found.evidence, recording, bands);
+    let scene = Scene::from_transactions(&found.evidence, recording, bands);
     let has_real_time = recording.header.has_real_time();
     let draw = |sheet| dependencies(sheet, &scene, &found.dependencies, has_real_time);
     html! {

@@ -24,7 +24,7 @@ const INJECTIONS_MAX: usize = 400;
 
 pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
     let outcome = report.outcome();
-    let coverage = Coverage::of(report, run);
+    let coverage = Coverage::measure(report, run);
     let tested = html! { (numbers(run, report.end(), &coverage)) (overview::coverage(&coverage)) };
     html! {
         (overview::files(run))

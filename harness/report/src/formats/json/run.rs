@@ -103,7 +103,7 @@ pub(super) fn kind_of_violation(report: &Report<'_>) -> Option<&'static str> {
 }
 
 impl<'a> Run<'a> {
-    pub(super) fn of(report: &'a Report<'_>, run: &'a RunFacts<'_>) -> Self {
+    pub(super) fn new(report: &'a Report<'_>, run: &'a RunFacts<'_>) -> Self {
         let outcome = report.outcome();
         let plan = &run.spec;
         let program = plan.keys().server.ran.as_ref();
@@ -139,10 +139,10 @@ impl<'a> Run<'a> {
             variables: plan.variables(),
             secrets: plan.secret_names(),
             program: program.map(|server| json!({"path": server.path, "version": server.version})),
-            harm: Harm::of(report),
+            harm: Harm::assess(report),
             story: run.recap,
             logs: run.logs,
-            coverage: Coverage::of(report, run),
+            coverage: Coverage::measure(report, run),
             left_out: &plan.keys().left_out,
             stretched_by_seconds: run
                 .stretch

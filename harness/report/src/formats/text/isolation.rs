@@ -59,7 +59,7 @@ pub(super) fn levels(
             }
             let levels = names(&found.levels).join(" and ");
             page.sentences(&format!("For information, this violates {levels}:"));
-            let scene = Scene::of_transactions(&found.evidence, recording, &[]);
+            let scene = Scene::from_transactions(&found.evidence, recording, &[]);
             contradiction(page, &scene);
         }
     });

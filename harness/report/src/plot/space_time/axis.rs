@@ -22,7 +22,7 @@ pub(super) struct SpaceTimeAxis {
 
 impl SpaceTimeAxis {
     /// An axis as wide as the sheet, with room for the operations' labels if they all fit.
-    pub(super) fn of(sheet: Sheet, extract: &Extract) -> Self {
+    pub(super) fn lay_out(sheet: Sheet, extract: &Extract) -> Self {
         let mut instants: Vec<u64> = extract.instants().collect();
         instants.sort_unstable();
         instants.dedup();

@@ -80,8 +80,8 @@ pub(super) struct Extract {
 
 impl Extract {
     /// Selects what to draw; `None` if the run has no story, or no violation in it to draw.
-    pub(super) fn of(report: &Report<'_>, run: &RunFacts<'_>) -> Option<Self> {
-        let cast = Cast::of(report, run.story);
+    pub(super) fn select(report: &Report<'_>, run: &RunFacts<'_>) -> Option<Self> {
+        let cast = Cast::choose(report, run.story);
         let window = window(report, run.story, &cast)?;
 
         let lanes = run
@@ -102,7 +102,7 @@ impl Extract {
             left_out: BTreeMap::new(),
         };
 
-        let focus = Focus::of(report, run.story, &cast);
+        let focus = Focus::find(report, run.story, &cast);
         for moment in run.story {
             extract.add_moment(moment, &cast);
             if let Happening::Says { node, says } = &moment.what
