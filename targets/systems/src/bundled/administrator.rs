@@ -129,20 +129,25 @@ async fn post(
     path: &str,
     body: &Json,
 ) -> Result<(), AdminError> {
-    let unreachable = |reason: String| AdminError::Unreachable { reason };
-    let address = cluster
-        .node(node)
-        .ok_or_else(|| unreachable(format!("no node {node}")))?
-        .client_listen;
+    let Some(address) = cluster.node(node).map(|node| node.client_listen) else {
+        return Err(AdminError::Unreachable {
+            reason: format!("no node {node}"),
+        });
+    };
+
     let request = http.post(format!("http://{address}{path}")).json(body);
     let exchange = async {
         let response = request.send().await?;
         Ok((response.status(), response.bytes().await?))
     };
+
+    // Only a failure to connect proves that the request did not arrive.
     let (status, answer) = match timeout(ANSWER_TIMEOUT, exchange).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(error)) if reqwest::Error::is_connect(&error) => {
-            return Err(unreachable(format!("{node} refused the connection")));
+            return Err(AdminError::Unreachable {
+                reason: format!("{node} refused the connection"),
+            });
         }
         Ok(Err(error)) => {
             return Err(AdminError::Uncertain {
@@ -155,6 +160,7 @@ async fn post(
             });
         }
     };
+
     if status.is_success() {
         return Ok(());
     }
@@ -181,28 +187,30 @@ async fn has_taken_effect(
     snapshot_before: u64,
 ) -> bool {
     if let AdminAction::Snapshot(node) = action {
-        // The newest snapshot may already cover all that was applied.
-        let newer = |reported: ServerStatus| {
-            reported.view.snapshot > snapshot_before
-                || reported.view.snapshot == reported.view.applied
+        let Some(ServerStatus { view, .. }) = status::of(http, cluster, node).await else {
+            return false;
         };
-        return status::of(http, cluster, node).await.is_some_and(newer);
+        // The newest snapshot may already cover all that was applied.
+        return view.snapshot > snapshot_before || view.snapshot == view.applied;
     }
+
+    // Every other request shows in the leader's status.
     let Some((leader, reported)) = leader(http, cluster).await else {
         return false;
     };
-    let is_member = |node: &NodeName| {
-        reported
-            .members
-            .iter()
-            .any(|id| id.to_string() == node.as_str())
-    };
     match action {
-        AdminAction::AddMember(node) => is_member(node),
-        AdminAction::RemoveMember(node) => !is_member(node),
+        AdminAction::AddMember(node) => lists_member(&reported, node),
+        AdminAction::RemoveMember(node) => !lists_member(&reported, node),
         AdminAction::Transfer(node) => leader == *node,
         AdminAction::Snapshot(_) => false,
     }
+}
+
+fn lists_member(status: &ServerStatus, node: &NodeName) -> bool {
+    status
+        .members
+        .iter()
+        .any(|id| id.to_string() == node.as_str())
 }
 
 #[cfg(test)]

@@ -131,19 +131,19 @@ impl MapClient {
                 is_repeatable: true,
             };
             let asked = self.exchange.ask(node, question, limits).await;
-            let opened = asked
-                .result
-                .map_err(|unanswered| unanswered.error)
-                .and_then(|body| {
-                    let id = body.get("session").and_then(Json::as_u64);
-                    id.ok_or_else(|| "an answer without `session`".to_owned())
-                });
-            let error = |error: String| failed(&asked.node, &format!("no session: {error}"));
-            self.session = Some(ClientSession {
-                id: opened.map_err(error)?,
-                sequence: 0,
-            });
+
+            let body = asked.result.map_err(|unanswered| {
+                failed(&asked.node, &format!("no session: {}", unanswered.error))
+            })?;
+            let Some(id) = body.get("session").and_then(Json::as_u64) else {
+                return Err(failed(
+                    &asked.node,
+                    "no session: an answer without `session`",
+                ));
+            };
+            self.session = Some(ClientSession { id, sequence: 0 });
         }
+
         let session = self.session.as_mut().expect("it was opened just now");
         session.sequence += 1;
         Ok((session.id, session.sequence))

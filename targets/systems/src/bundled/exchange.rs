@@ -102,30 +102,38 @@ impl Exchange {
             .iter()
             .position(|(name, _)| name == first)
             .unwrap_or(0);
-        let mut known = AttemptLog::default();
+        let mut log = AttemptLog::default();
         let mut redirects = 0;
         let request = connections::request(question.path, question.body);
+
         loop {
             let (node, address) = &self.nodes[at];
             if !limits.has_time() {
-                return known.into_result(node, Err(()));
+                return log.into_result(node, Err(()));
             }
-            let (request_error, place) = match self.post(*address, &request, limits).await {
-                Ok(answer) => return known.into_result(node, Ok(answer)),
+
+            let (request_error, redirect) = match self.post(*address, &request, limits).await {
+                Ok(answer) => return log.into_result(node, Ok(answer)),
                 Err(error) => error,
             };
             tracing::trace!(%node, path = question.path, error = request_error.error, "no answer");
-            known.record(&request_error);
+            log.record(&request_error);
+
+            // Redirects are limited, since two nodes may point at each other during an election.
             let may_follow = request_error.next == Next::Follow && redirects < REDIRECTS_MAX;
-            if may_follow && let Some(place) = place.and_then(|place| self.position(place)) {
-                at = place;
+            if may_follow && let Some(target) = redirect.and_then(|address| self.position(address))
+            {
+                at = target;
                 redirects += 1;
                 continue;
             }
+
+            // A request that is not repeatable could take effect twice if it were sent again.
             let may_have_applied = request_error.certainty == Certainty::Unknown;
             if request_error.next == Next::End || (may_have_applied && !question.is_repeatable) {
-                return known.into_result(node, Err(()));
+                return log.into_result(node, Err(()));
             }
+
             sleep(PAUSE).await;
             at = (at + 1) % self.nodes.len();
             redirects = 0;
@@ -140,31 +148,24 @@ impl Exchange {
         limits: TimeLimits,
     ) -> Result<Json, (RequestError, Option<SocketAddr>)> {
         let until = limits.deadline.min(Instant::now() + limits.attempt);
-        let answered = timeout_at(until, self.connections.post(address, request)).await;
-        match answered {
-            Ok(Ok(HttpResponse {
-                status: 200,
-                body: Some(body),
-                ..
-            })) => Ok(body),
-            Ok(Ok(HttpResponse {
-                status: 200,
-                body: None,
-                ..
-            })) => Err((RequestError::not_understood("the answer is not JSON"), None)),
-            Ok(Ok(HttpResponse {
-                status,
-                place,
-                body,
-                ..
-            })) => Err((
-                RequestError::answered(status, &body.unwrap_or_default()),
-                place,
-            )),
-            Ok(Err(Silence::NotConnected)) => Err((RequestError::not_connected("refused"), None)),
-            Ok(Err(Silence::Lost)) => Err((RequestError::not_answered("connection-lost"), None)),
-            Err(_) => Err((RequestError::not_answered("timeout"), None)),
+        let Ok(answered) = timeout_at(until, self.connections.post(address, request)).await else {
+            return Err((RequestError::not_answered("timeout"), None));
+        };
+        let HttpResponse {
+            status,
+            place,
+            body,
+            ..
+        } = answered.map_err(|silence| match silence {
+            Silence::NotConnected => (RequestError::not_connected("refused"), None),
+            Silence::Lost => (RequestError::not_answered("connection-lost"), None),
+        })?;
+
+        if status != 200 {
+            let error = RequestError::answered(status, &body.unwrap_or_default());
+            return Err((error, place));
         }
+        body.ok_or_else(|| (RequestError::not_understood("the answer is not JSON"), None))
     }
 
     fn position(&self, place: SocketAddr) -> Option<usize> {

@@ -75,28 +75,42 @@ impl BundledSettings {
     pub(super) fn new(info: &TargetInfo, options: &TargetOptions) -> Result<Self, TargetError> {
         let mut servers = info.settings.clone();
         for (name, value) in &options.settings {
-            let bad = |reason| TargetError::bad_setting(&info.name, name, value, reason);
-            let known = servers.get_mut(name);
-            let known = known.ok_or_else(|| bad(NO_SUCH_SETTING));
-            value.clone_into(known?);
+            let Some(setting) = servers.get_mut(name) else {
+                return Err(TargetError::bad_setting(
+                    &info.name,
+                    name,
+                    value,
+                    NO_SUCH_SETTING,
+                ));
+            };
+            setting.clone_from(value);
         }
+
+        // Only the clients know this setting, so the servers must not get it.
         let attempt = servers.remove(ATTEMPT_TIMEOUT).unwrap_or_default();
-        let no_span = "is not a span of time, such as 2.5s or 150ms";
-        let bad = |_| TargetError::bad_setting(&info.name, ATTEMPT_TIMEOUT, &attempt, no_span);
+        let attempt = span::parse(&attempt).map_err(|_| {
+            let reason = "is not a span of time, such as 2.5s or 150ms";
+            TargetError::bad_setting(&info.name, ATTEMPT_TIMEOUT, &attempt, reason)
+        })?;
+
+        // A trial start of one node shows whether the protocol accepts the settings, and whether it
+        // has sessions.
         let setup = Setup {
             mode: options.mode.clone(),
             settings: servers.clone(),
             ..Setup::new(NodeId(1), BTreeSet::from([NodeId(1)]))
         };
-        let tried = protocols::try_start(&info.name, &setup).unwrap_or(Ok(true));
-        let refused = |StartError { reason, .. }| TargetError::Refused {
-            target: info.name.clone(),
-            reason,
-        };
+        let sessions = protocols::try_start(&info.name, &setup)
+            .unwrap_or(Ok(true))
+            .map_err(|StartError { reason, .. }| TargetError::Refused {
+                target: info.name.clone(),
+                reason,
+            })?;
+
         Ok(BundledSettings {
-            attempt: span::parse(&attempt).map_err(bad)?,
-            sessions: tried.map_err(refused)?,
             servers,
+            attempt,
+            sessions,
         })
     }
 

@@ -15,33 +15,35 @@ const ONLY_KEY: &str = "object";
 /// # Errors
 /// If the target has no such operation.
 pub(crate) fn request(call: &Call, model: Model) -> Result<Map<String, Json>, String> {
+    let mut body = Map::new();
+
+    // A batch or a transaction names its keys inside its value.
     let keyless = match model {
         Model::Watch => watches::changes(call).map(|changes| ("batch", changes)),
         _ => steps::of(call).map(|steps| ("txn", steps::to_json(&steps))),
     };
     if let Some((f, value)) = keyless {
-        let parts = [("f", f.into()), ("value", value)];
-        return Ok(parts
-            .into_iter()
-            .map(|(name, part)| (name.to_owned(), part))
-            .collect());
+        body.insert("f".to_owned(), f.into());
+        body.insert("value".to_owned(), value);
+        return Ok(body);
     }
+
     let key = match &call.key {
         None => ONLY_KEY.to_owned(),
         Some(Value::Str(key)) => key.to_string(),
         Some(other) => other.to_string(),
     };
-    let value = || call.value.as_ref().map_or(Json::Null, to_json);
     let (f, value) = match &call.f {
         Function::Read | Function::Contains | Function::Remove => (call.f.name(), Json::Null),
         Function::Write | Function::Cas | Function::Append | Function::Add | Function::Watch => {
-            (call.f.name(), value())
+            let argument = call.value.as_ref().map_or(Json::Null, to_json);
+            (call.f.name(), argument)
         }
         Function::Increment => ("add", json!(1)),
         Function::Decrement => ("add", json!(-1)),
         other => return Err(format!("the bundled servers have no operation `{other}`")),
     };
-    let mut body = Map::new();
+
     body.insert("f".to_owned(), f.into());
     body.insert("key".to_owned(), key.into());
     if !value.is_null() {
@@ -55,58 +57,62 @@ pub(crate) fn request(call: &Call, model: Model) -> Result<Map<String, Json>, St
 /// # Errors
 /// If a part of the answer is missing or of the wrong type.
 pub(crate) fn answer(call: &Call, model: Model, body: &Json) -> Result<Answer, String> {
-    let none = Answer::default();
-    let part = |name: &str| body.get(name).map(from_json);
-    let need = |name: &str| part(name).ok_or_else(|| format!("an answer without `{name}`"));
-    let truth = |name: &str| match need(name)? {
-        Value::Bool(truth) => Ok(truth),
-        other => Err(format!("`{name}` is {other}, not true or false")),
-    };
-    match &call.f {
-        _ if model == Model::Watch => {
-            watches::answer(call, &body["value"]).map_err(|shape| format!("`value` is not {shape}"))
-        }
-        _ if model == Model::Txn => match need("value")? {
+    if model == Model::Watch {
+        return watches::answer(call, &body["value"])
+            .map_err(|shape| format!("`value` is not {shape}"));
+    }
+    if model == Model::Txn {
+        return match required_field(body, "value")? {
             Value::List(reads) => steps::answer(call, &reads),
             other => Err(format!("`value` is {other}, not a list")),
-        },
+        };
+    }
+
+    let mut answer = Answer::default();
+    match &call.f {
         Function::Read => {
-            let value = match need("value")? {
-                Value::Null if model == Model::Counter => Value::Int(0),
-                value => value,
+            answer.value = match required_field(body, "value")? {
+                Value::Null if model == Model::Counter => Some(Value::Int(0)),
+                value => Some(value),
             };
-            Ok(Answer {
-                value: Some(value),
-                ..none
-            })
         }
         Function::Cas => {
-            if truth("swapped")? {
-                Ok(Answer {
-                    swapped: Some(true),
-                    ..none
-                })
-            } else {
-                Ok(Answer {
-                    swapped: Some(false),
-                    actual: part("actual"),
-                    ..none
-                })
+            let swapped = required_bool(body, "swapped")?;
+            answer.swapped = Some(swapped);
+            if !swapped {
+                answer.actual = body.get("actual").map(from_json);
             }
         }
-        Function::Contains | Function::Remove => Ok(Answer {
-            result: Some(truth("result")?.into()),
-            ..none
-        }),
-        Function::Add | Function::Increment | Function::Decrement => match need("result")? {
-            result @ Value::Int(_) => Ok(Answer {
-                result: Some(result),
-                ..none
-            }),
-            other => Err(format!("`result` is {other}, not a number")),
-        },
-        _ if body.is_object() => Ok(none),
-        _ => Err(format!("the answer is {body}")),
+        Function::Contains | Function::Remove => {
+            answer.result = Some(required_bool(body, "result")?.into());
+        }
+        Function::Add | Function::Increment | Function::Decrement => {
+            let sum = required_field(body, "result")?;
+            if !matches!(sum, Value::Int(_)) {
+                return Err(format!("`result` is {sum}, not a number"));
+            }
+            answer.result = Some(sum);
+        }
+        // The other calls return nothing, so any object acknowledges them.
+        _ => {
+            if !body.is_object() {
+                return Err(format!("the answer is {body}"));
+            }
+        }
+    }
+    Ok(answer)
+}
+
+fn required_field(body: &Json, name: &str) -> Result<Value, String> {
+    body.get(name)
+        .map(from_json)
+        .ok_or_else(|| format!("an answer without `{name}`"))
+}
+
+fn required_bool(body: &Json, name: &str) -> Result<bool, String> {
+    match required_field(body, name)? {
+        Value::Bool(truth) => Ok(truth),
+        other => Err(format!("`{name}` is {other}, not true or false")),
     }
 }
 
