@@ -68,13 +68,17 @@ async fn update(candidate: &mut Candidate<'_>, fault: ProxyFault) -> TrialResult
         // Store a value without faults first, which lets the program reconnect after the previous
         // fault.
         candidate.store().await?;
+
         let item = candidate.fresh();
         candidate.proxy.arm(fault, message);
         let told = candidate.ask(&candidate.update(item)).await?;
         if !candidate.proxy.disarm().await {
+            // The fault did not strike, so an update has no further message to try.
             break;
         }
         let Some(told) = told else { continue };
+
+        // Compare the program's answer with what the node now holds.
         let lie = match (&told.outcome, fault) {
             (Outcome::Completed(_), ProxyFault::LoseRequest) if !candidate.finds(item).await? => {
                 "success was reported too early: the node never received the update, but the \
@@ -84,7 +88,9 @@ async fn update(candidate: &mut Candidate<'_>, fault: ProxyFault) -> TrialResult
                 "the update took effect and only the node's answer was missing, but the program \
                  answered that it failed"
             }
-            _ if fault != ProxyFault::LoseRequest && candidate.proxy.saw_again(item) => {
+            (_, ProxyFault::DelayAnswer | ProxyFault::Disconnect)
+                if candidate.proxy.saw_again(item) =>
+            {
                 "the program sent the update a second time, so it may take effect twice: turn off \
                  the driver's retries. It answered"
             }
@@ -92,6 +98,7 @@ async fn update(candidate: &mut Candidate<'_>, fault: ProxyFault) -> TrialResult
         };
         return Ok(Some(format!("{lie} {}", candidate.session.cite(&told))));
     }
+
     Ok(None)
 }
 

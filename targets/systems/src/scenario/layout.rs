@@ -82,6 +82,7 @@ impl Layout<'_> {
         let (Some(start), Some(this)) = (&self.system.start, self.cluster.node(node)) else {
             return NodeSpec::default();
         };
+
         let is_first = start_kind == StartKind::First && self.cluster.nodes[0].name == *node;
         let role = self.system.role(node).map(|(_, role)| role);
         let first = if is_first {
@@ -94,6 +95,7 @@ impl Layout<'_> {
         } else {
             None
         };
+
         // The settings for the node's role, for the first node and for an upgrade apply in this
         // order. Later ones override the command and the environment.
         let variations = [role, first, upgrade];
@@ -110,10 +112,12 @@ impl Layout<'_> {
             args.extend_from_slice(&variation.args);
             env.extend(variation.env.clone());
         }
+        command.extend(args);
+
+        // The command, its environment and the files may all have placeholders.
         let variables = &self.variables.all;
         let word = |word: &str| self.word(word, this);
         let fill = |text: &Template<InStart>| text.filled_text(variables, word);
-        command.extend(args);
         let mut words = Template::filled_command(&command, variables, word).into_iter();
         let program = Program {
             program: words.next().unwrap_or_default().into(),
@@ -128,6 +132,7 @@ impl Layout<'_> {
             path: fill(&file.path).into(),
             text: fill(&file.text),
         });
+
         let prepare = self.system.setup.iter().flat_map(|setup| &setup.prepare);
         let preparations = prepare.map(|text| Program {
             program: "sh".into(),
@@ -138,6 +143,7 @@ impl Layout<'_> {
             unprivileged: self.system.unprivileged,
             ..Program::default()
         });
+
         NodeSpec {
             files: files.collect(),
             preparations: preparations.collect(),
@@ -162,6 +168,7 @@ impl Layout<'_> {
 
     /// The value of the placeholder `word` for the node `this`.
     pub(crate) fn word(&self, word: &str, this: &ClusterNode) -> String {
+        // A service is reached at the address that the lab routes for this node.
         if let Some(ServiceWord {
             service, is_port, ..
         }) = ServiceWord::parse(word)
@@ -173,9 +180,10 @@ impl Layout<'_> {
                 route.ip().to_string()
             };
         }
+
         let first = &self.cluster.nodes[0];
         let ports = self.ports.and_then(|ports| ports.get(&this.name));
-        let extra = |number: usize| ports.map_or(0, |ports| ports[number]).to_string();
+        let extra_port = |number: usize| ports.map_or(0, |ports| ports[number]).to_string();
         match word {
             "node" => this.name.to_string(),
             "id" => this.name.as_str().trim_start_matches('n').to_owned(),
@@ -184,18 +192,23 @@ impl Layout<'_> {
                 .role(&this.name)
                 .map(|(name, _)| name.clone())
                 .unwrap_or_default(),
-            "service" => {
-                let mut services = self.cluster.nodes.iter().zip(self.services);
-                let own = services.find(|(node, _)| node.name == this.name);
-                own.map(|(_, service)| service.clone()).unwrap_or_default()
-            }
+            "service" => self
+                .cluster
+                .nodes
+                .iter()
+                .zip(self.services)
+                .find(|(node, _)| node.name == this.name)
+                .map(|(_, service)| service.clone())
+                .unwrap_or_default(),
+
             "url" => self.address(this).url,
             "ip" | "host" => self.address(this).host,
             "port" | "client-port" => self.address(this).port.to_string(),
             "peer-port" => this.peer_listen.port().to_string(),
-            "extra-port" => extra(0),
-            "extra-port-2" => extra(1),
-            "extra-port-3" => extra(2),
+            "extra-port" => extra_port(0),
+            "extra-port-2" => extra_port(1),
+            "extra-port-3" => extra_port(2),
+
             "first-ip" => self.word("ip", first),
             "first-port" => self.word("port", first),
             "first-peer-port" => {
@@ -204,6 +217,7 @@ impl Layout<'_> {
             }
             "peers" => self.others(this, false),
             "members" => self.others(this, true),
+
             // nginx resolves a relative path from its own prefix, so it needs this placeholder.
             // `{data}` is not made absolute, because scenarios may write `$PWD/{data}`.
             "absolute-data" if let Ok(path) = std::path::absolute(&this.data) => {

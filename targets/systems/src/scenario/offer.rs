@@ -104,23 +104,19 @@ fn faults(
 /// it does not describe. A client program names its operations only when it runs, so it gets the
 /// smallest workload.
 fn usual_workload(system: &Description) -> WorkloadDraft {
-    let has = |name: &str| system.client.is_some() || system.http.get(name).is_some();
     let name = if system.client.is_some() {
         WorkloadKind::Register
     } else {
         system.workloads().first().copied().unwrap_or_default()
     };
+
     let mix = name.default_mix();
     let weight = |f: Function, weight: u32| {
-        let is_described = match (name, &f) {
-            (WorkloadKind::Stream, Function::Write) => has("commit-offset"),
-            (WorkloadKind::Stream, Function::Contains) => has("committed-offset"),
-            (WorkloadKind::Watch, Function::Read) => true,
-            (WorkloadKind::Watch, Function::Cas) => has("batch"),
-            (WorkloadKind::Stream | WorkloadKind::UniqueIds, _) => true,
-            _ => name.is_transactional() || has(f.name()),
-        };
-        if is_described { weight } else { 0 }
+        if is_described(system, name, &f) {
+            weight
+        } else {
+            0
+        }
     };
     let mix = Mix {
         read: weight(Function::Read, mix.read),
@@ -132,9 +128,23 @@ fn usual_workload(system: &Description) -> WorkloadDraft {
         add: weight(Function::Add, mix.add),
         ..mix
     };
+
     WorkloadDraft {
         name: Some(name),
         mix: Some(mix),
         ..WorkloadDraft::default()
+    }
+}
+
+/// Whether the scenario describes the operation that the weight of `f` stands for in a workload.
+fn is_described(system: &Description, workload: WorkloadKind, f: &Function) -> bool {
+    let has = |name: &str| system.client.is_some() || system.http.get(name).is_some();
+    match (workload, f) {
+        (WorkloadKind::Stream, Function::Write) => has("commit-offset"),
+        (WorkloadKind::Stream, Function::Contains) => has("committed-offset"),
+        (WorkloadKind::Watch, Function::Read) => true,
+        (WorkloadKind::Watch, Function::Cas) => has("batch"),
+        (WorkloadKind::Stream | WorkloadKind::UniqueIds, _) => true,
+        _ => workload.is_transactional() || has(f.name()),
     }
 }

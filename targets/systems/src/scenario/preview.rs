@@ -28,12 +28,15 @@ pub(crate) fn ports(cluster: &Cluster) -> ExtraPorts {
     cluster.nodes.iter().zip(9_001..).map(ports).collect()
 }
 
+/// A label and a text for each command and each kind of request that a run would send.
 pub(crate) fn of(layout: &Layout<'_>, plan: &RunSpec, prefix: &str) -> Vec<(String, String)> {
     let system = layout.system;
     let (Some(first), Some(last)) = (layout.serving().next(), layout.cluster.nodes.last()) else {
         return Vec::new();
     };
     let to = layout.address(first);
+
+    // The operator's commands. The last node serves as the sample of one that leaves.
     let mut lines = Vec::new();
     if let Some(setup) = &system.setup {
         lines.extend(layout.formation(setup));
@@ -47,19 +50,21 @@ pub(crate) fn of(layout: &Layout<'_>, plan: &RunSpec, prefix: &str) -> Vec<(Stri
         } = Membership::of(layout, members, last, first);
         lines.extend([("leave", leave), ("rejoin", join), ("verify", verify)]);
     }
-    let get = |path: &str| format!("GET {}{path}", to.url);
-    lines.extend(system.ready.iter().map(|ready| ("ready", get(&ready.path))));
-    lines.extend(
-        system
-            .leader
-            .iter()
-            .map(|lookup| ("leader", get(&lookup.path))),
-    );
-    let headers = system
-        .connection
-        .iter()
-        .flat_map(|connection| &connection.headers);
-    lines.extend(headers.map(|(name, value)| ("header", format!("{name}: {value}"))));
+
+    // The requests for a node's status, and the connection's headers.
+    if let Some(ready) = &system.ready {
+        lines.push(("ready", format!("GET {}{}", to.url, ready.path)));
+    }
+    if let Some(lookup) = &system.leader {
+        lines.push(("leader", format!("GET {}{}", to.url, lookup.path)));
+    }
+    if let Some(connection) = &system.connection {
+        for (name, value) in &connection.headers {
+            lines.push(("header", format!("{name}: {value}")));
+        }
+    }
+
+    // One call of each operation. The id 0 belongs to a client program's `init`.
     if system.client.is_some() {
         lines.push(("init", protocol::numbered(protocol::init(plan), 0)));
     }
@@ -68,6 +73,7 @@ pub(crate) fn of(layout: &Layout<'_>, plan: &RunSpec, prefix: &str) -> Vec<(Stri
         let question = Question::in_workload(plan.workload.name, call, PROCESS, prefix);
         lines.push((question.name, asked(layout, &question, &to, id)));
     }
+
     lines
         .into_iter()
         .map(|(label, text)| (label.to_owned(), text))

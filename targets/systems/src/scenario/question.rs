@@ -42,6 +42,7 @@ impl<'a> Question<'a> {
 
     /// Translates a call of a bundled workload. Every key gets the `prefix`.
     pub(crate) fn of(call: &'a Call, process: ProcessId, prefix: &str) -> Self {
+        // A transaction names its keys in its steps.
         if let Some(steps) = steps::of(call) {
             let triples = Value::list(steps.iter().map(|step| triple(step, prefix)));
             return Question {
@@ -49,8 +50,12 @@ impl<'a> Question<'a> {
                 arguments: vec![("value", triples)],
             };
         }
-        let prefixed = |key: &Value| Value::str(&format!("{prefix}{}", plain(key)));
-        let mut arguments = Vec::from_iter(call.key.as_ref().map(|key| ("key", prefixed(key))));
+
+        let mut arguments = Vec::new();
+        if let Some(key) = &call.key {
+            arguments.push(("key", Value::str(&format!("{prefix}{}", plain(key)))));
+        }
+
         let mut name = call.f.name();
         match (&call.f, &call.value) {
             (Function::Cas, Some(Value::List(pair))) if pair.len() == 2 => {
@@ -67,6 +72,7 @@ impl<'a> Question<'a> {
                 arguments.push(("value", offset.clone()));
             }
             (Function::Acquire | Function::Release | Function::Renew, _) => {
+                // The process is the holder of the lock.
                 arguments.push(("value", Value::str(&format!("p{}", process.0))));
             }
             (Function::Batch, Some(Value::Map(changes))) => {
@@ -75,8 +81,10 @@ impl<'a> Question<'a> {
                     .map(|(key, value)| (format!("{prefix}{key}").into(), value.clone()));
                 arguments.push(("value", Value::Map(changes.collect())));
             }
-            (_, value) => arguments.extend(value.clone().map(|value| ("value", value))),
+            (_, Some(value)) => arguments.push(("value", value.clone())),
+            (_, None) => {}
         }
+
         Question { name, arguments }
     }
 
@@ -125,8 +133,8 @@ pub(crate) fn answer(
 ) -> Result<Answer, &'static str> {
     let mut answer = Answer::default();
     let truth = told.as_bool().map(Value::Bool);
-    let named = |name: &str| number(told.get(name)?);
     let model = workload.model();
+
     match (&call.f, model) {
         (_, Model::Own) => answer.result = Some(to_value(told)),
         (_, Model::Txn) => return committed(call, workload, told),
@@ -143,16 +151,21 @@ pub(crate) fn answer(
                 .get("actual")
                 .map(|actual| cell(actual, model))
                 .transpose()?;
-            let is_mismatch = told.as_object().is_some_and(|fields| fields.len() == 1);
-            let mismatch = (is_mismatch && answer.actual.is_some()).then_some(false);
-            let swapped = told.as_bool().or(mismatch);
-            answer.swapped = Some(swapped.ok_or(r#"true, false or {"actual": VALUE}"#)?);
+            // An object with nothing but the actual value reports a mismatch.
+            let has_one_field = told.as_object().is_some_and(|fields| fields.len() == 1);
+            let swapped = if has_one_field && answer.actual.is_some() {
+                false
+            } else {
+                told.as_bool()
+                    .ok_or(r#"true, false or {"actual": VALUE}"#)?
+            };
+            answer.swapped = Some(swapped);
         }
         (Function::Generate, _) if told.is_null() => return Err("an id"),
         (Function::Generate, _) => answer.value = Some(to_value(told)),
         (Function::Echo, _) => answer.result = Some(to_value(told)),
         (Function::Send, _) => {
-            let offset = named("offset").filter(|offset| offset.to_u64().is_some());
+            let offset = named_number(told, "offset").filter(|offset| offset.to_u64().is_some());
             answer.result = Some(offset.ok_or(r#"{"offset": NUMBER}"#)?);
         }
         (Function::Poll, _) => {
@@ -163,16 +176,28 @@ pub(crate) fn answer(
             answer.result = Some(truth.ok_or("true or false")?);
         }
         (Function::Acquire, _) => {
-            let granted = truth.or_else(|| named("token"));
+            let granted = truth.or_else(|| named_number(told, "token"));
             answer.result = Some(granted.ok_or(r#"true, false or {"token": NUMBER}"#)?);
         }
         (Function::Remove, _) | (Function::Add, Model::Set) => answer.result = truth,
-        _ if *told == Json::Bool(false) => return Err("anything but false, which is no success"),
-        (Function::Add, _) => answer.result = named("total"),
-        (Function::Append, Model::Log) => answer.result = named("offset"),
-        _ => {}
+
+        // The remaining updates need no result.
+        update => {
+            if *told == Json::Bool(false) {
+                return Err("anything but false, which is no success");
+            }
+            answer.result = match update {
+                (Function::Add, _) => named_number(told, "total"),
+                (Function::Append, Model::Log) => named_number(told, "offset"),
+                _ => None,
+            };
+        }
     }
     Ok(answer)
+}
+
+fn named_number(told: &Json, name: &str) -> Option<Value> {
+    number(told.get(name)?)
 }
 
 fn number(told: &Json) -> Option<Value> {

@@ -148,19 +148,24 @@ impl OwnTarget {
         options: &ClientOptions,
     ) -> OwnClient {
         let nodes = self.layout(cluster).addresses();
+
+        // A target without a plan takes the first workload of the client's model.
         let planned = self.plan.as_ref().map(|plan| plan.workload.name);
         let fitting = WorkloadKind::ALL
             .into_iter()
             .find(|kind| kind.model() == options.model);
-        let own = if options.apart {
-            self.connect().ok()
+
+        // A clone shares the pool of connections, so a client that is kept apart needs a new one.
+        let http = if options.apart {
+            self.connect().unwrap_or_else(|_| self.http.clone())
         } else {
-            None
+            self.http.clone()
         };
+
         OwnClient {
             system: Arc::clone(&self.system),
             variables: Arc::clone(&self.variables),
-            http: own.unwrap_or_else(|| self.http.clone()),
+            http,
             nodes: nodes
                 .into_iter()
                 .map(|address| (address.node, address.url))
@@ -195,10 +200,13 @@ impl OwnTarget {
 
     async fn start_clients(&self, client: &ClientProgram, plan: &RunSpec) -> Result<(), String> {
         let host = self.host()?;
+
+        // One program runs in the harness's network, which is the place `None`.
         let mut places = vec![None];
         if plan.clients_at == Some(ClientPlace::Beside) {
             places.extend(plan.node_names().into_iter().map(Some));
         }
+
         let mut sessions = Vec::new();
         let command = client.command_with(&self.variables.all);
         for place in places {
@@ -208,27 +216,25 @@ impl OwnTarget {
             let session = Session::open(conversation, Arc::clone(host), plan, prefix, secrets);
             sessions.push(session.await?);
         }
+
+        // All sessions run the same command, so the first shows what the program offers.
         let session = &self.sessions.get_or_init(|| sessions)[0];
         if client.leader && !session.offers("status") {
             return Err("`leader = true` needs a client program that offers `status`".to_owned());
         }
-        if self
-            .system
-            .replica
-            .as_ref()
-            .is_some_and(|replica| replica.client)
-            && !session.offers("digest")
-        {
+        let replica = self.system.replica.as_ref();
+        if replica.is_some_and(|replica| replica.client) && !session.offers("digest") {
             return Err("[system.replica] needs a client program that offers `digest`".to_owned());
         }
-        match plan.operations().iter().find(|name| !session.offers(name)) {
-            None => Ok(()),
-            Some(name) => Err(format!(
+        if let Some(name) = plan.operations().iter().find(|name| !session.offers(name)) {
+            return Err(format!(
                 "workload `{}` invokes `{name}`, which the client program does not offer: add it, \
                  choose another workload, or list the operations in [workload.mix]",
                 plan.workload.name
-            )),
+            ));
         }
+
+        Ok(())
     }
 
     async fn fetch_status(&self, cluster: &Cluster, node: &NodeName) -> Option<NodeStatus> {

@@ -38,10 +38,10 @@ impl<'a> Candidate<'a> {
         nodes: &[Address],
     ) -> Result<Self, String> {
         use Function::{Add, Append, Enqueue, Txn, Write};
-        let is_invoked = |f: &Function| plan.operations().iter().any(|name| name == f.name());
+        // The trials need an update that stores a value which a later call can find.
         let update = [Write, Append, Add, Enqueue, Txn]
             .into_iter()
-            .find(is_invoked);
+            .find(|f| plan.operations().iter().any(|name| name == f.name()));
         let update = match update {
             Some(update) if plan.model() != Model::Watch => update,
             _ => {
@@ -50,6 +50,7 @@ impl<'a> Candidate<'a> {
                 return Err(why.to_owned());
             }
         };
+
         let proxy = Proxy::open()
             .await
             .map_err(|error| format!("cannot listen: {error}"))?;
@@ -61,8 +62,12 @@ impl<'a> Candidate<'a> {
             to: nodes[0].clone(),
             last: 7_310_000,
         };
+
+        // This leaves `to` at the node that took the update.
         candidate.store_on_one_of(nodes).await?;
         candidate.to = candidate.proxy.forward_to(&candidate.to);
+
+        // A trial shows nothing unless the program works without faults, and through the proxy.
         let item = candidate.store().await?;
         if !candidate.finds(item).await? {
             let told = candidate.ask(&candidate.observation(item)).await?;
@@ -71,15 +76,13 @@ impl<'a> Candidate<'a> {
                 candidate.describe(told.as_ref())
             ));
         }
-        if candidate.proxy.first_message().await {
-            Ok(candidate)
-        } else {
-            Err(
-                "the client program does not connect to the `host` and `port` of its \
-                 calls over TCP, so its messages cannot be disturbed"
-                    .to_owned(),
-            )
+        if !candidate.proxy.first_message().await {
+            let why = "the client program does not connect to the `host` and `port` of its \
+                       calls over TCP, so its messages cannot be disturbed";
+            return Err(why.to_owned());
         }
+
+        Ok(candidate)
     }
 
     pub(super) fn fresh(&mut self) -> Item {

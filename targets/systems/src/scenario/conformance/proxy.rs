@@ -125,48 +125,56 @@ async fn relay(mut client: TcpStream, number: u64, state: watch::Sender<State>) 
     let mut node = TcpStream::connect(address).await?;
     client.set_nodelay(true)?;
     node.set_nodelay(true)?;
+
     let mut request = vec![0; 1 << 16];
     let mut answer = vec![0; 1 << 16];
     let mut fault = None;
     let mut is_sending = true;
-    let disarmed = || async {
-        drop(
-            state
-                .subscribe()
-                .wait_for(|state| state.armed.is_none())
-                .await,
-        );
-    };
     loop {
         tokio::select! {
             read = client.read(&mut request), if is_sending => {
                 let message = &request[..read?];
                 if message.is_empty() {
+                    // The client has closed its half, but the node may still answer.
                     is_sending = false;
                     node.shutdown().await?;
                     continue;
                 }
+
+                // Messages are counted over all connections, and the fault hits one of them.
                 state.send_modify(|state| {
                     state.messages.push((number, message.to_vec()));
-                    let due = state.armed.filter(|(_, due)| *due == state.messages.len());
-                    fault = fault.or(due.map(|(fault, _)| fault));
+                    if let Some((armed, due)) = state.armed
+                        && due == state.messages.len()
+                    {
+                        fault.get_or_insert(armed);
+                    }
                 });
+
                 if fault == Some(ProxyFault::LoseRequest) {
-                    disarmed().await;
+                    until_disarmed(&state).await;
                     return Ok(());
                 }
                 node.write_all(message).await?;
             }
             read = node.read(&mut answer) => {
                 let length = read?;
+                if length == 0 {
+                    return Ok(());
+                }
+
                 match fault.take() {
-                    _ if length == 0 => return Ok(()),
                     Some(ProxyFault::Disconnect) => return Ok(()),
-                    Some(_) => disarmed().await,
+                    Some(_) => until_disarmed(&state).await,
                     None => {}
                 }
                 client.write_all(&answer[..length]).await?;
             }
         }
     }
+}
+
+async fn until_disarmed(state: &watch::Sender<State>) {
+    let mut changes = state.subscribe();
+    drop(changes.wait_for(|state| state.armed.is_none()).await);
 }

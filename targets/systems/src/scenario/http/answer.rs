@@ -20,58 +20,68 @@ pub(crate) fn answer(
     heard: &Heard,
 ) -> Result<Answer, String> {
     let model = workload.model();
-    let told = operation
+    let is_success = meaning == Meaning::Ok;
+    // A missing value is an error only for the calls below that need it.
+    let found = operation
         .value
         .as_ref()
         .map(|place| required_value(place, heard));
-    let done = meaning == Meaning::Ok;
-    let result = |result: Value| Answer {
-        result: Some(result),
-        ..Answer::default()
+    // Without a success, a structured answer is decoded as if its value were null.
+    let place = if is_success {
+        operation.value.as_ref()
+    } else {
+        None
     };
-    let structured_answer = || {
-        let place = if done { operation.value.as_ref() } else { None };
-        structured_answer(call, workload, place, heard)
-    };
-    match &call.f {
-        Function::Remove if !done => Ok(result(false.into())),
-        Function::Watch if !done => Ok(result(Value::list([]))),
-        _ if matches!(
-            model,
-            Model::Txn | Model::Stream | Model::UniqueIds | Model::Echo | Model::Watch
-        ) =>
+
+    match (&call.f, model) {
+        (Function::Remove, _) if !is_success => Ok(with_result(false)),
+        (Function::Watch, _) if !is_success => Ok(with_result(Value::list([]))),
+        (_, Model::Txn | Model::Stream | Model::UniqueIds | Model::Echo | Model::Watch) => {
+            structured_answer(call, workload, place, heard)
+        }
+
+        // Locks and collections.
+        (Function::Renew, _) => Ok(with_result(is_success)),
+        (Function::Acquire, _) if place.is_none() => Ok(with_result(is_success)),
+        (Function::Acquire | Function::Dequeue, _) => {
+            structured_answer(call, workload, place, heard)
+        }
+        (Function::Read | Function::Add | Function::Append, _)
+            if model.contents().has_elements() =>
         {
-            structured_answer()
+            structured_answer(call, workload, place, heard)
         }
-        Function::Renew => Ok(result(done.into())),
-        Function::Contains if !done => Ok(result(false.into())),
-        Function::Acquire if !done || told.is_none() => Ok(result(done.into())),
-        Function::Acquire | Function::Dequeue => structured_answer(),
-        Function::Read | Function::Add | Function::Append if model.contents().has_elements() => {
-            structured_answer()
-        }
-        Function::Read => read(model, operation, done, told).map(|value| Answer {
-            value: Some(value),
+
+        // Calls that return one plain value.
+        (Function::Read, _) => Ok(Answer {
+            value: Some(read(model, operation, is_success, found)?),
             ..Answer::default()
         }),
-        Function::Cas => Ok(cas_answer(operation, meaning, heard)),
-        Function::Contains => match told {
-            None => Ok(result(true.into())),
-            Some(told) => truth(&told?).map(result),
+        (Function::Cas, _) => Ok(cas_answer(operation, meaning, heard)),
+        (Function::Contains, _) => match found {
+            Some(found) if is_success => truth(&found?).map(with_result),
+            _ => Ok(with_result(is_success)),
         },
-        Function::Remove => match told {
+        (Function::Remove, _) => match found {
+            None if operation.absent.any.is_empty() => Ok(Answer::default()),
             // If the scenario describes the answer for an absent key, a plain success means that
             // the key existed.
-            None if operation.absent.any.is_empty() => Ok(Answer::default()),
-            None => Ok(result(true.into())),
-            Some(told) => truth(&told?).map(result),
+            None => Ok(with_result(true)),
+            Some(found) => truth(&found?).map(with_result),
         },
-        Function::Add => match told.transpose()? {
+        (Function::Add, _) => match found.transpose()? {
             None => Ok(Answer::default()),
-            Some(sum @ Value::Int(_)) => Ok(result(sum)),
+            Some(sum @ Value::Int(_)) => Ok(with_result(sum)),
             Some(other) => Err(format!("the value in the answer is {other}, not a number")),
         },
         _ => Ok(Answer::default()),
+    }
+}
+
+fn with_result(result: impl Into<Value>) -> Answer {
+    Answer {
+        result: Some(result.into()),
+        ..Answer::default()
     }
 }
 

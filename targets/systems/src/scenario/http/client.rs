@@ -53,33 +53,38 @@ impl OwnClient {
             .iter()
             .position(|(name, _)| name == node)
             .unwrap_or(0);
+
         let question = encoded(Question::of(call, self.process, &self.prefix), &self.system);
         let request = match request(&self.system.http, &question, &self.variables.all) {
             Ok(request) => request,
             Err(error) => return self.reply(1, at, Ending::Fail(error.into()), None),
         };
+
         let mut attempts = 0;
         let mut redirects = 0;
         loop {
             attempts += 1;
             let (outcome, heard) = self.ask(at, call, &request, deadline).await;
-            let (place, error) = match outcome {
+            let (redirect, error) = match outcome {
                 RequestOutcome::End(ending) => return self.reply(attempts, at, ending, heard),
-                RequestOutcome::Ask(place, error) => (place, error),
+                RequestOutcome::Ask(redirect, error) => (redirect, error),
             };
+
+            // The request was certainly not applied, so another node may be asked.
             let asked = at;
-            match place {
-                Some(place) if redirects < REDIRECTS_MAX => {
-                    at = place;
-                    redirects += 1;
-                }
-                _ => {
-                    sleep_until(deadline.min(Instant::now() + PAUSE)).await;
-                    at = (at + 1) % self.nodes.len();
-                    redirects = 0;
-                }
+            if let Some(target) = redirect
+                && redirects < REDIRECTS_MAX
+            {
+                at = target;
+                redirects += 1;
+            } else {
+                sleep_until(deadline.min(Instant::now() + PAUSE)).await;
+                at = (at + 1) % self.nodes.len();
+                redirects = 0;
             }
+
             if Instant::now() + PAUSE >= deadline {
+                // Some stored plans name the next node, and their histories must stay the same.
                 let named = if self.names_asked_node { asked } else { at };
                 return self.reply(attempts, named, Ending::Fail(error.into()), heard);
             }
@@ -99,11 +104,10 @@ impl OwnClient {
         let (heard, location) = match timeout_at(deadline, exchange).await {
             Ok(Ok((Some(heard), location))) => (heard, location),
             Ok(Ok((None, _))) => return (unknown(call, TOO_LONG), None),
+            // Only a failure to connect proves that the request did not arrive.
             Ok(Err(error)) if error.is_connect() => {
-                return (
-                    RequestOutcome::Ask(None, tls_error(&error).unwrap_or("refused".to_owned())),
-                    None,
-                );
+                let why = tls_error(&error).unwrap_or("refused".to_owned());
+                return (RequestOutcome::Ask(None, why), None);
             }
             Ok(Err(error)) => {
                 let why = tls_error(&error).unwrap_or("connection-lost".to_owned());
@@ -111,28 +115,32 @@ impl OwnClient {
             }
             Err(_) => return (unknown(call, "timeout"), None),
         };
+
         let meaning = request.operation.meaning(&heard);
         let heard = decoded(heard, &request.operation, &self.system);
         tracing::trace!(%node, f = %call.f, heard.status, ?meaning, "answered");
-        let status = || format!("status-{}", heard.status);
+
         let outcome = match meaning {
             Meaning::Ok | Meaning::NoMatch | Meaning::Absent => {
-                let answer = |heard: &Heard| {
-                    answer::answer(call, self.workload, &request.operation, meaning, heard)
-                };
-                match answer(&heard) {
+                let operation = &request.operation;
+                match answer::answer(call, self.workload, operation, meaning, &heard) {
                     Ok(answer) => RequestOutcome::End(Ending::Ok(answer)),
                     Err(error) => {
-                        unknown(call, &answer(&self.redacted(&heard)).err().unwrap_or(error))
+                        // The error may quote the response, so take it from one without secrets.
+                        let redacted = self.redacted(&heard);
+                        let again =
+                            answer::answer(call, self.workload, operation, meaning, &redacted);
+                        unknown(call, &again.err().unwrap_or(error))
                     }
                 }
             }
-            Meaning::Failed => RequestOutcome::End(Ending::Fail(status().into())),
-            Meaning::Elsewhere => RequestOutcome::Ask(None, status()),
+            Meaning::Failed => RequestOutcome::End(Ending::Fail(status_error(&heard).into())),
+            Meaning::Elsewhere => RequestOutcome::Ask(None, status_error(&heard)),
             Meaning::Redirect => {
-                RequestOutcome::Ask(location.and_then(|at| self.place(&at)), status())
+                let target = location.and_then(|location| self.place(&location));
+                RequestOutcome::Ask(target, status_error(&heard))
             }
-            Meaning::Unknown => unknown(call, &status()),
+            Meaning::Unknown => unknown(call, &status_error(&heard)),
         };
         (outcome, Some(heard))
     }
@@ -142,30 +150,35 @@ impl OwnClient {
         url: &str,
         request: &Request,
     ) -> Result<(Option<Heard>, Option<String>), reqwest::Error> {
-        let method = reqwest::Method::from_bytes(request.operation.method.as_bytes());
-        let method = method.unwrap_or(reqwest::Method::GET);
-        let mut asked = self.http.request(method, format!("{url}{}", request.path));
+        let method = reqwest::Method::from_bytes(request.operation.method.as_bytes())
+            .unwrap_or(reqwest::Method::GET);
+        let mut builder = self.http.request(method, format!("{url}{}", request.path));
         if let Some(body) = &request.body {
-            asked = asked.body(body.clone());
+            builder = builder.body(body.clone());
             // Set the default content type only if the scenario sets none, so that the request does
             // not get two.
             if request.operation.content_type().is_none() {
-                asked = asked.header(CONTENT_TYPE, request.content_type);
+                builder = builder.header(CONTENT_TYPE, request.content_type);
             }
         }
+
         let written = &request.operation.headers;
-        asked = match headers(written, "http", &self.variables.secrets) {
-            Ok(headers) => asked.headers(headers),
+        match headers(written, "http", &self.variables.secrets) {
+            Ok(headers) => builder = builder.headers(headers),
             // Pass the headers on as written. Only a target without a plan gets here: it has no
             // secrets, and its headers were not validated.
-            Err(_) => written
-                .iter()
-                .fold(asked, |builder, (name, value)| builder.header(name, value)),
-        };
-        let response = asked.send().await?;
-        let location = response.headers().get(LOCATION);
-        let location = location
-            .and_then(|place| place.to_str().ok())
+            Err(_) => {
+                for (name, value) in written {
+                    builder = builder.header(name, value);
+                }
+            }
+        }
+
+        let response = builder.send().await?;
+        let location = response
+            .headers()
+            .get(LOCATION)
+            .and_then(|value| value.to_str().ok())
             .map(str::to_owned);
         Ok((read_response(response).await?, location))
     }
@@ -218,6 +231,10 @@ fn unknown(call: &Call, error: &str) -> RequestOutcome {
     } else {
         Ending::Info(error.into())
     })
+}
+
+fn status_error(heard: &Heard) -> String {
+    format!("status-{}", heard.status)
 }
 
 impl Client for OwnClient {

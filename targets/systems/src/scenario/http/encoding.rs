@@ -32,14 +32,16 @@ pub(super) fn decoded(mut heard: Heard, operation: &Operation, system: &Descript
     if !is_base64(system) {
         return heard;
     }
+
     for place in operation.value.iter().chain(&operation.actual) {
         let Some(found) = place.of(&heard).filter(|value| !value.is_null()) else {
             continue;
         };
-        let bytes = found
+        let text = found
             .as_str()
-            .and_then(|encoded| STANDARD.decode(encoded).ok());
-        let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
+            .and_then(|encoded| STANDARD.decode(encoded).ok())
+            .and_then(|bytes| String::from_utf8(bytes).ok());
+
         match (place, text) {
             (Place::Body, Some(text)) => heard.json = Some(text.into()),
             // Replace an invalid body by `{}`, which is never accepted as a value, so that the
@@ -50,14 +52,14 @@ pub(super) fn decoded(mut heard: Heard, operation: &Operation, system: &Descript
                     .json
                     .as_mut()
                     .and_then(|json| json.pointer_mut(pointer));
-                if let Some((slot, text)) = slot.zip(text) {
-                    *slot = Json::from(text);
-                } else {
-                    heard.json = None;
+                match (slot, text) {
+                    (Some(slot), Some(text)) => *slot = Json::from(text),
+                    _ => heard.json = None,
                 }
             }
         }
     }
+
     heard
 }
 

@@ -21,49 +21,55 @@ pub(crate) async fn send(
     words: &BTreeMap<&str, String>,
     variables: &Variables,
 ) -> Result<(), String> {
-    let text = |word: &str| {
-        let value = word
-            .strip_prefix(VARIABLE)
-            .map_or(words.get(word), |name| variables.all.get(name));
-        value.cloned().unwrap_or_default()
-    };
+    let text = |word: &str| placeholder(word, words, variables);
     let method = request.method.as_deref().unwrap_or("GET");
     let path = request.path.filled(|word, _| percent_encoded(&text(word)));
+    // The path and the response may both hold secrets.
     let failed = |why: &str| excerpt(&variables.secrets.redact(&format!("{method} {path} {why}")));
+
     let method = Method::try_from(method).map_err(|_| failed("has no valid method"))?;
     let mut builder = http.request(method, format!("{url}{path}"));
     if let Some(body) = &request.body {
-        let (kind, body) = if body.is_json() {
-            (
-                "application/json",
-                body.filled(|word, quoted| as_json(Some(&variable(&text(word))), quoted)),
-            )
+        builder = if body.is_json() {
+            let json = body.filled(|word, quoted| as_json(Some(&variable(&text(word))), quoted));
+            builder.header(CONTENT_TYPE, "application/json").body(json)
         } else {
-            ("text/plain", body.filled(|word, _| text(word)))
+            let plain = body.filled(|word, _| text(word));
+            builder.header(CONTENT_TYPE, "text/plain").body(plain)
         };
-        builder = builder.header(CONTENT_TYPE, kind).body(body);
     }
-    let heard = async { read_response(builder.send().await?).await }.await;
-    let heard = heard.map_err(|error| failed(&format!("got no answer: {}", cause(&error))))?;
-    let heard = heard.ok_or_else(|| failed(&format!("was answered with {TOO_LONG}")))?;
-    let is_ok = request
-        .ok
-        .map_or((200..300).contains(&heard.status), |status| {
-            status == heard.status
-        });
-    let wanted = request
-        .contains
-        .as_ref()
-        .map(|template| template.filled(|word, _| text(word)));
-    match wanted.filter(|wanted| !heard.body.contains(wanted)) {
-        _ if !is_ok => Err(failed(&format!(
-            "was answered with {}: {}",
-            heard.status, heard.body
-        ))),
-        Some(wanted) => Err(failed(&format!(
-            "was answered without `{wanted}`: {}",
-            heard.body
-        ))),
-        None => Ok(()),
+
+    let exchange = async { read_response(builder.send().await?).await };
+    let response = match exchange.await {
+        Ok(Some(response)) => response,
+        Ok(None) => return Err(failed(&format!("was answered with {TOO_LONG}"))),
+        Err(error) => return Err(failed(&format!("got no answer: {}", cause(&error)))),
+    };
+
+    let is_ok = match request.ok {
+        Some(status) => response.status == status,
+        None => (200..300).contains(&response.status),
+    };
+    if !is_ok {
+        let why = format!("was answered with {}: {}", response.status, response.body);
+        return Err(failed(&why));
     }
+
+    if let Some(template) = &request.contains {
+        let wanted = template.filled(|word, _| text(word));
+        if !response.body.contains(&wanted) {
+            let why = format!("was answered without `{wanted}`: {}", response.body);
+            return Err(failed(&why));
+        }
+    }
+    Ok(())
+}
+
+/// The text of a placeholder, which names a variable or one of the fault's `words`.
+fn placeholder(word: &str, words: &BTreeMap<&str, String>, variables: &Variables) -> String {
+    let value = match word.strip_prefix(VARIABLE) {
+        Some(name) => variables.all.get(name),
+        None => words.get(word),
+    };
+    value.cloned().unwrap_or_default()
 }

@@ -24,7 +24,9 @@ pub(crate) async fn of(
     urls: &[String],
 ) -> Option<String> {
     let ready = system.ready.as_ref().map(|ready| ready.path.as_str());
-    let mut paths = Vec::from_iter(ready.into_iter().chain([USUAL_PATH]));
+    let mut paths: Vec<&str> = ready.into_iter().chain([USUAL_PATH]).collect();
+
+    // The nodes may not have elected a leader yet, so they are asked several times.
     for _ in 0..ATTEMPTS {
         for path in std::mem::take(&mut paths) {
             let mut answers = Vec::new();
@@ -32,13 +34,16 @@ pub(crate) async fn of(
                 let heard = timeout(PATIENCE, get(http, url, path)).await.ok()?.ok()??;
                 answers.push(heard.json.unwrap_or_default());
             }
+
             if let Some((role, leads)) = leader_field(&answers) {
+                // As JSON strings, the texts are printed with quotes and escapes.
                 let path = Json::from(path);
                 let role = Json::from(role);
                 return Some(format!(
                     "[system.leader]\npath = {path}\nrole = {role}\nleads = {leads}"
                 ));
             }
+
             // Only a path that answers with objects is worth asking again.
             if answers.iter().all(Json::is_object) {
                 paths.push(path);
@@ -46,6 +51,7 @@ pub(crate) async fn of(
         }
         sleep(PAUSE).await;
     }
+
     None
 }
 
@@ -55,29 +61,35 @@ fn leader_field(answers: &[Json]) -> Option<(String, &Json)> {
     if answers.len() < NODES_MIN {
         return None;
     }
+
     let first = answers.first()?;
     let mut found = Vec::new();
     for pointer in pointers(first, String::new()) {
-        let values = Vec::from_iter(answers.iter().filter_map(|answer| answer.pointer(&pointer)));
+        let values: Vec<&Json> = answers
+            .iter()
+            .filter_map(|answer| answer.pointer(&pointer))
+            .collect();
         let count = |value: &Json| values.iter().filter(|other| **other == value).count();
-        let is_shared = values.iter().any(|value| count(value) == answers.len() - 1);
-        let odd = values.iter().find(|value| count(value) == 1 && is_shared);
-        if let Some(&value) = odd
+        let others_agree = values.iter().any(|value| count(value) == answers.len() - 1);
+        if others_agree
+            && let Some(&value) = values.iter().find(|value| count(value) == 1)
             && *value != false
         {
             found.push((pointer, value));
         }
     }
-    let names_a_leader = |(pointer, value): &(String, &Json)| {
-        let text = format!("{pointer}{value}").to_lowercase();
-        ["lead", "primary", "master"]
-            .iter()
-            .any(|word| text.contains(word))
-    };
+
     // During an election, the one node that differs is a candidate.
     found.retain(|(_, value)| !value.to_string().to_lowercase().contains("candidate"));
+
+    // Of several such fields, only one that sounds like leadership is trusted.
     if found.len() > 1 {
-        found.retain(names_a_leader);
+        found.retain(|(pointer, value)| {
+            let text = format!("{pointer}{value}").to_lowercase();
+            ["lead", "primary", "master"]
+                .iter()
+                .any(|word| text.contains(word))
+        });
     }
     found.into_iter().next()
 }

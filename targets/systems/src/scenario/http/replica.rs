@@ -58,6 +58,7 @@ impl OwnClient {
             let question = Question::of(&call, self.process, &self.prefix);
             let question = super::encoding::encoded(question, &self.system);
             let request = filled(operation, &question, &self.variables.all);
+
             let heard = timeout(PATIENCE, self.exchange(url, &request)).await;
             let Ok(Ok((Some(heard), _location))) = heard else {
                 return None;
@@ -67,12 +68,19 @@ impl OwnClient {
                 Meaning::Absent => Json::Null,
                 _ => return None,
             };
+
+            // Equal sets must give equal texts, in whatever order a node lists them.
             if let (Json::Array(elements), Model::Set) = (&mut value, self.options.model) {
                 elements.sort_by_cached_key(Json::to_string);
             }
             values.push((plain(key), text(&value, &self.variables.secrets)));
         }
-        (!values.is_empty()).then(|| ReplicaState::of_values(values))
+
+        // Without any value, all replicas would look equal.
+        if values.is_empty() {
+            return None;
+        }
+        Some(ReplicaState::of_values(values))
     }
 }
 

@@ -44,21 +44,25 @@ pub(crate) fn filled(
         Some(name) => variables.get(name).map(|text| variable(text)),
         None => question.argument(word).cloned(),
     };
-    let plain = |word: &str| argument(word).as_ref().map(plain).unwrap_or_default();
+    let as_text = |word: &str| argument(word).as_ref().map(plain).unwrap_or_default();
+
+    // Each part of a request escapes an argument in its own way.
     let is_json = operation.body.as_ref().is_some_and(|body| body.is_json());
-    let in_body = |word: &str, quoted: bool| {
+    let body = operation.body.as_ref().map(|body| {
         if is_json {
-            as_json(argument(word).as_ref(), quoted)
+            body.filled(|word, quoted| as_json(argument(word).as_ref(), quoted))
         } else {
-            plain(word)
+            body.filled(|word, _| as_text(word))
         }
-    };
+    });
+    let path = operation
+        .path
+        .filled(|word, _| percent_encoded(&as_text(word)));
+
     Request {
-        operation: operation.asked_with(&plain),
-        path: operation
-            .path
-            .filled(|word, _| percent_encoded(&plain(word))),
-        body: operation.body.as_ref().map(|body| body.filled(in_body)),
+        operation: operation.asked_with(&as_text),
+        path,
+        body,
         content_type: if is_json {
             "application/json"
         } else {

@@ -34,18 +34,19 @@ async fn fetch_status(
     node: &Address,
 ) -> reqwest::Result<Option<NodeStatus>> {
     let url = &node.url;
-    match &system.ready {
-        Some(ready) => {
-            let Some(heard) = get(http, url, &ready.path).await? else {
-                return Ok(Some(too_long(&ready.path)));
-            };
-            if heard.status != ready.status {
-                return Ok(Some(not_ready(ready, heard.status)));
-            }
+
+    // Without a readiness check, a node counts as alive if it accepts a connection.
+    if let Some(ready) = &system.ready {
+        let Some(heard) = get(http, url, &ready.path).await? else {
+            return Ok(Some(too_long(&ready.path)));
+        };
+        if heard.status != ready.status {
+            return Ok(Some(not_ready(ready, heard.status)));
         }
-        None if TcpStream::connect((&*node.host, node.port)).await.is_err() => return Ok(None),
-        None => {}
+    } else if TcpStream::connect((&*node.host, node.port)).await.is_err() {
+        return Ok(None);
     }
+
     let mut status = NodeStatus {
         alive: true,
         ..NodeStatus::default()
@@ -55,8 +56,11 @@ async fn fetch_status(
             return Ok(Some(too_long(&lookup.path)));
         };
         status.role = role(lookup, &heard);
-        let term = lookup.term.as_deref();
-        let term = term.and_then(|term| heard.json.as_ref()?.pointer(term));
+
+        let term = lookup
+            .term
+            .as_deref()
+            .and_then(|pointer| heard.json.as_ref()?.pointer(pointer));
         status.term = term.and_then(|term| match term {
             serde_json::Value::String(text) => text.parse().ok(),
             number => number.as_u64(),

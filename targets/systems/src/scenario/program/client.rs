@@ -40,6 +40,7 @@ impl ProgramClient {
             .iter()
             .position(|address| address.node == *node)
             .unwrap_or(0);
+
         let mut attempts = 0;
         let outcome = loop {
             attempts += 1;
@@ -47,15 +48,18 @@ impl ProgramClient {
                 Ok(answer) => answer,
                 Err(why) => break Err(CallError::NotApplied(why)),
             };
-            let told = timeout_at(deadline, &mut answer).await;
-            if told.is_err() {
+
+            let received = timeout_at(deadline, &mut answer).await;
+            if received.is_err() {
+                // The program may still answer, so `late_reply` gets the call.
                 self.overdue = Some(OverdueCall {
                     node: self.nodes[at].node.clone(),
                     call: call.clone(),
                     answer,
                 });
             }
-            match told.ok().and_then(Result::ok).map(|told| told.outcome) {
+
+            match received.ok().and_then(Result::ok).map(|line| line.outcome) {
                 Some(Outcome::Completed(answer)) => break Ok(answer.into()),
                 // An attempt just before the deadline would turn a certain failure into an unknown.
                 Some(Outcome::Elsewhere(_)) if Instant::now() + self.timeout / 2 < deadline => {
@@ -69,6 +73,7 @@ impl ProgramClient {
                 _ => break Err(CallError::Unknown("timeout".to_owned())),
             }
         };
+
         Reply {
             attempts,
             ..reply(&self.nodes[at].node, call, outcome)

@@ -83,24 +83,22 @@ impl Session {
             breach: OnceLock::new(),
             calls: Mutex::default(),
         });
+
         let (_, answer) = session.send(protocol::init(plan), Asked::Init);
         tokio::spawn(Arc::clone(&session).listen());
-        match timeout(START_PATIENCE, answer).await {
-            Ok(Ok(AnswerLine {
-                outcome: Outcome::Offers(offers),
-                ..
-            })) => {
-                session.offers.get_or_init(|| offers);
-                Ok(session)
-            }
-            Ok(Ok(told)) => {
-                Err(session.distrust(&format!("refused `init` {}", session.cite(&told))))
-            }
-            _ => Err(session.distrust(&format!(
+        let Ok(Ok(line)) = timeout(START_PATIENCE, answer).await else {
+            return Err(session.distrust(&format!(
                 "did not answer `init` within {}: end each answer with a newline, and flush it",
                 span::format(START_PATIENCE)
-            ))),
-        }
+            )));
+        };
+
+        // A program accepts `init` by listing the operations that it offers.
+        let Outcome::Offers(offers) = line.outcome else {
+            return Err(session.distrust(&format!("refused `init` {}", session.cite(&line))));
+        };
+        session.offers.get_or_init(|| offers);
+        Ok(session)
     }
 
     pub(crate) fn offers(&self, name: &str) -> bool {
