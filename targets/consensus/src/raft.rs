@@ -104,6 +104,7 @@ impl<M: StateMachine> Raft<M> {
         if config.bug.is_none() {
             durable.check_terms()?;
         }
+
         let base = durable.base();
         let Durable {
             term,
@@ -120,8 +121,12 @@ impl<M: StateMachine> Raft<M> {
             }
             None => (RaftState::default(), config.voters.clone()),
         };
+
+        // A change of the members counts as soon as it is in the log, committed or not.
         let mut members = Members::new(base.index, voters);
         members.note(&entries);
+
+        // The commit index is not saved, so only the snapshot is known to be committed.
         let mut raft = Raft {
             election_timeout: ElectionTimeout::new(config.seed, config.id, &config.election_ticks),
             config,
@@ -237,6 +242,7 @@ impl<M: StateMachine> Raft<M> {
 
     fn receive(&mut self, from: NodeId, message: RaftMessage<M::Command>) {
         let RaftMessage { term, body } = message;
+
         match body {
             Body::RequestVote { pre, forced, last } => {
                 self.on_request_vote(from, term, VoteRequest { pre, forced, last });
@@ -265,15 +271,12 @@ impl<M: StateMachine> Raft<M> {
                 hint,
                 round,
             } => {
-                self.on_rejected(
-                    from,
-                    term,
-                    follower::Rejection {
-                        previous,
-                        hint,
-                        round,
-                    },
-                );
+                let rejection = follower::Rejection {
+                    previous,
+                    hint,
+                    round,
+                };
+                self.on_rejected(from, term, rejection);
             }
             Body::TimeoutNow => self.on_timeout_now(from, term),
         }

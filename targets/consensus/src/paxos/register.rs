@@ -221,9 +221,11 @@ impl PaxosRegister {
     fn carry_out(&mut self, key: &str, effect: SynodEffect<Proposal>) {
         match effect {
             SynodEffect::Save(kept) => {
-                let key = key.to_owned();
-                self.outputs
-                    .push(Output::Save(RegisterRecord { key, kept }));
+                let record = RegisterRecord {
+                    key: key.to_owned(),
+                    kept,
+                };
+                self.outputs.push(Output::Save(record));
             }
             SynodEffect::SendTo(to, said) => {
                 self.send(to, key.to_owned(), RegisterBody::Synod(said));
@@ -235,6 +237,7 @@ impl PaxosRegister {
             }
             SynodEffect::Begins(ballot) => {
                 self.rounds += 1;
+
                 let campaigns = Note::Campaigns(ballot.number());
                 self.outputs.push(Output::Note(campaigns));
                 let says = format!("begins round {ballot} for `{key}`");
@@ -242,6 +245,8 @@ impl PaxosRegister {
             }
             SynodEffect::Chosen(proposal) => {
                 self.learn(key, &proposal);
+
+                // Only the proposer has counted the majority, so it tells the other nodes.
                 let own = self.id;
                 for &to in Arc::clone(&self.acceptors).iter().filter(|to| **to != own) {
                     self.send(to, key.to_owned(), RegisterBody::Chosen(proposal.clone()));

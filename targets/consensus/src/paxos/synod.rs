@@ -295,6 +295,7 @@ impl<V: Clone> Instance<V> {
         own_value: impl FnOnce() -> Option<V>,
         context: &mut SynodContext<'_, V>,
     ) {
+        // A promise counts only for the ballot that is being prepared.
         let Attempt::Prepares {
             ballot,
             promised,
@@ -307,16 +308,22 @@ impl<V: Clone> Instance<V> {
         if *ballot != answered {
             return;
         }
+
         promised.insert(from);
         let highest = best.as_ref().map(|(ballot, _)| *ballot);
-        if let Some(accepted) = accepted.filter(|(ballot, _)| Some(*ballot) > highest) {
-            *best = Some(accepted);
+        if let Some((accepted_in, value)) = accepted
+            && Some(accepted_in) > highest
+        {
+            *best = Some((accepted_in, value));
         }
         if promised.len() < context.majority {
             return;
         }
-        let bound = best.take().map(|(_, value)| value);
-        match bound.or_else(own_value) {
+
+        // The value of the highest ballot may already be chosen, so the node is free to propose its
+        // own only if no promise has reported one.
+        let reported = best.take().map(|(_, value)| value);
+        match reported.or_else(own_value) {
             Some(value) => self.propose(answered, value, context),
             None => {
                 self.attempt = Attempt::Idle;

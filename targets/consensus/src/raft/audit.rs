@@ -102,19 +102,25 @@ impl<R: Insight> Audit<R> for RaftAudit<R::Entry> {
 
     fn stepped(&mut self, id: NodeId, node: &R, outputs: &[Output<R>]) -> Result<(), Breach> {
         let mut seen = self.seen.get(&id).copied().unwrap_or_default();
-        let mut unsaved = Index::MAX;
+
+        // The entries that this step saves are not on the disk yet, so a crash may take them back.
+        let mut first_unsaved = Index::MAX;
         for output in outputs {
             if let Output::Save(record) = output {
                 self.check_appended(id, node, seen, record)?;
                 for (index, _) in R::entries(record).iter().map(R::place) {
-                    unsaved = unsaved.min(index);
+                    first_unsaved = first_unsaved.min(index);
                 }
             }
         }
+
         let view = node.view();
         if view.commit != seen.commit {
-            self.check_committed(id, node, seen.commit, unsaved)?;
+            self.check_committed(id, node, seen.commit, first_unsaved)?;
         }
+
+        // A new leader's log is checked against all committed entries, and later only against those
+        // that were committed since.
         let leads = (view.role == Role::Leader).then_some(view.term);
         if leads != seen.leads {
             seen.complete = 0;
@@ -123,6 +129,7 @@ impl<R: Insight> Audit<R> for RaftAudit<R::Entry> {
             self.check_election_safety(id, term)?;
             self.check_leader_completeness(id, node, seen.complete)?;
         }
+
         let after = Seen {
             commit: view.commit,
             last: node.last(),
@@ -143,27 +150,32 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
         was: Seen,
         record: &R::Record,
     ) -> Result<(), Breach> {
-        let mut previous = None;
+        let mut previous_term = None;
         for entry in R::entries(record) {
             let (index, term) = R::place(entry);
-            if previous.is_none() && was.leads == Some(term) && index <= was.last {
+
+            // A record's entries are in order, so the first shows whether it overwrites any.
+            if previous_term.is_none() && was.leads == Some(term) && index <= was.last {
                 let what = format!("{id} leads term {term} and overwrites entry {index}");
                 return Err(breach("Leader Append-Only", what));
             }
-            let before = previous.unwrap_or_else(|| self.term_before(node, index));
-            let known = self.entries.get(&(index, term));
-            if known.is_some_and(|known| known.entry != *entry || known.previous != before) {
-                let what = format!("two logs differ up to entry {index} of term {term}");
-                return Err(breach("Log Matching", what));
-            }
-            if known.is_none() {
+
+            // If an index and a term always name the same entry after the same term, then two logs
+            // with that entry are equal up to it, by induction.
+            let previous = previous_term.unwrap_or_else(|| self.term_before(node, index));
+            if let Some(known) = self.entries.get(&(index, term)) {
+                if known.entry != *entry || known.previous != previous {
+                    let what = format!("two logs differ up to entry {index} of term {term}");
+                    return Err(breach("Log Matching", what));
+                }
+            } else {
                 let saved = Saved {
                     entry: entry.clone(),
-                    previous: before,
+                    previous,
                 };
                 self.entries.insert((index, term), saved);
             }
-            previous = Some(term);
+            previous_term = Some(term);
         }
         Ok(())
     }
@@ -197,30 +209,37 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
         from: Index,
         unsaved: Index,
     ) -> Result<(), Breach> {
-        let safety = |what| Err(breach("State Machine Safety", what));
+        const INVARIANT: &str = "State Machine Safety";
+
         let View { commit, term, .. } = node.view();
         let known_in = term;
         if commit < from {
             let what = format!("{id} takes back entries {} to {from}", commit + 1);
-            return safety(what);
+            return Err(breach(INVARIANT, what));
         }
         let Some(mut term) = node.term_at(commit) else {
-            return safety(format!("{id} commits entry {commit}, which it lacks"));
+            let what = format!("{id} commits entry {commit}, which it lacks");
+            return Err(breach(INVARIANT, what));
         };
-        let mut newly_committed = Vec::new();
+
         // The node may have compacted these entries, so follow the recorded terms backwards.
+        let mut newly_committed = Vec::new();
         for index in (from + 1..=commit).rev() {
             let Some(Saved { entry, previous }) = self.entries.get(&(index, term)) else {
-                return safety(format!("{id} commits entry {index}, which nobody saved"));
+                let what = format!("{id} commits entry {index}, which nobody saved");
+                return Err(breach(INVARIANT, what));
             };
+
+            // The ledger has all that any node has committed, beginning with entry 1.
             let place = usize::try_from(index - 1).unwrap_or(usize::MAX);
             match self.ledger.get(place) {
                 Some(known) if (known.term, &known.entry) != (term, entry) => {
-                    return safety(format!(
+                    let what = format!(
                         "{id} commits an entry {index} of term {term}; it was committed as one of \
                          term {}",
                         known.term
-                    ));
+                    );
+                    return Err(breach(INVARIANT, what));
                 }
                 Some(_) => {}
                 None => newly_committed.push(Committed {
@@ -232,6 +251,7 @@ impl<E: Clone + PartialEq> RaftAudit<E> {
             }
             term = *previous;
         }
+
         self.ledger.extend(newly_committed.into_iter().rev());
         Ok(())
     }

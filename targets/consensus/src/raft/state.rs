@@ -62,13 +62,16 @@ impl<M: StateMachine> RaftState<M> {
     /// Applies the next entry.
     pub(super) fn apply(&mut self, entry: &RaftEntry<M::Command>, rules: Rules) -> Effect<M> {
         self.applied = entry.index;
+
         let reply = match &entry.payload {
             Payload::Members(_) => Reply::Done,
             Payload::OpenSession => {
+                // The entry's index is the same on all nodes, and serves as the session's id.
                 self.sessions
                     .open(entry.index, entry.index, rules.sessions_max);
                 Reply::Session(entry.index)
             }
+            // A client may send a command again, so its session says whether it is new.
             Payload::Apply {
                 session,
                 sequence,

@@ -159,8 +159,10 @@ impl<R: Replica<Machine = Counter>> RandomRun<R> {
         let nodes = if seed.is_multiple_of(2) { 3 } else { 5 };
         let mut net = Net::<R>::new(nodes, None, bug, seed);
         let session = net.session();
+
         let mut sequence = 0;
         for _ in 0..3_000 {
+            // Most steps bring no command, change of the members, cut or healing.
             match net.chance.random_range(0..200) {
                 0..8 => {
                     sequence += 1;
@@ -189,6 +191,7 @@ impl<R: Replica<Machine = Counter>> RandomRun<R> {
             }
             net.random_step(true);
         }
+
         RandomRun {
             net,
             session,

@@ -37,12 +37,15 @@ impl<M: StateMachine> Replica for TikvRaft<M> {
     fn start(setup: &Setup, disk: &TikvDisk) -> Result<Self, StartError> {
         let settings = Settings::new(setup)?;
         let mode = Mode::new(setup)?;
+
+        // The state begins as that of the snapshot. Index 0 means that there is none.
         let applied = disk.snapshot().get_metadata().index;
         let ledger = match applied {
             0 => Ledger::default(),
             _ => Ledger::decode(&disk.snapshot().data)
                 .map_err(|error| setup.refuse(error.to_string()))?,
         };
+
         let config = config(setup, &settings, mode, applied);
         let began = setup.nodes.iter().map(|id| id.0).collect::<Vec<_>>();
         let log = TikvLog {
@@ -52,6 +55,8 @@ impl<M: StateMachine> Replica for TikvRaft<M> {
         let members = log.members().clone();
         let mut node = RawNode::new(&config, log, &Logger::root(Discard, o!()))
             .map_err(|error| setup.refuse(error.to_string()))?;
+
+        // Election timeouts are drawn from the node's seed, so that a run can be repeated.
         let range = config.min_election_tick..config.max_election_tick;
         let seed = setup.seed ^ setup.id.0.rotate_left(32);
         Ok(TikvRaft {

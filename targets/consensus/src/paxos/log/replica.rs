@@ -31,10 +31,15 @@ impl<M: StateMachine> Replica for Paxos<M> {
             Some(QUORUM_READ) => true,
             Some(mode) => return Err(setup.refuse(format!("there is no mode `{mode}`"))),
         };
+
         let every = setup.number("snapshot-every", 1000)?;
         let snapshots = Snapshots::new(every, disk.snapshot.clone());
-        let open = disk.open.iter();
-        let open = open.map(|(position, kept)| (*position, Instance::new(kept.clone())));
+        let open = disk
+            .open
+            .iter()
+            .map(|(position, kept)| (*position, Instance::new(kept.clone())));
+
+        // Each node has a seed of its own, so that proposers back off for different times.
         let seed = setup.seed ^ setup.id.0.rotate_left(32);
         let mut node = Paxos {
             id: setup.id,
@@ -57,6 +62,8 @@ impl<M: StateMachine> Replica for Paxos<M> {
             learnt: Vec::new(),
             outputs: Vec::new(),
         };
+
+        // The state is that of the snapshot, and lacks what was chosen after it.
         node.apply_chosen();
         Ok(node)
     }

@@ -34,6 +34,7 @@ impl<M: StateMachine> Paxos<M> {
             },
             Request::Query(query) if self.reads_by_quorum => return self.poll(ticket, query),
             Request::Query(query) => {
+                // An empty entry gives the read its place in the log.
                 self.queries.insert(ticket, query);
                 Action::Nothing
             }
@@ -46,9 +47,9 @@ impl<M: StateMachine> Paxos<M> {
                 return self.reply(ticket, Reply::Done);
             }
         };
-        let node = self.id;
+
         self.queue.push(Entry {
-            node,
+            node: self.id,
             ticket,
             action,
         });

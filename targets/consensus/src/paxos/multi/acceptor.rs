@@ -16,13 +16,17 @@ impl<M: StateMachine> MultiPaxos<M> {
         first: Position,
         forced: bool,
     ) {
+        // Ignoring a prepare is always safe, and keeps a live leader in office. A forced election
+        // is one that the leader itself has asked for.
         if ballot >= self.promised && !forced && self.has_live_leader() {
             return;
         }
+
         self.round = self.round.max(ballot.round);
         if ballot < self.promised {
             return self.refuse(from, ballot);
         }
+
         if ballot > self.promised {
             self.promised = ballot;
             if self.is_leader() {
@@ -33,13 +37,18 @@ impl<M: StateMachine> MultiPaxos<M> {
             }
             self.reset_election_timer();
         }
+
+        // The candidate needs all that was accepted from `first` on. The snapshot stands for the
+        // positions that are no longer kept.
         let snapshot = self.snapshots.in_place_of(first).cloned();
         let first = match &snapshot {
             Some(snapshot) => snapshot.position + 1,
             None => first,
         };
-        let accepted = self.slots.range(first..);
-        let accepted = accepted.map(|(position, slot)| (*position, slot.clone()));
+        let accepted = self
+            .slots
+            .range(first..)
+            .map(|(position, slot)| (*position, slot.clone()));
         let promise = MultiBody::Promise {
             ballot,
             snapshot,

@@ -162,6 +162,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         else {
             return;
         };
+
+        // This node is part of the majority, so what it has accepted counts too.
         for (position, slot) in self.slots.range(self.commit + 1..) {
             campaign.note(*position, slot.clone());
         }
@@ -170,19 +172,23 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
         let MultiCampaign { ballot, best, .. } = campaign;
         let last = best.last_key_value().map_or(0, |(position, _)| *position);
+
         let own = self.id;
         let others = self.state.members.iter().copied().filter(|id| *id != own);
         let office = MultiLeader::new(ballot, self.commit, others, self.now);
         self.role = MultiRole::Leader(Box::new(office));
+
         for position in self.commit + 1..=last {
-            let slot = best.get(&position);
-            let action = slot.map_or(Action::Nothing, |slot| slot.action.clone());
-            let is_end = action.may_change_members();
+            let action = best
+                .get(&position)
+                .map_or(Action::Nothing, |slot| slot.action.clone());
+            let may_change_members = action.may_change_members();
             self.propose(action);
-            if is_end {
+            if may_change_members {
                 break;
             }
         }
+
         if let Some(office) = self.leadership_mut() {
             office.began = office.last;
         }

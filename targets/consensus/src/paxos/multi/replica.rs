@@ -30,6 +30,7 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
     fn start(setup: &Setup, disk: &Self::Disk) -> Result<Self, StartError> {
         setup.no_mode()?;
         let settings = Settings::new(setup)?;
+
         let MultiDisk {
             round,
             promised,
@@ -38,6 +39,8 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
         } = disk.clone();
         let snapshots = Snapshots::new(settings.snapshot_every, snapshot);
         let state = snapshots.state(setup)?;
+
+        // The disk does not say which slots were chosen, so only the snapshot counts as committed.
         let mut node = MultiPaxos {
             id: setup.id,
             election_timeout: ElectionTimeout::new(setup.seed, setup.id, &settings.election),

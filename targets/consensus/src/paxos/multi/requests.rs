@@ -32,6 +32,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             let why = "the members are changing: try again".to_owned();
             return self.reply(ticket, Reply::Refused(why));
         }
+
         match request {
             Request::OpenSession => self.order_action(ticket, Action::OpenSession),
             Request::Apply {
@@ -49,6 +50,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             Request::AddNode(id) => self.add_node(ticket, id),
             Request::RemoveNode(id) => self.remove_node(ticket, id),
             Request::Transfer(to) => self.transfer(ticket, to),
+            // Any node takes these, so `request` has already handled them.
             Request::Query(_) | Request::Snapshot => {}
         }
     }

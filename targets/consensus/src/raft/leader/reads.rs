@@ -14,21 +14,26 @@ impl<M: StateMachine> Raft<M> {
         self.state
             .machine
             .prepare_query(&mut query, self.config.bug);
-        let skips_quorum = self.bug(Bug::TxnStaleRead) && M::is_transaction(&query);
+
+        // Only a query that may lag is answered at once, unless a planted bug says otherwise.
+        let is_stale_transaction = self.bug(Bug::TxnStaleRead) && M::is_transaction(&query);
         let skips_confirmation =
-            (self.bug(Bug::StaleLeaderRead) || skips_quorum) && self.is_leader();
+            (self.bug(Bug::StaleLeaderRead) || is_stale_transaction) && self.is_leader();
         if self.bug(Bug::LocalReads) || skips_confirmation || M::may_lag(&query) {
             let response = self.state.machine.query(&query);
             return self.reply(ticket, Reply::Answer(response));
         }
+
         let is_leased = self.is_leased();
         let commit = self.commit;
         let leader = self.leader;
         let Some(office) = self.leadership_mut() else {
             return self.reply(ticket, Reply::NotLeader { leader });
         };
+
         // All entries that earlier leaders committed are before the one that began the term.
         let index = commit.max(office.began);
+        // Without a lease, a round that begins after this read must confirm the leadership.
         let round = if is_leased {
             office.rounds.confirmed
         } else {

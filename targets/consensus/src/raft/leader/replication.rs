@@ -108,6 +108,8 @@ impl<M: StateMachine> Raft<M> {
             return;
         };
         let round = office.rounds.newest;
+
+        // A follower has only one batch under way, until it answers or the batch is overdue.
         let awaits_answer = follower
             .flight
             .is_some_and(|flight| now < flight.sent + self.resend_timeout(flight));
@@ -121,20 +123,20 @@ impl<M: StateMachine> Raft<M> {
             self.send(id, heartbeat);
             return;
         }
+
         let (body, last) = match self.log.position(follower.next - 1) {
             Some(previous) => {
                 let entries = self.log.batch(follower.next, entries_max);
                 let last = entries.last().map(|entry| entry.index);
-                (
-                    Body::Append {
-                        previous,
-                        entries,
-                        commit: self.commit,
-                        round,
-                    },
-                    last,
-                )
+                let append = Body::Append {
+                    previous,
+                    entries,
+                    commit: self.commit,
+                    round,
+                };
+                (append, last)
             }
+            // The entries that the follower needs have been compacted.
             None => {
                 let Some(snapshot) = self.snapshot.clone() else {
                     return;
@@ -143,6 +145,7 @@ impl<M: StateMachine> Raft<M> {
                 (Body::InstallSnapshot { snapshot, round }, last)
             }
         };
+
         self.send(id, body);
         if let Some(follower) = self.follower_mut(id) {
             follower.flight = last.map(|last| Flight { last, sent: now });

@@ -23,6 +23,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
         if epoch > self.epoch {
             self.enter(epoch, outputs);
         }
+
         match message {
             BackupMessage::Copy { number, update, .. } => {
                 self.silent_ticks = 0;
@@ -30,6 +31,8 @@ impl<M: StateMachine> PrimaryBackup<M> {
             }
             BackupMessage::Beat { last, .. } => {
                 self.silent_ticks = 0;
+
+                // A heartbeat names the primary's last update, which reveals lost copies.
                 if !self.current || last > self.ledger.applied() {
                     self.request_missing(from, outputs);
                 }

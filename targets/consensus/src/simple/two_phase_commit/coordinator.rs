@@ -40,12 +40,14 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
         if open.is_some() || waiting.is_empty() {
             return;
         }
+
         *begun += 1;
         let (tickets, updates): (Vec<_>, Vec<_>) = std::mem::take(waiting).into_iter().unzip();
         let transaction = TwoPhaseTransaction {
             number: *begun,
             updates: with_sessions(updates, self.ledger.applied() + 1),
         };
+
         // Save the transaction first, so that its number is not reused after a crash: a late vote
         // would count for other updates.
         outputs.push(Output::Save(TwoPhaseRecord::Prepared(transaction.clone())));
@@ -55,7 +57,9 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
             votes: BTreeSet::new(),
             begun: self.now,
         });
+
         self.ask_again(outputs);
+        // A coordinator without participants waits for no vote.
         self.commit_if_all_voted(outputs);
     }
 

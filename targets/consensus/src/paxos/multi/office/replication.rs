@@ -96,30 +96,37 @@ impl<M: StateMachine> MultiPaxos<M> {
         };
         let ballot = office.ballot;
         let beat = office.beat;
-        let waits = |flight: MultiFlight| now < flight.sent_at + self.resend_timeout(flight.last);
-        let is_waiting = follower.flight.is_some_and(waits);
+        let is_waiting = follower
+            .flight
+            .is_some_and(|flight| now < flight.sent_at + self.resend_timeout(flight.last));
+
+        // The snapshot stands for the actions that are no longer kept.
         if !is_waiting && let Some(snapshot) = self.snapshots.in_place_of(follower.next).cloned() {
             self.record_flight(id, snapshot.position);
-            return self.send(
-                id,
-                MultiBody::Install {
-                    ballot,
-                    snapshot,
-                    beat,
-                },
-            );
+            let install = MultiBody::Install {
+                ballot,
+                snapshot,
+                beat,
+            };
+            return self.send(id, install);
         }
+
+        // A batch that ends before `follower.next` is empty, and serves as a heartbeat.
         let last = if is_waiting || follower.next <= self.snapshots.base() {
             follower.next - 1
         } else {
             office.last.min(follower.next - 1 + BATCH_MAX)
         };
-        let slots = self.slots.range(follower.next..=last.max(follower.next));
-        let slots = slots.take_while(|(position, _)| **position <= last);
-        let actions: Vec<_> = slots.map(|(_, slot)| slot.action.clone()).collect();
+        let actions: Vec<_> = self
+            .slots
+            .range(follower.next..)
+            .take_while(|(position, _)| **position <= last)
+            .map(|(_, slot)| slot.action.clone())
+            .collect();
         if !actions.is_empty() {
             self.record_flight(id, last);
         }
+
         let accept = Accept {
             ballot,
             first: follower.next,
