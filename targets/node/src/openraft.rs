@@ -48,19 +48,25 @@ pub async fn serve_openraft(
     options.check()?;
     let config = config(&options)?;
     let Opened { log, identity } = run_blocking(&options, open_log).await?;
+
     let listener = listen(options.peer_listen, "peers")?;
     let address = listener
         .local_addr()
         .map_err(NodeError::system("cannot learn the address of a socket"))?;
+
+    // A full inbox loses messages, as a network would.
     let (inbox, messages) = channel(INBOX_MAX);
     let deliver: Deliver<Message> =
         Arc::new(move |from, message| drop(inbox.try_send((from, message))));
     let transport = Transport::start(options.id, listener, &options.routes(), decode, deliver);
     let calls = Arc::new(Calls::new(transport.sender.clone(), log.life()));
+
     let (raft, machine) = start(&options, config, Storage::new(log), &calls, identity.nodes)
         .await
         .map_err(|fatal| stopped(options.id, &fatal))?;
     tokio::spawn(network::listen(raft.clone(), calls, messages));
+
+    // Serve clients until the shutdown, or until openraft ends by itself.
     let member = Member {
         raft: raft.clone(),
         machine,
@@ -74,6 +80,7 @@ pub async fn serve_openraft(
         }
     };
     serve_service(&options, address, member, over).await?;
+
     match &raft.metrics().borrow().running_state {
         Ok(()) => Ok(()),
         Err(fatal) => Err(stopped(options.id, fatal)),

@@ -89,8 +89,11 @@ impl Transport {
     ) -> Self {
         let counters = Counters::new(peers.keys().copied());
         let mut tasks = JoinSet::new();
+
         let receiver = Receiver::new(me, counters.received.clone(), decode, deliver);
         tasks.spawn(Arc::new(receiver).run(listener));
+
+        // Each peer has an outbox and a task of its own, so that sending never blocks the core.
         let mut outboxes = BTreeMap::new();
         let began = Instant::now();
         for (&to, &address) in peers {
@@ -108,6 +111,7 @@ impl Transport {
             };
             tasks.spawn(link.run());
         }
+
         let sender = Sender {
             outboxes: Arc::new(outboxes),
         };

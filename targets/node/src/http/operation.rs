@@ -49,17 +49,23 @@ pub(crate) fn operation(body: &[u8], sessions: bool) -> Result<Request<Store>, M
         session,
         sequence,
     } = parse(body)?;
-    let key = match key {
-        None if f != "txn" && f != "batch" => return malformed("missing field `key`"),
-        key => key.unwrap_or_default(),
-    };
+
+    // A transaction or a batch names its keys in `value`.
+    if key.is_none() && f != "txn" && f != "batch" {
+        return malformed("missing field `key`");
+    }
+    let key = key.unwrap_or_default();
+
+    // A query needs no session, so it is returned at once.
     let command = match f.as_str() {
         "read" => return Ok(Request::Query(Query::Read { key })),
         "contains" => return Ok(Request::Query(Query::Contains { key })),
-        "watch" => match required(value)?.as_u64() {
-            Some(from) => return Ok(Request::Query(Query::Watch(Watch::new(key, from)))),
-            None => return malformed("the value of a watch must be its first revision"),
-        },
+        "watch" => {
+            let Some(from) = required(value)?.as_u64() else {
+                return malformed("the value of a watch must be its first revision");
+            };
+            return Ok(Request::Query(Query::Watch(Watch::new(key, from))));
+        }
         "batch" => match required(value)? {
             Value::Object(changes) => Command::Batch(changes.into_iter().collect()),
             _ => return malformed("the value of a batch must be a map from keys to values"),
@@ -72,12 +78,16 @@ pub(crate) fn operation(body: &[u8], sessions: bool) -> Result<Request<Store>, M
         "remove" => Command::Remove { key },
         "append" => append(key, &required(value)?)?,
         "add" => add(key, &required(value)?)?,
-        "txn" => match Box::new(Transaction::from_json(required(value)?).map_err(Malformed)?) {
-            reads if reads.is_read_only() => return Ok(Request::Query(Query::Transact(reads))),
-            updates => Command::Transact(updates),
-        },
+        "txn" => {
+            let transaction = Transaction::from_json(required(value)?).map_err(Malformed)?;
+            if transaction.is_read_only() {
+                return Ok(Request::Query(Query::Transact(Box::new(transaction))));
+            }
+            Command::Transact(Box::new(transaction))
+        }
         other => return malformed(format!("no operation is called `{other}`")),
     };
+
     let session = if sessions { session } else { Some(0) };
     let (Some(session), Some(sequence)) = (session, sequence) else {
         return malformed(

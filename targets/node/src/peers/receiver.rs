@@ -93,6 +93,9 @@ impl<M: Send + 'static> Receiver<M> {
         let (reader, mut writer) = stream.into_split();
         let mut reader = FrameReader::new(reader);
         let from = timeout(HELLO_DEADLINE, self.hello(&mut reader)).await??;
+
+        // With its first message, this connection hands `close` over to become the peer's active
+        // one. When a newer connection replaces it, `close` is dropped, which ends the loop.
         let (close, mut closed) = oneshot::channel();
         let mut close = Some(close);
         loop {
@@ -100,17 +103,16 @@ impl<M: Send + 'static> Receiver<M> {
                 frame = timeout(IDLE_MAX, next_frame(&mut reader, self.decode)) => frame??,
                 _ = &mut closed, if close.is_none() => return Ok(()),
             };
+
             match frame {
                 None => return Ok(()),
                 Some(Frame::Message(message)) => {
                     if let Some(close) = close.take() {
-                        self.take_over(
-                            from,
-                            ActiveConnection {
-                                serial,
-                                _close: close,
-                            },
-                        );
+                        let connection = ActiveConnection {
+                            serial,
+                            _close: close,
+                        };
+                        self.take_over(from, connection);
                     }
                     self.receive(from, message);
                 }

@@ -82,10 +82,13 @@ impl Running {
     pub(crate) async fn start(protocol: Protocol, options: NodeOptions) -> Result<Self, NodeError> {
         options.check()?;
         let StartedCore { status, run } = run_blocking(&options, protocol.recover).await?;
+
         let listener = listen(options.peer_listen, "peers")?;
         let peer = listener
             .local_addr()
             .map_err(NodeError::system("cannot learn the address of a socket"))?;
+
+        // The messages of peers and the requests of clients reach the core through one queue.
         let (work, inbox) = sync_channel(WORK_MAX);
         let transport = transport(protocol, &options, listener, work.clone());
         let (status, watched) = watch::channel(status);
@@ -96,6 +99,8 @@ impl Running {
             has_sessions: protocol.has_sessions,
         };
         let front = Front::open(&options, Box::new(handle))?;
+
+        // The core runs on a thread of its own, until `Stop` is dropped.
         let stop = Arc::new(AtomicBool::new(false));
         let wiring = Wiring {
             work: inbox,

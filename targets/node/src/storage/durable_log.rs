@@ -76,12 +76,17 @@ where
             }
             None => initial_state(&directory, id)?,
         };
+
+        // Each start writes a new log file, so that nothing is appended to a torn tail.
         let life = generation + 1;
         let (file, checkpoint_bytes) = begin_generation(&directory, id, life, &disk)?;
+
+        // A new directory gets its identity last, so one that has an identity also has a log.
         let identity = match stored {
             Some(stored) => stored,
             None => finish_creation(&directory, identity)?,
         };
+
         let log = DurableLog {
             directory,
             id,
@@ -188,26 +193,33 @@ fn read_newest<D>(directory: &DataDirectory, id: NodeId) -> Result<(u64, D), Sto
 where
     D: Disk<Record: DeserializeOwned> + DeserializeOwned,
 {
-    let missing = || StorageError::NoLog {
-        path: directory.path().to_owned(),
+    let Some(generation) = directory.newest_log()? else {
+        return Err(StorageError::NoLog {
+            path: directory.path().to_owned(),
+        });
     };
-    let generation = directory.newest_log()?.ok_or_else(missing)?;
     let path = directory.path().join(log_name(generation));
     let bytes = fs::read(&path).map_err(StorageError::io("read", &path))?;
-    let corrupt = |offset, reason| StorageError::Corrupt {
-        path: path.clone(),
-        offset,
-        reason,
-    };
+
     let Recovered { base, valid, torn } =
-        recover::<D>(&bytes).map_err(|found| corrupt(found.offset, found.reason.to_string()))?;
+        recover::<D>(&bytes).map_err(|damage| StorageError::Corrupt {
+            path: path.clone(),
+            offset: damage.offset,
+            reason: damage.reason.to_string(),
+        })?;
     if (base.id, base.generation) != (id, generation) {
         let reason = format!(
             "its header names generation {} of {}",
             base.generation, base.id
         );
-        return Err(corrupt(0, reason));
+        return Err(StorageError::Corrupt {
+            path,
+            offset: 0,
+            reason,
+        });
     }
+
+    // A crash can tear the last frame before its commit returns, so this is no error.
     if let Some(damage) = torn {
         let cut = bytes.len() - valid;
         tracing::warn!(
