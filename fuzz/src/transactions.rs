@@ -49,6 +49,8 @@ fn judge(recording: &Recording) {
     let (Ok(history), Ok(question)) = (Transactions::of_recording(recording), question) else {
         return;
     };
+
+    // The checker may run out of steps, but its evidence must never fail.
     let budget = Budget {
         steps: 100_000,
         ..Budget::for_tests()
@@ -61,6 +63,8 @@ fn judge(recording: &Recording) {
             why.reason
         );
     }
+
+    // Brute force can only judge a few transactions.
     let transactions = all(&history);
     if transactions.len() > ORACLE_MOST || history.audits().is_some() {
         return;

@@ -58,6 +58,7 @@ impl Replica for Server {
             buffer_size: 64,
             ..ServerConfig::default()
         };
+
         let journal = Journal::new(node.disk.clone());
         let paxos = cluster.build_for_server(server, journal.clone());
         let core = Arc::new(Mutex::new(Core {
@@ -70,6 +71,8 @@ impl Replica for Server {
             waiting: HashMap::new(),
             snapshot_every: setting("SNAPSHOT_EVERY"),
         }));
+
+        // The crate counts its timeouts in ticks, which its user has to supply.
         let ticking = Arc::clone(&core);
         tokio::spawn(async move {
             loop {
@@ -77,6 +80,7 @@ impl Replica for Server {
                 tokio::time::sleep(TICK).await;
             }
         });
+
         Server { core, members }
     }
 

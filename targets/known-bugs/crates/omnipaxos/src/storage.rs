@@ -41,6 +41,7 @@ impl Storage<Proposal> for Journal {
     fn write_atomically(&mut self, operations: Vec<StorageOp<Proposal>>) -> StorageResult<()> {
         let (mut start, mut end) = self.bounds();
         let mut changes = Vec::new();
+
         for operation in operations {
             let mut appended = Vec::new();
             match operation {
@@ -71,11 +72,14 @@ impl Storage<Proposal> for Journal {
                     changes.push(Change::set("snapshot", &snapshot))
                 }
             }
+
             for entry in appended {
                 changes.push(Change::put(end as u64, &entry));
                 end += 1;
             }
         }
+
+        // All changes go into one write, which becomes durable at the next `sync`.
         changes.push(Change::set("bounds", &(start, end)));
         self.disk.write(changes);
         self.is_dirty.store(true, Ordering::Relaxed);

@@ -48,16 +48,19 @@ impl Replica for Server {
             ..Config::default()
         };
         let config = Arc::new(config.validate().expect("a setting is out of range"));
+
         let machine = Machine::new(node.disk.clone());
         let network = network::Network(node.peers);
         let log = log::Log(node.disk);
         let raft = Raft::new(node.id, config, network, log, machine.clone()).await;
         let raft = raft.expect("openraft does not start");
+
         if node.members.first() == Some(&node.id) {
             // A node that has run before refuses this.
             _ = raft.initialize(node.members).await;
         }
         tokio::spawn(take_snapshots(raft.clone()));
+
         let reads = if setting("LEASE_READS") {
             ReadPolicy::LeaseRead
         } else {

@@ -64,6 +64,7 @@ impl Core {
         let confirmed = ready.take_read_states().into_iter();
         self.reads
             .extend(confirmed.map(|read| (read.index, read.request_ctx)));
+
         if ready.must_sync() {
             let state = self.node.raft.hard_state();
             self.node
@@ -73,17 +74,22 @@ impl Core {
         if !ready.snapshot().is_empty() {
             self.store = store_in(ready.snapshot());
         }
+
+        // These messages may be sent only after the save.
         snapshot_receivers.extend(self.send(ready.take_persisted_messages()));
         let mut committed = ready.take_committed_entries();
         let mut light = self.node.advance_append(ready);
         snapshot_receivers.extend(self.send(light.take_messages()));
         committed.extend(light.take_committed_entries());
+
         committed.iter().for_each(|entry| self.apply(entry));
         self.node.advance_apply();
+
         // If a snapshot gets lost, its receiver refuses the next entries and is sent another.
         for peer in snapshot_receivers {
             self.node.report_snapshot(peer, SnapshotStatus::Finish);
         }
+
         // The crate leaves it to its user to stop a leader that is no longer a member.
         if self.leads() && !self.node.raft.promotable() {
             let term = self.node.raft.term;

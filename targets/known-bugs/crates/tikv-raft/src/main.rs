@@ -45,12 +45,15 @@ impl Replica for Server {
             batch_append: setting("BATCH_APPEND"),
             ..Config::default()
         };
+
         let raft = RawNode::new(&config, log, &Logger::root(Lines, slog::o!()));
         let core = Core::new(
             raft.expect("a setting is out of range"),
             Mail::new(&node).await,
         );
         let core = Arc::new(Mutex::new(core));
+
+        // The crate counts its timeouts in ticks, which its user has to supply.
         let ticking = Arc::clone(&core);
         tokio::spawn(async move {
             loop {
@@ -58,6 +61,7 @@ impl Replica for Server {
                 tokio::time::sleep(TICK).await;
             }
         });
+
         let requests = AtomicU64::new(0);
         Server { core, requests }
     }
