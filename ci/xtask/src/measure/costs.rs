@@ -101,16 +101,17 @@ impl Costs {
              |---|--:|---|--:|--:|--:|--:|--:|--:|\n",
             self.time
         );
+
         for (protocol, kill) in PROTOCOLS {
             for nodes in NODES {
                 let cluster = Cluster { protocol, nodes };
-                let rows = match kill {
-                    "kill-leader" => self.by_leader(folder, cluster),
-                    _ => {
-                        let run = self.run(folder, cluster, CALM, FAR, 1)?;
-                        vec![("no leader", run)]
-                    }
+                let has_leader = kill == "kill-leader";
+                let rows = if has_leader {
+                    self.by_leader(folder, cluster)
+                } else {
+                    vec![("no leader", self.run(folder, cluster, CALM, FAR, 1)?)]
                 };
+
                 for (leader, run) in rows {
                     let line = format!(
                         "| `{protocol}` | {nodes} | {leader} | {} | {} |\n",

@@ -252,11 +252,14 @@ impl Hunts {
         runs: u64,
         batch: u64,
     ) -> Result<()> {
+        // Resume from what the table already counts.
         let row = format!("`{target}`, {lab} lab");
         let mut sums = [0; COUNTS.len()];
         for (sum, (column, _)) in sums.iter_mut().zip(COUNTS) {
             *sum = self.known(&row, column)?.parse().unwrap_or(0);
         }
+
+        // The first column counts the runs, so it is also the next seed.
         while sums[0] < runs {
             let seed = sums[0].to_string();
             let count = batch.min(runs - sums[0]).to_string();
@@ -275,6 +278,8 @@ impl Hunts {
                 let folder = text(finding, "folder");
                 toolbox::say(&format!("{target}: {what}: {folder}"));
             }
+
+            // Write the sums after each batch, so that an interruption loses only one.
             for (sum, (column, fields)) in sums.iter_mut().zip(COUNTS) {
                 *sum += fields
                     .iter()

@@ -67,6 +67,8 @@ impl Listed {
             let option = |name: &str| options.iter().find(|option| option.path().is_ident(name));
             let shape = Shape::of(&field.ty);
             let inner = all.iter().find(|listed| listed.name == shape.name);
+
+            // The fields of a flattened struct appear among those of its parent.
             if option("flatten").is_some() {
                 match inner {
                     Some(inner) if inner.heading.is_empty() => rows += &inner.rows(all)?,
@@ -77,6 +79,7 @@ impl Listed {
                 }
                 continue;
             }
+
             let own_name = field
                 .ident
                 .as_ref()
@@ -89,6 +92,7 @@ impl Listed {
                 "give {}::{name} a doc comment",
                 self.name
             );
+
             let mut kind = inner.map_or_else(|| shape.in_json().to_owned(), Listed::link);
             if shape.is_list {
                 kind = format!("list of {kind}");
@@ -120,17 +124,15 @@ struct Shape {
 
 impl Shape {
     fn of(declared: &Type) -> Self {
-        let list_of = |element| Shape {
-            is_list: true,
-            ..Shape::of(element)
-        };
         let segment = match declared {
             Type::Reference(reference) => return Shape::of(&reference.elem),
-            Type::Slice(slice) => return list_of(&slice.elem),
-            Type::Array(array) => return list_of(&array.elem),
+            Type::Slice(slice) => return Shape::list_of(&slice.elem),
+            Type::Array(array) => return Shape::list_of(&array.elem),
             Type::Path(named) if let Some(last) = named.path.segments.last() => last,
             _ => return Shape::default(),
         };
+
+        // The reference describes an option or a collection by the type that it contains.
         let name = segment.ident.to_string();
         if let PathArguments::AngleBracketed(brackets) = &segment.arguments
             && let Some(GenericArgument::Type(inner)) = brackets.args.first()
@@ -142,13 +144,21 @@ impl Shape {
                         ..Shape::of(inner)
                     };
                 }
-                "Vec" | "BTreeSet" => return list_of(inner),
+                "Vec" | "BTreeSet" => return Shape::list_of(inner),
                 _ => {}
             }
         }
+
         Shape {
             name,
             ..Shape::default()
+        }
+    }
+
+    fn list_of(element: &Type) -> Self {
+        Shape {
+            is_list: true,
+            ..Shape::of(element)
         }
     }
 

@@ -81,19 +81,19 @@ impl KnownBugs {
         for system in &mut systems {
             system.jobs = self.jobs.or(system.jobs);
         }
+
         for name in &self.names {
-            let has = |system: &System| {
+            let is_listed = systems.iter().any(|system| {
                 system.name == *name || system.bugs.iter().any(|bug| bug.name == *name)
-            };
-            ensure!(
-                systems.iter().any(has),
-                "{} has no system or bug `{name}`",
-                table::FILE
-            );
+            });
+            ensure!(is_listed, "{} has no system or bug `{name}`", table::FILE);
         }
-        let cache = self.cache.clone();
-        let cache = cache.unwrap_or_else(|| toolbox::root().join(CACHE));
-        let cache = path::absolute(cache)?;
+
+        let cache = match &self.cache {
+            Some(folder) => path::absolute(folder)?,
+            None => path::absolute(toolbox::root().join(CACHE))?,
+        };
+
         let mut goals = Vec::new();
         for system in &systems {
             goals.extend(self.goals(system)?);
@@ -104,9 +104,13 @@ impl KnownBugs {
         if self.check {
             return check(&Hunter::new(cache)?, &goals);
         }
+
+        // The table's bugs may have changed since the cached runs were matched to them.
         for system in systems.iter().filter(|system| self.concerns(system)) {
             hunter::match_again(&cache, system)?;
         }
+
+        // The page is written even if a hunt fails, so its error waits until the end.
         let mut hunted = Ok(());
         if !self.page {
             if self.again {

@@ -115,14 +115,20 @@ impl Races {
     /// Measures, sets each cell as soon as it is known, and returns whether all claims hold.
     pub(crate) fn run(&self) -> Result<bool> {
         let program = std::path::absolute(toolbox::program()?)?;
-        let stores = STORES.iter().map(|store| (store.name, Some(store)));
-        let systems = stores.chain([("raft", None), ("etcd", None)]);
-        let systems = Vec::from_iter(systems.filter(|(name, _)| name.contains(&self.name)));
+
+        // Raft and etcd have no planted race, so they are only hunted as correct systems.
+        let systems: Vec<_> = STORES
+            .iter()
+            .map(|store| (store.name, Some(store)))
+            .chain([("raft", None), ("etcd", None)])
+            .filter(|(name, _)| name.contains(&self.name))
+            .collect();
         ensure!(
             !systems.is_empty(),
             "no system has {:?} in its name",
             self.name
         );
+
         let mut failures = 0;
         for (name, store) in systems {
             let mut trial = RaceTrial::prepare(&program, name, store)?;
@@ -142,6 +148,7 @@ impl Races {
             }
             failures += trial.failures;
         }
+
         Ok(failures == 0)
     }
 }
@@ -222,6 +229,7 @@ impl<'a> RaceTrial<'a> {
                 &out,
             ];
             let hunt = self.testimony(&[&HUNT[..], &[self.scenario], &options].concat())?;
+
             if hunt.code == Some(1) && hunt.seconds <= 120.0 {
                 times.push(format!("{:.0} s", hunt.seconds));
                 reds.push(format!("{out}/latest"));
@@ -229,11 +237,9 @@ impl<'a> RaceTrial<'a> {
                 times.push("missed".to_owned());
             }
         }
-        self.note(
-            "found after",
-            &times.join(", "),
-            reds.len() == FIRST_SEEDS.len(),
-        )?;
+
+        let is_always_found = reds.len() == FIRST_SEEDS.len();
+        self.note("found after", &times.join(", "), is_always_found)?;
         reds.into_iter()
             .next()
             .context("no hunt has found the race")

@@ -25,15 +25,19 @@ const SECTIONS: [&str; 4] = [
 pub(crate) fn write() -> Result<()> {
     let out = toolbox::root().join("target").join("readme");
     let folder = out.display().to_string();
-    let words = Vec::from_iter(RUN.split(' ').chain(["--out", &folder]));
+    let words: Vec<&str> = RUN.split(' ').chain(["--out", &folder]).collect();
     let answer = toolbox::output(&toolbox::program()?, &words)?;
     ensure!(answer.code == Some(1), "`testimony {RUN}` found nothing");
+
+    // The README shows only the verdict and the story, whose lines have times in seconds.
     let mut paragraphs = answer.stdout.split("\n\n");
     let verdict = paragraphs.next().unwrap_or_default();
-    let story = paragraphs.find(|paragraph| paragraph.contains(" s    "));
-    let story = story.context("the output has no story")?;
+    let story = paragraphs
+        .find(|paragraph| paragraph.contains(" s    "))
+        .context("the output has no story")?;
     let excerpt = format!("```text\n$ testimony {RUN}\n{verdict}\n\n{story}\n```");
     region::replace("README.md", "readme", &excerpt)?;
+
     // The last word is the run's folder, whose name holds the time of day.
     let run = answer.stdout.split_whitespace().last().unwrap_or(&folder);
     let whole = answer.stdout.replace(run, "runs/latest");
@@ -42,13 +46,15 @@ pub(crate) fn write() -> Result<()> {
         "readme",
         &format!("```text\n$ testimony {RUN}\n{whole}```"),
     )?;
+
     let report = fs::read_to_string(out.join("latest").join("report.html"))?;
     for (file, drawing) in [
         (PICTURE, first_drawing(&report)),
         (OVERVIEW, overview(&report)),
     ] {
-        let picture = drawing.and_then(|drawing| picture(&report, &drawing));
-        let picture = picture.with_context(|| format!("the report lacks a drawing of {file}"))?;
+        let picture = drawing
+            .and_then(|drawing| picture(&report, &drawing))
+            .with_context(|| format!("the report lacks a drawing of {file}"))?;
         fs::write(toolbox::root().join(file), picture).context(file)?;
     }
     Ok(())

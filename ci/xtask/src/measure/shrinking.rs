@@ -56,8 +56,10 @@ impl Shrinking {
         // Delete earlier results, or `shrink` would resume from them.
         let _ = fs::remove_dir_all(&folder);
         let [red, small] = ["red", "small"].map(|name| folder.join(name).display().to_string());
+
+        // Find a red run to shrink.
         let seeds = format!("0..{}", self.seeds);
-        let mut words = Vec::from_iter(RUN.split(' '));
+        let mut words: Vec<&str> = RUN.split(' ').collect();
         words.extend(["--target", target, "--bug", bug]);
         words.extend(["--seeds", &seeds, "--out", &red]);
         let (answer, _) = toolbox::timed_output(program, &words, &[])?;
@@ -66,6 +68,8 @@ impl Shrinking {
             Some(0) => return Ok("not found".to_owned()),
             _ => anyhow::bail!("`testimony {}` has no verdict", words.join(" ")),
         }
+
+        // Each turn resumes from the one before, until the run is small enough.
         let red = format!("{red}/latest");
         let mut seconds = 0;
         let before = injections(&red)?;
@@ -81,6 +85,7 @@ impl Shrinking {
                 break;
             }
         }
+
         Ok(format!("{before} to {after}, within {seconds} s"))
     }
 }

@@ -117,6 +117,7 @@ pub(crate) fn write(program: &Path, only: Option<&str>) -> Result<()> {
     let folder = toolbox::root().join("target").join("speed");
     fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
     let file = folder.join("history.jsonl");
+
     let mut rows = Vec::new();
     for series in SERIES {
         let name = series.name;
@@ -125,9 +126,12 @@ pub(crate) fn write(program: &Path, only: Option<&str>) -> Result<()> {
             if only.is_some_and(|word| !start.contains(word)) {
                 continue;
             }
+
             let history = (series.generate)(size);
             history.save(&file).context("the history cannot be saved")?;
             let run = fastest(program, &file)?;
+
+            // The time of a wrong verdict is worth nothing.
             let verdict = match (run.code, history.is_legal) {
                 (Some(0), true) => "legal",
                 (Some(1), false) => "illegal",
@@ -147,11 +151,14 @@ pub(crate) fn write(program: &Path, only: Option<&str>) -> Result<()> {
             rows.push(row);
         }
     }
+
     ensure!(!rows.is_empty(), "no row of {PAGE} has such a name");
-    match only {
-        Some(_) => Ok(()),
-        None => region::replace(PAGE, "speed", &format!("{HEAD}\n{}", rows.join("\n"))),
+
+    // A selection of rows must not replace the whole table.
+    if only.is_some() {
+        return Ok(());
     }
+    region::replace(PAGE, "speed", &format!("{HEAD}\n{}", rows.join("\n")))
 }
 
 fn with_commas(number: usize) -> String {

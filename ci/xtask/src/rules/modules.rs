@@ -91,17 +91,23 @@ impl Modules {
             inline,
             imports: Imports::of(items),
         });
+
         for item in items {
-            let child = match item {
-                syn::Item::Mod(child) if !only_in_tests(&child.attrs) => child,
-                _ => continue,
+            let syn::Item::Mod(child) = item else {
+                continue;
             };
+            if only_in_tests(&child.attrs) {
+                continue;
+            }
+
             let path = [path, &[child.ident.to_string()]].concat();
             let folder = folder.join(child.ident.to_string());
             if let Some((_, items)) = &child.content {
                 self.add(&path, file, true, items, &folder, files)?;
                 continue;
             }
+
+            // Besides the usual file, attributes may name one for each platform.
             let mut found = self.add_file(&path, &folder.with_extension("rs"), &folder, files)?
                 || self.add_file(&path, &folder.join("mod.rs"), &folder, files)?;
             for name in named_files(&child.attrs) {

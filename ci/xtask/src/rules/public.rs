@@ -96,30 +96,33 @@ fn public(item: &Item) -> Vec<String> {
             format!("struct {}{}", structure.ident, fields(&structure.fields)),
         ),
         Item::Enum(enumeration) => {
-            let variants = enumeration
+            let variants: String = enumeration
                 .variants
                 .iter()
-                .map(|variant| format!(" {}", variant.ident));
-            (
-                &enumeration.vis,
-                format!("enum {}{}", enumeration.ident, String::from_iter(variants)),
-            )
+                .map(|variant| format!(" {}", variant.ident))
+                .collect();
+            let line = format!("enum {}{variants}", enumeration.ident);
+            (&enumeration.vis, line)
         }
         Item::Trait(definition) => {
-            let members = definition.items.iter().filter_map(|member| match member {
-                TraitItem::Fn(function) => Some(format!(" {}", function.sig.ident)),
-                TraitItem::Const(constant) => Some(format!(" {}", constant.ident)),
-                TraitItem::Type(associated) => Some(format!(" {}", associated.ident)),
-                _ => None,
-            });
-            (
-                &definition.vis,
-                format!("trait {}{}", definition.ident, String::from_iter(members)),
-            )
+            let members: String = definition
+                .items
+                .iter()
+                .filter_map(|member| match member {
+                    TraitItem::Fn(function) => Some(format!(" {}", function.sig.ident)),
+                    TraitItem::Const(constant) => Some(format!(" {}", constant.ident)),
+                    TraitItem::Type(associated) => Some(format!(" {}", associated.ident)),
+                    _ => None,
+                })
+                .collect();
+            let line = format!("trait {}{members}", definition.ident);
+            (&definition.vis, line)
         }
+
+        // The items of a private module count too, since they may be re-exported.
         Item::Mod(module) if !only_in_tests(&module.attrs) => {
             let items = module.content.iter().flat_map(|(_, items)| items);
-            let mut lines = Vec::from_iter(items.flat_map(public));
+            let mut lines: Vec<String> = items.flat_map(public).collect();
             if is_public(&module.vis) {
                 lines.push(format!("mod {}", module.ident));
             }
@@ -128,7 +131,12 @@ fn public(item: &Item) -> Vec<String> {
         Item::Impl(block) => return public_members(block),
         _ => return Vec::new(),
     };
-    Vec::from_iter(is_public(visibility).then_some(line))
+
+    if is_public(visibility) {
+        vec![line]
+    } else {
+        Vec::new()
+    }
 }
 
 /// A line for each public function and constant of an `impl` block.

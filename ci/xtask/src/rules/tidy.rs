@@ -36,6 +36,7 @@ const VAGUE_NAMES: [&str; 6] = ["utils", "util", "common", "helpers", "manager",
 /// Fail, naming every place that breaks a rule.
 pub(crate) fn check() -> Result<()> {
     let mut findings = named_kinds(&Modules::read(Path::new("checker/src/lib.rs"))?);
+
     let mut files = Vec::new();
     let mut idioms = IdiomCounts::default();
     for folder in FOLDERS {
@@ -52,14 +53,20 @@ pub(crate) fn check() -> Result<()> {
             files.push(name);
         }
     }
+
+    // The remaining rules are about the whole workspace, a folder or a crate.
     idioms.table().lines().for_each(toolbox::say);
     findings.extend(idioms.findings());
     findings.extend(full_folders(&files));
-    let is_root = |file: &&String| file.ends_with("/src/lib.rs") || file.ends_with("/src/main.rs");
-    for root in files.iter().filter(is_root) {
-        let text = |file: &Path| Ok(fs::read_to_string(toolbox::root().join(file))?);
-        findings.extend(names::shared(&Modules::read(Path::new(root))?, text)?);
+    for file in &files {
+        if file.ends_with("/src/lib.rs") || file.ends_with("/src/main.rs") {
+            let modules = Modules::read(Path::new(file))?;
+            findings.extend(names::shared(&modules, |source: &Path| {
+                Ok(fs::read_to_string(toolbox::root().join(source))?)
+            })?);
+        }
     }
+
     if !findings.is_empty() {
         bail!("{} untidy places:\n{}", findings.len(), findings.join("\n"));
     }

@@ -69,8 +69,11 @@ impl Claim {
         replays: u64,
         out: &Path,
     ) -> Result<ClaimResult> {
-        let folder = tempfile::Builder::new().prefix("claim.").tempdir_in(out);
-        let out = folder.with_context(|| out.display().to_string())?.keep();
+        let out = tempfile::Builder::new()
+            .prefix("claim.")
+            .tempdir_in(out)
+            .with_context(|| out.display().to_string())?
+            .keep();
         let first = out.join("first");
         let trial = Trial {
             runner,
@@ -78,17 +81,25 @@ impl Claim {
             replays,
             out,
         };
-        let run = |more: &[&str]| runner.run(row, &[VIRTUAL, more].concat(), &first);
+
         match self {
-            Claim::Equal => match wrong_code(&run(&[])?, 0) {
-                Some(wrong) => Ok(wrong),
-                None => while_cores_are_busy(|| trial.replay(0)),
-            },
-            Claim::Fast => trial.time(|| run(&[])),
-            Claim::Race => {
-                if let Some(wrong) = wrong_code(&run(&["--interleavings", "0..200"])?, 1) {
+            Claim::Equal => {
+                let ended = runner.run(row, VIRTUAL, &first)?;
+                if let Some(wrong) = wrong_code(&ended, 0) {
                     return Ok(wrong);
                 }
+
+                // A replay must not depend on the load of the machine.
+                while_cores_are_busy(|| trial.replay(0))
+            }
+            Claim::Fast => trial.time(|| runner.run(row, VIRTUAL, &first)),
+            Claim::Race => {
+                let options = [VIRTUAL, &["--interleavings", "0..200"]].concat();
+                let ended = runner.run(row, &options, &first)?;
+                if let Some(wrong) = wrong_code(&ended, 1) {
+                    return Ok(wrong);
+                }
+
                 let interleaving = trial.recording.interleaving()?;
                 let ClaimResult { words, holds } = trial.replay(1)?;
                 let words = format!("interleaving {interleaving}, {words}");

@@ -75,22 +75,20 @@ impl Matrix {
         let runner = Runner::new(program)?;
         let out = toolbox::root().join(&self.out);
         fs::create_dir_all(&out).with_context(|| out.display().to_string())?;
-        let mut lines = vec![line([
-            "expected",
-            "came",
-            "seconds",
-            "losses",
-            "testimony run",
-        ])];
+
+        let head = ["expected", "came", "seconds", "losses", "testimony run"];
+        let mut lines = vec![line(head)];
         let mut ran = 0;
         let mut wrong = 0;
         for row in self.rows()? {
+            // A row expects either a claim about the virtual lab, or the outcome of each run.
             let tally = match Claim::from_str(&row.expected, false) {
                 Ok(claim) => self.measure(claim, &row, &runner, &out)?,
                 Err(_) => self.run_seeds(&row, &runner, &out)?,
             };
             ran += tally.seconds.len();
             wrong += tally.wrong;
+
             let came = tally.came.join(",");
             let seconds = tally.seconds.join(" ");
             let losses = tally.losses.to_string();
@@ -102,6 +100,8 @@ impl Matrix {
                 &row.arguments,
             ]));
         }
+
+        // A matrix that has tested nothing must not pass.
         let word = self.word.as_deref().unwrap_or_default();
         ensure!(
             ran > 0,
@@ -111,33 +111,33 @@ impl Matrix {
     }
 
     fn rows(&self) -> Result<Vec<Row>> {
+        let tables = match self.table.as_deref() {
+            Some(table) => vec![table],
+            None => TABLES.to_vec(),
+        };
+
         let mut rows = Vec::new();
-        for table in self
-            .table
-            .as_deref()
-            .map_or(TABLES.to_vec(), |table| vec![table])
-        {
+        for table in tables {
             let path = toolbox::root().join("ci/systems").join(table);
             let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
             for (number, line) in (1..).zip(text.lines()) {
                 if line.starts_with('#') || line.trim().is_empty() {
                     continue;
                 }
-                let [expected, arguments, ..] = Vec::from_iter(line.split('|'))[..] else {
+                let cells: Vec<&str> = line.split('|').map(str::trim).collect();
+                let [expected, arguments, ..] = cells[..] else {
                     bail!("{table}:{number}: a row is `expected | arguments | reason`");
                 };
-                let [expected, arguments] =
-                    [expected, arguments].map(|cell| cell.trim().to_owned());
                 rows.push(Row {
-                    expected,
-                    arguments,
+                    expected: expected.to_owned(),
+                    arguments: arguments.to_owned(),
                 });
             }
         }
-        rows.retain(|row| {
-            row.arguments
-                .contains(self.word.as_deref().unwrap_or_default())
-        });
+
+        if let Some(word) = &self.word {
+            rows.retain(|row| row.arguments.contains(word));
+        }
         Ok(rows)
     }
 
@@ -170,6 +170,7 @@ impl Matrix {
                 tally.came = vec!["skipped: the server is too old".to_owned()];
                 break;
             }
+
             let mut came = outcome(&ended);
             let mut needs_more = false;
             // A recipe that only runs `cargo test` leaves no run folder.
@@ -180,12 +181,14 @@ impl Matrix {
                 if came == "violation" && recording.is_unavailable()? {
                     came = "unavailable".to_owned();
                 } else if came == "pass" && row.expected == came && recording.plans_power_loss()? {
+                    // A pass counts only after enough power losses that could lose an update.
                     needs_more = losses > 0 && tally.losses < self.losses.get();
                     if losses == 0 {
                         came = "nothing to lose".to_owned();
                     }
                 }
             }
+
             if came != row.expected {
                 tally.wrong += 1;
                 toolbox::say(&format!(
@@ -195,6 +198,7 @@ impl Matrix {
             }
             tally.came.push(came);
             tally.seconds.push(seconds);
+
             if seed >= self.seeds.get() && !needs_more {
                 break;
             }

@@ -39,7 +39,8 @@ fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
     toolbox::say(&format!("{name}: testimony run{arguments}"));
     let folder_name = name.replace(|letter: char| !letter.is_alphanumeric(), "");
     let out = toolbox::root().join("runs/replays").join(folder_name);
-    let words = Vec::from_iter(arguments.split_whitespace());
+
+    let words: Vec<&str> = arguments.split_whitespace().collect();
     let first = runner.run(&words, OPTIONS, &out.join("first"))?;
     region::set_cell(FILE, name, "verdict", &outcome(&first))?;
     if !matches!(first.code, Some(0 | 1)) {
@@ -47,6 +48,7 @@ fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
         return Ok(false);
     }
     let recording = Recording::latest_in(&out.join("first"));
+
     // A run's folder lacks what only the checker needs of a recipe, such as its model program.
     let folder = match words[..] {
         ["recipe", recipe, ..] => toolbox::root().join("examples").join(recipe),
@@ -54,11 +56,14 @@ fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
     };
     let second = runner.replay(&recording.0, &folder, &out.join("replay"))?;
     let replayed = Recording::latest_in(&out.join("replay"));
+
+    // A run in which a thread was preempted has no exact digest, and is not repeatable.
     let history = |run: &Path| fs::read(run.join("history.jsonl")).ok();
     let is_equal = second.code == first.code
         && history(&replayed.0) == history(&recording.0)
         && replayed.exact_digest()?.is_some()
         && replayed.exact_digest()? == recording.exact_digest()?;
+
     // A first run also builds its recipe, and runs a finding twice. The replay costs one run.
     let cells = [
         (

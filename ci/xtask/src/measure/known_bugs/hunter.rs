@@ -209,6 +209,7 @@ impl Hunter {
         let home = home(&self.cache, goal.system, goal.version);
         self.install(goal, &home)?;
         toolbox::say(&format!("{}: hunting for {seconds} s", goal.title()));
+
         // This folder stays until the next call of `testimony hunt`, so that its broken runs can be
         // inspected.
         let out = home.join(format!("start-{}", goal.start));
@@ -217,6 +218,7 @@ impl Hunter {
             empty(&out)?;
             attempts += 1;
             let is_virtual = goal.system.real_time.is_none() && attempts < ATTEMPTS;
+
             let mut command = self.testimony(goal.system, &home)?;
             command
                 .arg("hunt")
@@ -227,6 +229,7 @@ impl Hunter {
             if is_virtual {
                 command.arg("--lab=virtual");
             }
+
             let why = match hunt(command, &out) {
                 Ok(tally) if tally.interrupted => bail!("the hunt was interrupted"),
                 Ok(tally) if tally.counts_as_leg(seconds) => break tally,
@@ -242,6 +245,7 @@ impl Hunter {
             ensure!(attempts < ATTEMPTS, "no call was answered: {why}");
             toolbox::say(&format!("{}: no call was answered: {why}", goal.title()));
         };
+
         let mut findings = Vec::new();
         for cause in tally.findings {
             let finding = keep(goal.system, &home, cause)?;
@@ -250,6 +254,7 @@ impl Hunter {
             toolbox::say(&format!("{}: {kind} {bugs:?}", goal.title()));
             findings.push(finding);
         }
+
         Ok(Leg {
             version: goal.version.to_owned(),
             start: goal.start,

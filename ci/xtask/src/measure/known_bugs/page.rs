@@ -29,17 +29,22 @@ fn tables(systems: &[System]) -> Result<String> {
         let results = Results::read(system)?;
         for bug in &system.bugs {
             let score = Score::of(bug, &results);
-            let counts = score.counts() == Some(true);
-            counted += usize::from(counts);
-            unmeasured += usize::from(score.counts().is_none());
+            let counts = score.counts();
+            match counts {
+                Some(true) => counted += 1,
+                Some(false) => {}
+                None => unmeasured += 1,
+            }
+
             known.push(known_row(bug, &score, &results));
-            if !counts && !bug.obstacle.is_empty() {
+            if counts != Some(true) && !bug.obstacle.is_empty() {
                 obstacles.push(row(&[link(bug), bug.obstacle.clone()]));
             }
         }
         newest.extend(newest_rows(system, &results));
         plans.extend(plan_rows(system, &results));
     }
+
     let listed: usize = systems.iter().map(|system| system.bugs.len()).sum();
     let known_head = "bug | buggy → fixed | symptom | lab | runs to find | fixed version | counts";
     let newest_head = "system | version | lab | judged runs | unjudged | findings | remark";
@@ -55,6 +60,7 @@ fn tables(systems: &[System]) -> Result<String> {
         "## The newest tested releases".to_owned(),
         table(newest_head, &newest),
     ];
+
     if !plans.is_empty() {
         parts.push("## Findings without a row".to_owned());
         parts.push("Each plan is shrunk, and begins with the command that replays it.".to_owned());
@@ -82,15 +88,20 @@ fn plan_rows(system: &System, results: &Results) -> Vec<String> {
 }
 
 fn known_row(bug: &Bug, score: &Score, results: &Results) -> String {
-    let start = |sighting: &Sighting| match sighting {
-        Sighting::Found(runs) => runs.to_string(),
-        Sighting::Late(runs) => format!("{runs} (too late)"),
-        Sighting::Missed(runs) => format!("not in {runs}"),
-        Sighting::Unmeasured => "unmeasured".to_owned(),
-    };
-    let is_needed = |sighting: &&Sighting| {
-        **sighting != Sighting::Unmeasured || score.is_found_enough().is_none()
-    };
+    // An unmeasured start is left out once the others have decided the bug.
+    let is_open = score.is_found_enough().is_none();
+    let mut starts = Vec::new();
+    for sighting in &score.starts {
+        match sighting {
+            Sighting::Found(runs) => starts.push(runs.to_string()),
+            Sighting::Late(runs) => starts.push(format!("{runs} (too late)")),
+            Sighting::Missed(runs) => starts.push(format!("not in {runs}")),
+            Sighting::Unmeasured if is_open => starts.push("unmeasured".to_owned()),
+            Sighting::Unmeasured => {}
+        }
+    }
+
+    // The control is the hunt of the fixed version, which should not show the bug.
     let control = match score.control {
         Sighting::Found(runs) | Sighting::Late(runs) => format!("shows it in {runs} runs"),
         Sighting::Missed(runs) => match results.hunt(&bug.fixed, 1).findings().count() {
@@ -105,12 +116,13 @@ fn known_row(bug: &Bug, score: &Score, results: &Results) -> String {
         Some(false) => "no",
         None => "unmeasured",
     };
+
     row(&[
         link(bug),
         versions(bug),
         bug.symptom.clone(),
         results.hunt(&bug.buggy, 1).lab().to_owned(),
-        Vec::from_iter(score.starts.iter().filter(is_needed).map(start)).join(", "),
+        starts.join(", "),
         control,
         counts.to_owned(),
     ])

@@ -51,20 +51,18 @@ fn with_command(system: &System, version: &str, name: &str, plan: &str) -> Resul
             table.remove(key);
         }
     }
+
     let again = if plan.get("lab").and_then(toml::Value::as_str) == Some("virtual") {
         " --interleavings 0..200"
     } else {
         ""
-    };
-    let from_the_top = |path: &Path| {
-        let path = path.strip_prefix(toolbox::root()).unwrap_or(path);
-        path.display().to_string()
     };
     let own = from_the_top(&system.folder());
     let scenario = system.scenario();
     let place = from_the_top(scenario.parent().unwrap_or(&scenario));
     // A plan's breakpoints name the program by its path in the cache.
     let installed = format!("{CACHE}/{}/{version}", system.name);
+
     Ok(format!(
         "# A shrunk finding that no row explains. To replay it, from the top of the repository:\n\
          #   top=$PWD; mkdir -p {installed} && cd {installed}\n\
@@ -73,6 +71,12 @@ fn with_command(system: &System, version: &str, name: &str, plan: &str) -> Resul
          #   cd \"$top/{place}\" && testimony run \"$top/{own}/{name}\"{again}\n\n{}",
         toml::to_string(&plan)?
     ))
+}
+
+/// The path from the top of the repository.
+fn from_the_top(path: &Path) -> String {
+    let path = path.strip_prefix(toolbox::root()).unwrap_or(path);
+    path.display().to_string()
 }
 
 #[cfg(test)]

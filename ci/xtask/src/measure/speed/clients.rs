@@ -81,12 +81,16 @@ impl Generated {
         let mut events = Vec::new();
         let mut called = 0;
         let mut now = 0;
+
+        // Each call has two events: its invocation and its end.
         while events.len() < 2 * load.calls {
             let client = rng.random_range(0..load.clients);
             let (process, phase) = &mut phases[client];
             match std::mem::replace(phase, Phase::Call) {
                 Phase::Call if called == load.calls => {}
                 Phase::Call => {
+                    // The store chooses the call when it takes effect, so its line is only reserved
+                    // here.
                     called += 1;
                     *phase = Phase::TakeEffect { line: events.len() };
                     events.push(Event {
@@ -107,6 +111,7 @@ impl Generated {
                         is_known,
                         happens,
                     });
+
                     events[line].fields = typed("invoke", &call);
                     let end = if is_known {
                         typed("ok", &answer)
@@ -123,12 +128,15 @@ impl Generated {
                         process: *process,
                         fields,
                     });
+
+                    // The call may still be pending, so the client goes on as a new process.
                     if !is_known {
                         *process += load.clients;
                     }
                 }
             }
         }
+
         Generated {
             header: header.to_owned(),
             events,

@@ -22,34 +22,25 @@ fn rounds(
     Generated::of(header, load, &mut call).then((1..).flat_map(round).take(calls))
 }
 
+/// Each round writes a new key, lists its prefix, removes the key, and watches both changes.
 pub(super) fn listed_keys(calls: usize) -> Generated {
     rounds(r#""model":"watch""#, calls, None, |round| {
         let key = format!(r#""jobs/{round}""#);
-        let made = 2 * round;
-        let gone = 2 * round + 1;
-        let list = r#""key":"jobs/""#;
-        let event = format!("[{made},{key},0]");
+        let prefix = r#""key":"jobs/""#;
+        let written_at = 2 * round;
+        let removed_at = 2 * round + 1;
+        let written = format!("[{written_at},{key},0]");
+        let removed = format!("[{removed_at},{key},null]");
+
+        let write = format!(r#""f":"write","key":{key},"value":0"#);
+        let list = format!(r#""f":"read",{prefix}"#);
+        let remove = format!(r#""f":"remove","key":{key}"#);
+        let watch = format!(r#""f":"watch",{prefix},"value":{written_at}"#);
         vec![
-            answered(
-                format!(r#""f":"write","key":{key},"value":0"#),
-                "result",
-                &made.to_string(),
-            ),
-            answered(
-                format!(r#""f":"read",{list}"#),
-                "value",
-                &format!("[{event},[{made}]]"),
-            ),
-            answered(
-                format!(r#""f":"remove","key":{key}"#),
-                "result",
-                &gone.to_string(),
-            ),
-            answered(
-                format!(r#""f":"watch",{list},"value":{made}"#),
-                "result",
-                &format!("[{event},[{gone},{key},null]]"),
-            ),
+            answered(write, "result", &written_at.to_string()),
+            answered(list, "value", &format!("[{written},[{written_at}]]")),
+            answered(remove, "result", &removed_at.to_string()),
+            answered(watch, "result", &format!("[{written},{removed}]")),
         ]
     })
 }

@@ -97,41 +97,51 @@ pub(super) fn streams(calls: usize) -> Generated {
 
 /// Prefixes under which all clients write, and that one client each watches to the end.
 pub(super) fn watches(calls: usize) -> Generated {
-    let mut unwatched = vec![Vec::new(); KEYS];
-    let mut watched = [0; KEYS];
-    let mut watch = |prefix: usize, events: &mut Vec<String>, newest: usize| {
-        let from = std::mem::replace(&mut watched[prefix], newest) + 1;
-        let call = format!(r#""f":"watch","key":"w{prefix}/","value":{from}"#);
-        events.push(format!("[{newest}]"));
-        answered(
-            call,
-            "result",
-            &format!("[{}]", std::mem::take(events).join(",")),
-        )
-    };
+    let mut watchers = Watchers::default();
     let history = Generated::of(r#""model":"watch""#, usual_load(calls), &mut |turn| {
         let prefix = turn.rng.random_range(0..KEYS);
         let now = turn.now;
         if turn.is_known && turn.rng.random_bool(0.5) {
-            return watch(turn.client % KEYS, &mut unwatched[turn.client % KEYS], now);
+            return watchers.watch(turn.client % KEYS, now);
         }
+
+        // One update in ten is a batch of two keys.
         let keys = [0, 1].map(|offset| format!(r#""w{prefix}/{}""#, (now + offset) % KEYS));
-        let (call, keys) = match &keys {
-            [a, b] if turn.rng.random_bool(0.1) => (
-                format!(r#""f":"batch","value":{{{a}:{now},{b}:{now}}}"#),
-                &keys[..],
-            ),
-            [key, _] => (
-                format!(r#""f":"write","key":{key},"value":{now}"#),
-                &keys[..1],
-            ),
+        let [first, second] = &keys;
+        let (call, written) = if turn.rng.random_bool(0.1) {
+            let batch = format!(r#""f":"batch","value":{{{first}:{now},{second}:{now}}}"#);
+            (batch, &keys[..])
+        } else {
+            let write = format!(r#""f":"write","key":{first},"value":{now}"#);
+            (write, &keys[..1])
         };
         if turn.happens {
-            unwatched[prefix].extend(keys.iter().map(|key| format!("[{now},{key},{now}]")));
+            for key in written {
+                watchers.unseen[prefix].push(format!("[{now},{key},{now}]"));
+            }
         }
         answered(call, "result", &now.to_string())
     });
-    history.then((0..KEYS).map(|prefix| watch(prefix, &mut unwatched[prefix], calls)))
+
+    history.then((0..KEYS).map(|prefix| watchers.watch(prefix, calls)))
+}
+
+/// For each prefix, the revision up to which it was watched, and its events since.
+#[derive(Default)]
+struct Watchers {
+    revisions: [usize; KEYS],
+    unseen: [Vec<String>; KEYS],
+}
+
+impl Watchers {
+    /// A watch that returns the prefix's unseen events, up to the revision `newest`.
+    fn watch(&mut self, prefix: usize, newest: usize) -> Exchange {
+        let from = std::mem::replace(&mut self.revisions[prefix], newest) + 1;
+        let call = format!(r#""f":"watch","key":"w{prefix}/","value":{from}"#);
+        let mut events = std::mem::take(&mut self.unseen[prefix]);
+        events.push(format!("[{newest}]"));
+        answered(call, "result", &format!("[{}]", events.join(",")))
+    }
 }
 
 /// Three replicas of a map, which now and then take over each other's later writes.
@@ -258,31 +268,36 @@ fn registers(load: Load, keys: usize) -> Generated {
     let mut log = LaggingLog::default();
     Generated::of(header, load, &mut |mut turn| {
         let count = turn.rng.random_range(1..=4);
-        let draw = |_| (turn.rng.random_range(0..keys), turn.rng.random_bool(0.5));
-        let steps: Vec<(usize, bool)> = (0..count).map(draw).collect();
+        let steps: Vec<(usize, bool)> = (0..count)
+            .map(|_| (turn.rng.random_range(0..keys), turn.rng.random_bool(0.5)))
+            .collect();
+
         let lag = if steps.iter().any(|&(_, writes)| writes) {
             0
         } else {
             16 * load.clients
         };
         let seen = log.catch_up(&mut turn, lag);
-        let mut both = [Vec::new(), Vec::new()];
+
+        // A transaction has at most four steps, so no value is written twice.
+        let mut invoked = Vec::new();
+        let mut returned = Vec::new();
         for (value, (key, writes)) in (4 * turn.now..).zip(steps) {
-            let (verb, values) = if writes {
-                ("w", [Some(value); 2])
-            } else {
-                ("r", [None, log.value(key, seen)])
-            };
             if writes {
                 log.write(&turn, key, value);
-            }
-            for (steps, value) in both.iter_mut().zip(values) {
-                steps.push(format!(r#"["{verb}",{key},{}]"#, json(value)));
+                let step = format!(r#"["w",{key},{value}]"#);
+                invoked.push(step.clone());
+                returned.push(step);
+            } else {
+                invoked.push(format!(r#"["r",{key},null]"#));
+                returned.push(format!(r#"["r",{key},{}]"#, json(log.value(key, seen))));
             }
         }
-        let fields = |steps: Vec<String>| format!(r#""f":"txn","value":[{}]"#, steps.join(","));
-        let [call, answer] = both.map(fields);
-        Exchange { call, answer }
+
+        Exchange {
+            call: format!(r#""f":"txn","value":[{}]"#, invoked.join(",")),
+            answer: format!(r#""f":"txn","value":[{}]"#, returned.join(",")),
+        }
     })
 }
 

@@ -75,14 +75,19 @@ impl TableShape {
             format!(r#""initial-by-key":{}"#, pairs(&mut values.iter()))
         };
         let header = format!(r#""model":"txn","level":"strict-serializable",{beginning}"#);
+
+        // With one client, the transactions run one after the other.
         let load = Load {
             clients: 1,
             calls,
             unknown: 0.0,
         };
         Generated::of(&header, load, &mut |turn| {
-            let [read, written] = [0; 2].map(|_| turn.rng.random_range(0..self.rows));
+            let read = turn.rng.random_range(0..self.rows);
+            let written = turn.rng.random_range(0..self.rows);
+
             let (asked, answer) = if self.has_queries && turn.now % 10 == 0 {
+                // About ten rows match this predicate.
                 let divisor = self.rows / 10;
                 let mut found = values.iter().filter(|&(_, value)| value % divisor == 1);
                 (format!(r#""rp",["mod",{divisor},1]"#), pairs(&mut found))
@@ -90,6 +95,7 @@ impl TableShape {
                 let found = values.get(&read).map(usize::to_string);
                 (format!(r#""r","k{read}""#), found.unwrap_or("null".into()))
             };
+
             let write = if self.has_deletes && turn.rng.random_bool(0.2) {
                 values.remove(&written);
                 format!(r#"["delete","k{written}"]"#)
@@ -97,10 +103,10 @@ impl TableShape {
                 values.insert(written, turn.now);
                 format!(r#"["w","k{written}",{}]"#, turn.now)
             };
-            let fields = |found: &str| format!(r#""f":"txn","value":[[{asked},{found}],{write}]"#);
+
             Exchange {
-                call: fields("null"),
-                answer: fields(&answer),
+                call: format!(r#""f":"txn","value":[[{asked},null],{write}]"#),
+                answer: format!(r#""f":"txn","value":[[{asked},{answer}],{write}]"#),
             }
         })
     }
