@@ -193,7 +193,7 @@ impl Target for BundledTarget {
         node: &'a NodeName,
     ) -> BoxFuture<'a, Option<NodeStatus>> {
         Box::pin(async move {
-            let seen = status::of(&self.http, cluster, node).await?;
+            let seen = status::fetch(&self.http, cluster, node).await?;
             Some(seen.into_node_status())
         })
     }

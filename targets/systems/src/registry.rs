@@ -127,7 +127,7 @@ pub fn target_of(plan: &Plan, program: PathBuf) -> Result<Arc<dyn Target>, Targe
         settings,
     };
     let chosen = spec.keys().server.program.as_deref().map(Path::new);
-    build(&plan.target, options, &Demands::of(plan), chosen)
+    build(&plan.target, options, &Demands::from_plan(plan), chosen)
 }
 
 /// The program that the named target runs, with its version: the `chosen` one, or else the one on

@@ -65,7 +65,7 @@ impl Listed {
         for field in &self.fields {
             let options = serde_options(&field.attrs)?;
             let option = |name: &str| options.iter().find(|option| option.path().is_ident(name));
-            let shape = Shape::of(&field.ty);
+            let shape = Shape::from_type(&field.ty);
             let inner = all.iter().find(|listed| listed.name == shape.name);
 
             // The fields of a flattened struct appear among those of its parent.
@@ -123,9 +123,9 @@ struct Shape {
 }
 
 impl Shape {
-    fn of(declared: &Type) -> Self {
+    fn from_type(declared: &Type) -> Self {
         let segment = match declared {
-            Type::Reference(reference) => return Shape::of(&reference.elem),
+            Type::Reference(reference) => return Shape::from_type(&reference.elem),
             Type::Slice(slice) => return Shape::list_of(&slice.elem),
             Type::Array(array) => return Shape::list_of(&array.elem),
             Type::Path(named) if let Some(last) = named.path.segments.last() => last,
@@ -141,7 +141,7 @@ impl Shape {
                 "Option" => {
                     return Shape {
                         is_optional: true,
-                        ..Shape::of(inner)
+                        ..Shape::from_type(inner)
                     };
                 }
                 "Vec" | "BTreeSet" => return Shape::list_of(inner),
@@ -158,7 +158,7 @@ impl Shape {
     fn list_of(element: &Type) -> Self {
         Shape {
             is_list: true,
-            ..Shape::of(element)
+            ..Shape::from_type(element)
         }
     }
 

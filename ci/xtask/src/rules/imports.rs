@@ -19,7 +19,7 @@ pub(super) struct Imports {
 }
 
 impl Imports {
-    pub(super) fn of(items: &[Item]) -> Self {
+    pub(super) fn gather(items: &[Item]) -> Self {
         let mut imports = Self::default();
         items.iter().for_each(|item| imports.visit_item(item));
         imports

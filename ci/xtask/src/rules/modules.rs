@@ -89,7 +89,7 @@ impl Modules {
             path: path.to_vec(),
             file: file.to_owned(),
             inline,
-            imports: Imports::of(items),
+            imports: Imports::gather(items),
         });
 
         for item in items {

@@ -52,7 +52,7 @@ async fn snapshot_index(
     cluster: &Cluster,
     node: &NodeName,
 ) -> Result<u64, AdminError> {
-    let status = status::of(http, cluster, node).await;
+    let status = status::fetch(http, cluster, node).await;
     let silent = || AdminError::Unreachable {
         reason: format!("{node} does not answer"),
     };
@@ -111,7 +111,7 @@ async fn leader(http: &reqwest::Client, cluster: &Cluster) -> Option<(NodeName, 
     let asked = cluster.nodes.iter().map(|node| async move {
         Some((
             node.name.clone(),
-            status::of(http, cluster, &node.name).await?,
+            status::fetch(http, cluster, &node.name).await?,
         ))
     });
     let answers = futures_util::future::join_all(asked).await;
@@ -187,7 +187,7 @@ async fn has_taken_effect(
     snapshot_before: u64,
 ) -> bool {
     if let AdminAction::Snapshot(node) = action {
-        let Some(ServerStatus { view, .. }) = status::of(http, cluster, node).await else {
+        let Some(ServerStatus { view, .. }) = status::fetch(http, cluster, node).await else {
             return false;
         };
         // The newest snapshot may already cover all that was applied.

@@ -23,7 +23,7 @@ pub(super) struct ServerStatus {
 }
 
 /// Asks `node` for its status; `None` if the answer is late or malformed.
-pub(super) async fn of(
+pub(super) async fn fetch(
     http: &reqwest::Client,
     cluster: &Cluster,
     node: &NodeName,

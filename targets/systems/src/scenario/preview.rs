@@ -29,7 +29,7 @@ pub(crate) fn ports(cluster: &Cluster) -> ExtraPorts {
 }
 
 /// A label and a text for each command and each kind of request that a run would send.
-pub(crate) fn of(layout: &Layout<'_>, plan: &RunSpec, prefix: &str) -> Vec<(String, String)> {
+pub(crate) fn describe(layout: &Layout<'_>, plan: &RunSpec, prefix: &str) -> Vec<(String, String)> {
     let system = layout.system;
     let (Some(first), Some(last)) = (layout.serving().next(), layout.cluster.nodes.last()) else {
         return Vec::new();
@@ -106,7 +106,7 @@ fn samples(plan: &RunSpec) -> BTreeMap<String, Call> {
     for _ in 0..CALLS {
         let call = workload.next(PROCESS, Nanos::ZERO);
         workload.observe(PROCESS, &call, &Ending::Ok(Answer::default()));
-        let name = Question::of(&call, PROCESS, "").name.to_owned();
+        let name = Question::from_call(&call, PROCESS, "").name.to_owned();
         samples.entry(name).or_insert(call);
     }
     samples

@@ -26,7 +26,7 @@ impl<'a> Question<'a> {
         prefix: &str,
     ) -> Self {
         if workload != WorkloadKind::Own {
-            return Question::of(call, process, prefix);
+            return Question::from_call(call, process, prefix);
         }
         let key = call
             .key
@@ -41,7 +41,7 @@ impl<'a> Question<'a> {
     }
 
     /// Translates a call of a bundled workload. Every key gets the `prefix`.
-    pub(crate) fn of(call: &'a Call, process: ProcessId, prefix: &str) -> Self {
+    pub(crate) fn from_call(call: &'a Call, process: ProcessId, prefix: &str) -> Self {
         // A transaction names its keys in its steps.
         if let Some(steps) = steps::of(call) {
             let triples = Value::list(steps.iter().map(|step| triple(step, prefix)));

@@ -94,7 +94,7 @@ impl OwnTarget {
     /// ports, so the target is not fit for a run afterwards.
     pub fn preview(&self, cluster: &Cluster) -> Vec<(String, String)> {
         self.ports.get_or_init(|| preview::ports(cluster));
-        let of = |plan: &RunSpec| preview::of(&self.layout(cluster), plan, &self.prefix);
+        let of = |plan: &RunSpec| preview::describe(&self.layout(cluster), plan, &self.prefix);
         self.plan.as_ref().map(of).unwrap_or_default()
     }
 
@@ -246,10 +246,10 @@ impl OwnTarget {
         }
         let address = self.layout(cluster).address(cluster.node(node)?);
         let Some(client) = &self.system.client else {
-            return status::of(&self.http, &self.system, &address).await;
+            return status::fetch(&self.http, &self.system, &address).await;
         };
         let session = self.sessions().first()?;
-        let over_http = status::of(&self.http, &self.system, &address);
+        let over_http = status::fetch(&self.http, &self.system, &address);
         if !session.offers("status") || (self.system.shows_status_over_http() && !client.leader) {
             return over_http.await;
         }
@@ -282,7 +282,7 @@ impl OwnTarget {
         let system = self.system.clone();
         // Guess the leader in the background, so that the clients need not wait for an election.
         tokio::spawn(async move {
-            if let Some(table) = leader_guess::of(&http, &system, &urls).await {
+            if let Some(table) = leader_guess::propose(&http, &system, &urls).await {
                 tracing::warn!("faults cannot aim at the leader. This seems to find it:\n{table}");
             }
         });

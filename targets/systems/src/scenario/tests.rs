@@ -29,7 +29,7 @@ fn request(api: &Api, prefix: &str, call: &Call) -> Result<Request, String> {
     });
     request::request(
         &system.http,
-        &Question::of(call, ProcessId(0), prefix),
+        &Question::from_call(call, ProcessId(0), prefix),
         &[].into(),
     )
 }
@@ -325,7 +325,7 @@ async fn a_node_that_answers_and_does_not_serve_is_not_called_silent() {
         port: 0,
         url,
     };
-    let said = status::of(&http::client(CONNECT_TIMEOUT), &system.into(), &address).await;
+    let said = status::fetch(&http::client(CONNECT_TIMEOUT), &system.into(), &address).await;
     let said = said.unwrap();
     assert!(!said.alive);
     let trouble = said.trouble.as_deref();

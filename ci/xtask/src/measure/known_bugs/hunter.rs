@@ -68,7 +68,7 @@ impl<'a> Goal<'a> {
     fn next_leg(&self, results: &Results) -> Option<(Option<u64>, f64)> {
         let hunt = results.hunt(self.version, self.start);
         let is_missing = |bug: &&Bug| {
-            hunt.until(&bug.name).is_none() && Score::of(bug, results).is_found_enough().is_none()
+            hunt.until(&bug.name).is_none() && Score::new(bug, results).is_found_enough().is_none()
         };
         let due = if self.sought.iter().any(is_missing) {
             self.least.max(LIMIT)

@@ -28,7 +28,7 @@ fn tables(systems: &[System]) -> Result<String> {
     for system in systems {
         let results = Results::read(system)?;
         for bug in &system.bugs {
-            let score = Score::of(bug, &results);
+            let score = Score::new(bug, &results);
             let counts = score.counts();
             match counts {
                 Some(true) => counted += 1,

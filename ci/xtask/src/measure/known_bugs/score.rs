@@ -31,7 +31,7 @@ pub(super) struct Score {
 }
 
 impl Score {
-    pub(super) fn of(bug: &Bug, results: &Results) -> Score {
+    pub(super) fn new(bug: &Bug, results: &Results) -> Score {
         let sighting = |version, start| {
             let hunt = results.hunt(version, start);
             let unjudged = hunt.sum(|leg| leg.unjudged);
@@ -121,7 +121,7 @@ mod tests {
                 leg("2", 600.0, unjudged, "other"),
                 leg("1", seconds, 0, "this"),
             ];
-            let score = Score::of(&bug, &Results { legs });
+            let score = Score::new(&bug, &Results { legs });
             assert_eq!(score.starts, [start, Unmeasured, Unmeasured]);
             assert_eq!(score.control, control);
         }

@@ -69,7 +69,7 @@ pub(super) struct Generated {
 impl Generated {
     /// Records the clients' calls to `store`. Each step advances a random client by one phase, so
     /// calls overlap, and each takes effect between its call and its return.
-    pub(super) fn of(
+    pub(super) fn record(
         header: &str,
         load: Load,
         store: &mut dyn FnMut(Turn<'_>) -> Exchange,

@@ -19,7 +19,7 @@ fn rounds(
         calls: lost,
         unknown: 1.0,
     };
-    Generated::of(header, load, &mut call).then((1..).flat_map(round).take(calls))
+    Generated::record(header, load, &mut call).then((1..).flat_map(round).take(calls))
 }
 
 /// Each round writes a new key, lists its prefix, removes the key, and watches both changes.

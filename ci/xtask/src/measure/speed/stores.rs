@@ -59,7 +59,7 @@ fn read(key: usize, value: Option<usize>) -> Exchange {
 pub(super) fn growing_set(calls: usize) -> Generated {
     let mut elements = Vec::new();
     let header = r#""model":"set","promise":"eventual 0s""#;
-    let history = Generated::of(header, usual_load(calls), &mut |turn| {
+    let history = Generated::record(header, usual_load(calls), &mut |turn| {
         elements.extend(turn.happens.then(|| turn.now.to_string()));
         acknowledged(format!(r#""f":"add","value":{}"#, turn.now))
     });
@@ -82,7 +82,7 @@ pub(super) fn streams(calls: usize) -> Generated {
         )
     };
     let header = r#""model":"stream","promise":"stream 0s""#;
-    let history = Generated::of(header, usual_load(calls), &mut |turn| {
+    let history = Generated::record(header, usual_load(calls), &mut |turn| {
         let key = turn.rng.random_range(0..KEYS);
         if turn.is_known && turn.rng.random_bool(0.5) {
             return poll(turn.client % KEYS, &streams[turn.client % KEYS]);
@@ -98,7 +98,7 @@ pub(super) fn streams(calls: usize) -> Generated {
 /// Prefixes under which all clients write, and that one client each watches to the end.
 pub(super) fn watches(calls: usize) -> Generated {
     let mut watchers = Watchers::default();
-    let history = Generated::of(r#""model":"watch""#, usual_load(calls), &mut |turn| {
+    let history = Generated::record(r#""model":"watch""#, usual_load(calls), &mut |turn| {
         let prefix = turn.rng.random_range(0..KEYS);
         let now = turn.now;
         if turn.is_known && turn.rng.random_bool(0.5) {
@@ -149,7 +149,7 @@ pub(super) fn replicas(calls: usize) -> Generated {
     // The latest write by replica and key, with its Lamport time.
     let mut replicas = [[None::<Version>; KEYS]; 3];
     let header = r#""model":"kv","promise":"causal""#;
-    Generated::of(header, usual_load(calls), &mut |turn| {
+    Generated::record(header, usual_load(calls), &mut |turn| {
         let other = replicas[turn.rng.random_range(0..3)];
         let key = turn.rng.random_range(0..KEYS);
         let own = &mut replicas[turn.client % 3];
@@ -226,7 +226,7 @@ pub(super) fn lagging_log_of_many_keys(calls: usize) -> Generated {
 
 fn lagging(header: &str, keys: usize, calls: usize) -> Generated {
     let mut log = LaggingLog::default();
-    Generated::of(header, usual_load(calls), &mut |mut turn| {
+    Generated::record(header, usual_load(calls), &mut |mut turn| {
         let key = turn.rng.random_range(0..keys);
         let writes = turn.rng.random_bool(0.5);
         let seen = log.catch_up(&mut turn, if writes { 0 } else { 8 * CLIENTS });
@@ -266,7 +266,7 @@ pub(super) fn busy_registers(calls: usize) -> Generated {
 fn registers(load: Load, keys: usize) -> Generated {
     let header = r#""model":"txn","level":"serializable","real-time":false"#;
     let mut log = LaggingLog::default();
-    Generated::of(header, load, &mut |mut turn| {
+    Generated::record(header, load, &mut |mut turn| {
         let count = turn.rng.random_range(1..=4);
         let steps: Vec<(usize, bool)> = (0..count)
             .map(|_| (turn.rng.random_range(0..keys), turn.rng.random_bool(0.5)))
@@ -309,7 +309,7 @@ pub(super) fn text(calls: usize) -> Generated {
         calls,
         unknown: 0.0,
     };
-    Generated::of(r#""model":"kv","initial":"""#, load, &mut |turn| {
+    Generated::record(r#""model":"kv","initial":"""#, load, &mut |turn| {
         let piece = format!("x {} {} y", turn.client, turn.now);
         let f = match turn.rng.random_range(0..20) {
             0 => "write",

@@ -82,7 +82,7 @@ impl TableShape {
             calls,
             unknown: 0.0,
         };
-        Generated::of(&header, load, &mut |turn| {
+        Generated::record(&header, load, &mut |turn| {
             let read = turn.rng.random_range(0..self.rows);
             let written = turn.rng.random_range(0..self.rows);
 

@@ -54,7 +54,10 @@ impl OwnClient {
             .position(|(name, _)| name == node)
             .unwrap_or(0);
 
-        let question = encoded(Question::of(call, self.process, &self.prefix), &self.system);
+        let question = encoded(
+            Question::from_call(call, self.process, &self.prefix),
+            &self.system,
+        );
         let request = match request(&self.system.http, &question, &self.variables.all) {
             Ok(request) => request,
             Err(error) => return self.reply(1, at, Ending::Fail(error.into()), None),

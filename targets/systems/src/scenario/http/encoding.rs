@@ -80,7 +80,7 @@ mod tests {
             key: Some("k".into()),
             value: Some(Value::Int(17)),
         };
-        let question = encoded(Question::of(&call, ProcessId(0), ""), &system);
+        let question = encoded(Question::from_call(&call, ProcessId(0), ""), &system);
         assert_eq!(question.argument("key"), Some(&Value::str("aw==")));
         let read = system.http.get("read").unwrap();
         let answered = |value: &Value| {

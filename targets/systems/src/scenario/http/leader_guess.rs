@@ -18,7 +18,7 @@ const NODES_MIN: usize = 3;
 
 /// Polls the nodes' status, and returns a `[system.leader]` table for the scenario if one field
 /// singles out a leader.
-pub(crate) async fn of(
+pub(crate) async fn propose(
     http: &reqwest::Client,
     system: &Description,
     urls: &[String],

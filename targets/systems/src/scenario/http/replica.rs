@@ -55,7 +55,7 @@ impl OwnClient {
                 key: Some(key.clone()),
                 value: None,
             };
-            let question = Question::of(&call, self.process, &self.prefix);
+            let question = Question::from_call(&call, self.process, &self.prefix);
             let question = super::encoding::encoded(question, &self.system);
             let request = filled(operation, &question, &self.variables.all);
 

@@ -122,7 +122,7 @@ mod tests {
             key: Some("k".into()),
             value: None,
         };
-        let question = Question::of(&call, ProcessId(0), "");
+        let question = Question::from_call(&call, ProcessId(0), "");
         let asked = request(&requests, &question, &variables.into()).unwrap();
         assert_eq!(asked.path, "/k?v=%22a%26b");
         assert_eq!(asked.body.unwrap(), r#"{"w":1,"v":"\"a&b","q":"\"a&b"}"#);

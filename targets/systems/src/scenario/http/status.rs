@@ -13,22 +13,20 @@ use crate::scenario::address::Address;
 pub(crate) const PATIENCE: Duration = Duration::from_millis(500);
 
 /// Asks the node; `None` if it does not answer.
-pub(crate) async fn of(
+pub(crate) async fn fetch(
     http: &reqwest::Client,
     system: &Description,
     node: &Address,
 ) -> Option<NodeStatus> {
-    fetch_status(http, system, node)
-        .await
-        .unwrap_or_else(|error| {
-            Some(NodeStatus {
-                trouble: Some(format!("fails with {}", tls_error(&error)?)),
-                ..NodeStatus::default()
-            })
+    try_fetch(http, system, node).await.unwrap_or_else(|error| {
+        Some(NodeStatus {
+            trouble: Some(format!("fails with {}", tls_error(&error)?)),
+            ..NodeStatus::default()
         })
+    })
 }
 
-async fn fetch_status(
+async fn try_fetch(
     http: &reqwest::Client,
     system: &Description,
     node: &Address,
