@@ -15,6 +15,7 @@ use crate::rules::{layers, public, reexports, tidy};
 use crate::systems::claim::ClaimArgs;
 use crate::systems::matrix::Matrix;
 
+mod launcher;
 mod measure;
 mod region;
 mod rules;

@@ -62,52 +62,6 @@ pub(crate) fn program_with(arguments: &[&str]) -> Result<PathBuf> {
     Ok(target_folder().join("release").join("testimony"))
 }
 
-/// The exit code and the standard output of a program.
-pub(crate) struct Answer {
-    /// The program's exit code. `None` if a signal ended it.
-    pub(crate) code: Option<i32>,
-    pub(crate) stdout: String,
-}
-
-/// Run a program of ours in the workspace's folder, and capture its output.
-pub(crate) fn output(program: &Path, arguments: &[&str]) -> Result<Answer> {
-    let output = command(program)
-        .current_dir(root())
-        .args(arguments)
-        .output()
-        .with_context(|| format!("{} could not be started", program.display()))?;
-    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
-    Ok(Answer {
-        code: output.status.code(),
-        stdout,
-    })
-}
-
-/// Run a program, and return its output and the processor seconds of it and its children.
-pub(crate) fn timed_output(
-    program: &Path,
-    arguments: &[&str],
-    environment: &[(&str, &str)],
-) -> Result<(Answer, f64)> {
-    let script = r#""$0" "$@"; code=$?; times >&2; exit $code"#;
-    let output = command("sh")
-        .current_dir(root())
-        .args(["-c", script])
-        .envs(environment.iter().copied())
-        .arg(program)
-        .args(arguments)
-        .output()
-        .context("sh could not be started")?;
-    let answer = Answer {
-        code: output.status.code(),
-        stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
-    };
-    Ok((
-        answer,
-        cpu_seconds(&String::from_utf8_lossy(&output.stderr))?,
-    ))
-}
-
 /// Run a tool in the workspace's folder, with its progress shown, and fail if it fails.
 pub(crate) fn stdout_of(tool: impl AsRef<OsStr>, arguments: &[&str]) -> Result<String> {
     let mut command = command(&tool);

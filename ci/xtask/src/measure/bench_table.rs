@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 
 use crate::region;
 use crate::toolbox;
@@ -54,12 +54,11 @@ pub(crate) fn write(full: bool) -> Result<()> {
     arguments.extend(["--", "--markdown"]);
     arguments.extend(full.then_some("--full"));
     toolbox::say(&format!("cargo {}", arguments.join(" ")));
-    let cargo = toolbox::cargo_program();
-    let answer = toolbox::output(cargo.as_ref(), &arguments)?;
-    ensure!(answer.code == Some(0), "the benchmark failed");
-    let all = format!("{INTRODUCTION}{}", answer.stdout);
+    let tables =
+        toolbox::stdout_of(toolbox::cargo_program(), &arguments).context("the benchmark failed")?;
+    let all = format!("{INTRODUCTION}{tables}");
     fs::write(toolbox::root().join(ALL_ROWS), all).context(ALL_ROWS)?;
-    region::replace(PAGE, "bench-table", &excerpt(&answer.stdout))
+    region::replace(PAGE, "bench-table", &excerpt(&tables))
 }
 
 /// The two lines of the first table's head, and the rows that the manual shows.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
+use crate::launcher::{self, BROKEN, PASS, UNDECIDED, VIOLATION};
 use crate::region;
 use crate::toolbox;
 
@@ -89,10 +90,10 @@ fn row(target: &str, campaign: &Value) -> String {
 
 /// Runs `testimony` and parses its output as JSON. An exit code that is no outcome is an error.
 fn testimony(program: &Path, words: &[&str]) -> Result<Value> {
-    let answer = toolbox::output(program, words)?;
-    let known = matches!(answer.code, Some(0 | 1 | 3 | 4));
+    let answer = launcher::run(program, words, &[])?;
+    let known = matches!(answer.code, Some(PASS | VIOLATION | UNDECIDED | BROKEN));
     ensure!(known, "testimony {} failed", words.join(" "));
-    serde_json::from_str(&answer.stdout).context("testimony did not print JSON")
+    answer.json()
 }
 
 pub(super) fn text(object: &Value, name: &str) -> String {

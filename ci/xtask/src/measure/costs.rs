@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
+use crate::launcher::{self, PASS};
 use crate::region;
 use crate::toolbox;
 
@@ -158,9 +159,9 @@ impl Costs {
         let out = folder.display().to_string();
         let seed = seed.to_string();
         let words = ["run", &scenario, "--seed", &seed, "--out", &out, "--json"];
-        let answer = toolbox::output(&self.program, &words)?;
+        let answer = launcher::run(&self.program, &words, &[])?;
         ensure!(
-            answer.code == Some(0),
+            answer.code == Some(PASS),
             "`testimony {}` did not pass",
             words.join(" ")
         );

@@ -17,6 +17,7 @@ use serde_json::Value;
 
 use super::campaigns::{targets, text};
 use super::known_bugs::KnownBugs;
+use crate::launcher;
 use crate::region;
 use crate::toolbox;
 
@@ -345,12 +346,12 @@ fn hunt(
         .to_string();
     let fixed = ["hunt", "--json", "--no-shrink", "--lab", lab, "--out", &out];
     let words = [&fixed[..], &["--jobs", "1"], words].concat();
-    let (answer, cpu_seconds) = toolbox::timed_output(program, &words, environment)?;
-    let sum = serde_json::from_str(&answer.stdout);
-    let failed = || format!("`testimony {}` failed", words.join(" "));
-    let sum: Value = sum.with_context(failed)?;
+    let ended = launcher::run(program, &words, environment)?;
+    let sum: Value = ended
+        .json()
+        .with_context(|| format!("`testimony {}` failed", words.join(" ")))?;
     ensure!(sum["interrupted"] != true, "the hunt was interrupted");
-    Ok((sum, cpu_seconds))
+    Ok((sum, ended.cpu_seconds))
 }
 
 fn set(row: &str, column: &str, value: &str) -> Result<()> {

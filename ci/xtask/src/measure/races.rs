@@ -3,12 +3,12 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum};
 use serde_json::Value;
 
+use crate::launcher::{Ended, Launch, PASS, VIOLATION};
 use crate::region;
 use crate::toolbox;
 
@@ -104,13 +104,6 @@ struct RaceTrial<'a> {
     failures: usize,
 }
 
-/// The exit code, the JSON and the time of a command.
-struct TimedAnswer {
-    code: Option<i32>,
-    json: Value,
-    seconds: f64,
-}
-
 impl Races {
     /// Measures, sets each cell as soon as it is known, and returns whether all claims hold.
     pub(crate) fn run(&self) -> Result<bool> {
@@ -190,19 +183,15 @@ impl<'a> RaceTrial<'a> {
     }
 
     /// Runs a command of Testimony in the system's folder.
-    fn testimony(&self, words: &[&str]) -> Result<TimedAnswer> {
+    fn testimony(&self, words: &[&str]) -> Result<Ended> {
         toolbox::say(&format!("{}: testimony {}", self.name, words.join(" ")));
-        let folder = self.path("");
-        let program = self.program.display().to_string();
-        let words = [&["-C", &folder, &program], words, &["--json"]].concat();
-        #[expect(clippy::disallowed_methods, reason = "the time is a result")]
-        let begun = Instant::now();
-        let answer = toolbox::output(Path::new("env"), &words)?;
-        Ok(TimedAnswer {
-            code: answer.code,
-            json: serde_json::from_str(&answer.stdout).unwrap_or_default(),
-            seconds: begun.elapsed().as_secs_f64(),
-        })
+        let mut launch = Launch::new(self.program)?;
+        launch
+            .command
+            .current_dir(&self.folder)
+            .args(words)
+            .arg("--json");
+        launch.run()
     }
 
     fn note(&mut self, column: &str, cell: &str, holds: bool) -> Result<()> {
@@ -230,7 +219,7 @@ impl<'a> RaceTrial<'a> {
             ];
             let hunt = self.testimony(&[&HUNT[..], &[self.scenario], &options].concat())?;
 
-            if hunt.code == Some(1) && hunt.seconds <= 120.0 {
+            if hunt.code == Some(VIOLATION) && hunt.seconds <= 120.0 {
                 times.push(format!("{:.0} s", hunt.seconds));
                 reds.push(format!("{out}/latest"));
             } else {
@@ -252,8 +241,9 @@ impl<'a> RaceTrial<'a> {
         let mut equal = 0;
         for source in [red, "red.tar.gz"].into_iter().cycle().take(REPLAYS) {
             let replay = self.testimony(&["replay", source, "--out", "replays"])?;
-            equal +=
-                usize::from(replay.code == Some(1) && self.bytes_of("replays/latest")? == recorded);
+            equal += usize::from(
+                replay.code == Some(VIOLATION) && self.bytes_of("replays/latest")? == recorded,
+            );
         }
         self.note(
             "equal replays",
@@ -305,9 +295,9 @@ impl<'a> RaceTrial<'a> {
     /// Measures the race's rate, and tests a rebuilt program with and without the mistake.
     fn rebuild(&mut self, store: &Store, red: &str) -> Result<()> {
         let confirmed = self.testimony(&["confirm", red])?;
-        let rate = &confirmed.json["rate"];
+        let rate = confirmed.field("rate");
         let cell = format!("{} of {}", rate["hits"], rate["runs"]);
-        self.note("rate", &cell, confirmed.code == Some(1))?;
+        self.note("rate", &cell, confirmed.code == Some(VIOLATION))?;
         let source = fs::read_to_string(self.path(store.source))?;
         let [old, new] = store.unrelated_change;
         ensure!(source.contains(old), "{} has no line {old:?}", store.source);
@@ -318,8 +308,9 @@ impl<'a> RaceTrial<'a> {
             ("mended", "MISTAKE=0", "fixed"),
         ] {
             let tested = self.testimony(&["confirm", red, "--fixed", "--set", mistake])?;
-            let result = tested.json["result"].as_str().unwrap_or("no result");
-            let cell = format!("{result} after {} runs", tested.json["made"]);
+            let json: Value = tested.json().unwrap_or_default();
+            let result = json["result"].as_str().unwrap_or("no result");
+            let cell = format!("{result} after {} runs", json["made"]);
             self.note(column, &cell, result == expected)?;
         }
         Ok(())
@@ -336,9 +327,10 @@ impl<'a> RaceTrial<'a> {
             "correct",
         ];
         let hunt = self.testimony(&[&HUNT[..], &options].concat())?;
-        let outcome = hunt.json["outcome"].as_str().unwrap_or("no result");
-        let cell = format!("{outcome}, {} runs", hunt.json["runs"]);
-        self.note("ten minutes", &cell, hunt.code == Some(0))
+        let json: Value = hunt.json().unwrap_or_default();
+        let outcome = json["outcome"].as_str().unwrap_or("no result");
+        let cell = format!("{outcome}, {} runs", json["runs"]);
+        self.note("ten minutes", &cell, hunt.code == Some(PASS))
     }
 
     /// Compares how many seeds a hunt runs with breakpoints and without. Both hunts go on at the
@@ -365,10 +357,10 @@ impl<'a> RaceTrial<'a> {
         ];
         let hunt = self.testimony(&[&HUNT[..], &options].concat())?;
         ensure!(
-            hunt.code == Some(0),
+            hunt.code == Some(PASS),
             "the hunt of {scenario} has not passed"
         );
-        let seeds = hunt.json["seeds"].as_f64();
+        let seeds = hunt.field("seeds").as_f64();
         seeds.with_context(|| format!("the hunt of {scenario} has not counted its seeds"))
     }
 }

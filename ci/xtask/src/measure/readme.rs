@@ -5,6 +5,7 @@ use std::fs;
 
 use anyhow::{Context, Result, ensure};
 
+use crate::launcher::{self, VIOLATION};
 use crate::region;
 use crate::toolbox;
 
@@ -26,8 +27,11 @@ pub(crate) fn write() -> Result<()> {
     let out = toolbox::root().join("target").join("readme");
     let folder = out.display().to_string();
     let words: Vec<&str> = RUN.split(' ').chain(["--out", &folder]).collect();
-    let answer = toolbox::output(&toolbox::program()?, &words)?;
-    ensure!(answer.code == Some(1), "`testimony {RUN}` found nothing");
+    let answer = launcher::run(&toolbox::program()?, &words, &[])?;
+    ensure!(
+        answer.code == Some(VIOLATION),
+        "`testimony {RUN}` found nothing"
+    );
 
     // The README shows only the verdict and the story, whose lines have times in seconds.
     let mut paragraphs = answer.stdout.split("\n\n");

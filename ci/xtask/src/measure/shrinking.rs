@@ -9,6 +9,7 @@ use clap::Args;
 use serde_json::Value;
 
 use super::campaigns::{targets, text};
+use crate::launcher::{self, PASS, VIOLATION};
 use crate::region;
 use crate::toolbox;
 
@@ -62,10 +63,9 @@ impl Shrinking {
         let mut words: Vec<&str> = RUN.split(' ').collect();
         words.extend(["--target", target, "--bug", bug]);
         words.extend(["--seeds", &seeds, "--out", &red]);
-        let (answer, _) = toolbox::timed_output(program, &words, &[])?;
-        match answer.code {
-            Some(1) => {}
-            Some(0) => return Ok("not found".to_owned()),
+        match launcher::run(program, &words, &[])?.code {
+            Some(VIOLATION) => {}
+            Some(PASS) => return Ok("not found".to_owned()),
             _ => anyhow::bail!("`testimony {}` has no verdict", words.join(" ")),
         }
 
@@ -77,7 +77,7 @@ impl Shrinking {
         for turn in TURNS {
             let within = format!("{turn}s");
             let words = ["--within", &within, "--jobs", "1", "--out", &small];
-            toolbox::timed_output(program, &[&["shrink", &red], &words[..]].concat(), &[])?;
+            launcher::run(program, &[&["shrink", &red], &words[..]].concat(), &[])?;
             seconds += turn;
             // A call of `shrink` that finds no smaller plan may record no run.
             after = injections(&format!("{small}/latest")).unwrap_or(after);

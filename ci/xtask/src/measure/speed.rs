@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 
+use crate::launcher::{PASS, UNDECIDED, VIOLATION};
 use crate::region;
 use crate::toolbox;
 use clients::Generated;
@@ -133,9 +134,9 @@ pub(crate) fn write(program: &Path, only: Option<&str>) -> Result<()> {
 
             // The time of a wrong verdict is worth nothing.
             let verdict = match (run.code, history.is_legal) {
-                (Some(0), true) => "legal",
-                (Some(1), false) => "illegal",
-                (Some(3), _) => "undecided",
+                (Some(PASS), true) => "legal",
+                (Some(VIOLATION), false) => "illegal",
+                (Some(UNDECIDED), _) => "undecided",
                 (code, _) => bail!(
                     "{name}: `testimony check {}` ended with {code:?}",
                     file.display()
@@ -182,6 +183,7 @@ fn fastest(program: &Path, file: &Path) -> Result<TimedCheck> {
 }
 
 /// Times one `testimony check`. A thread polls its peak memory, which Linux forgets when it ends.
+/// That needs the id of the process itself, so the launcher's shell cannot stand in between.
 #[expect(clippy::disallowed_methods, reason = "it measures time")]
 fn check(program: &Path, file: &Path) -> Result<TimedCheck> {
     let mut command = toolbox::command(program);

@@ -9,7 +9,8 @@ use anyhow::{Context, Result};
 use clap::{Args, ValueEnum};
 
 use super::recording::Recording;
-use super::runner::{Ended, Runner};
+use super::runner::Runner;
+use crate::launcher::{Ended, PASS, VIOLATION};
 use crate::toolbox;
 
 const VIRTUAL: &[&str] = &["--lab", "virtual", "--seed", "1", "--keep-data"];
@@ -85,23 +86,23 @@ impl Claim {
         match self {
             Claim::Equal => {
                 let ended = runner.run(row, VIRTUAL, &first)?;
-                if let Some(wrong) = wrong_code(&ended, 0) {
+                if let Some(wrong) = wrong_code(&ended, PASS) {
                     return Ok(wrong);
                 }
 
                 // A replay must not depend on the load of the machine.
-                while_cores_are_busy(|| trial.replay(0))
+                while_cores_are_busy(|| trial.replay(PASS))
             }
             Claim::Fast => trial.time(|| runner.run(row, VIRTUAL, &first)),
             Claim::Race => {
                 let options = [VIRTUAL, &["--interleavings", "0..200"]].concat();
                 let ended = runner.run(row, &options, &first)?;
-                if let Some(wrong) = wrong_code(&ended, 1) {
+                if let Some(wrong) = wrong_code(&ended, VIOLATION) {
                     return Ok(wrong);
                 }
 
                 let interleaving = trial.recording.interleaving()?;
-                let ClaimResult { words, holds } = trial.replay(1)?;
+                let ClaimResult { words, holds } = trial.replay(VIOLATION)?;
                 let words = format!("interleaving {interleaving}, {words}");
                 Ok(ClaimResult { words, holds })
             }
@@ -152,7 +153,7 @@ impl Trial<'_> {
         let mut holds = false;
         while !holds && tries.len() < TRIES {
             let ended = run()?;
-            if let Some(wrong) = wrong_code(&ended, 0) {
+            if let Some(wrong) = wrong_code(&ended, PASS) {
                 return Ok(wrong);
             }
             let simulated = self.recording.seconds()?;

@@ -10,7 +10,8 @@ use clap::{Args, ValueEnum};
 
 use super::claim::Claim;
 use super::recording::Recording;
-use super::runner::{Ended, Runner};
+use super::runner::Runner;
+use crate::launcher::NOT_RUN;
 use crate::toolbox;
 
 const TABLES: [&str; 5] = ["rows", "protocols", "power", "recipes", "virtual"];
@@ -165,17 +166,17 @@ impl Matrix {
             let (ended, seconds) =
                 timed(|| runner.run(&row.words(), &["--seed", &seed.to_string()], out));
             let ended = ended?;
-            if ended.code == Some(2) && ended.log.contains(TOO_OLD) {
+            if ended.code == Some(NOT_RUN) && ended.log.contains(TOO_OLD) {
                 toolbox::say(ended.log.trim_end());
                 tally.came = vec!["skipped: the server is too old".to_owned()];
                 break;
             }
 
-            let mut came = outcome(&ended);
+            let mut came = ended.outcome();
             let mut needs_more = false;
             // A recipe that only runs `cargo test` leaves no run folder.
             let is_recorded = recording.0.exists() || row.words().first() != Some(&"recipe");
-            if is_recorded && matches!(ended.code, Some(0 | 1)) {
+            if is_recorded && ended.has_verdict() {
                 let losses = recording.power_losses()?;
                 tally.losses += losses;
                 if came == "violation" && recording.is_unavailable()? {
@@ -210,18 +211,6 @@ impl Matrix {
 impl Row {
     fn words(&self) -> Vec<&str> {
         self.arguments.split_whitespace().collect()
-    }
-}
-
-pub(super) fn outcome(ended: &Ended) -> String {
-    match ended.code {
-        Some(0) => "pass".to_owned(),
-        Some(1) => "violation".to_owned(),
-        Some(2) => "not run".to_owned(),
-        Some(3) => "undecided".to_owned(),
-        Some(4) => "broken".to_owned(),
-        Some(code) => format!("exit {code}"),
-        None => "killed".to_owned(),
     }
 }
 

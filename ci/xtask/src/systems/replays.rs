@@ -6,7 +6,6 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 
-use super::matrix::outcome;
 use super::recording::Recording;
 use super::runner::Runner;
 use crate::region;
@@ -42,8 +41,8 @@ fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
 
     let words: Vec<&str> = arguments.split_whitespace().collect();
     let first = runner.run(&words, OPTIONS, &out.join("first"))?;
-    region::set_cell(FILE, name, "verdict", &outcome(&first))?;
-    if !matches!(first.code, Some(0 | 1)) {
+    region::set_cell(FILE, name, "verdict", &first.outcome())?;
+    if !first.has_verdict() {
         toolbox::say(&first.log);
         return Ok(false);
     }
@@ -77,6 +76,6 @@ fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
         region::set_cell(FILE, name, column, cell)?;
     }
     let cells = cells.map(|(_, cell)| cell).join(", ");
-    toolbox::print(&format!("{name}: {}, {cells}", outcome(&first)));
+    toolbox::print(&format!("{name}: {}, {cells}", first.outcome()));
     Ok(is_equal)
 }

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use super::{Hunts, set};
-use crate::toolbox;
+use crate::launcher::{self, PASS};
 
 const COLUMN: &str = "etcd in the virtual lab";
 const HUNT: &str = "hunt --target etcd --for 3m";
@@ -24,16 +24,15 @@ impl Hunts {
             let folder = tempfile::tempdir()?;
             let out = format!("--out={}", folder.path().display());
             let words = Vec::from_iter(command.split(' ').chain(["--json", &out]));
-            let (answer, cpu_seconds) = toolbox::timed_output(program, &words, &[])?;
+            let answer = launcher::run(program, &words, &[])?;
             ensure!(
-                answer.code == Some(0),
+                answer.code == Some(PASS),
                 "{row} did not pass:\n{}",
                 answer.stdout
             );
             let cell = match command {
-                HUNT => in_words(&serde_json::from_str(&answer.stdout)?)
-                    .context("the hunt's JSON lacks a field")?,
-                _ => format!("{cpu_seconds:.1} s of processor time"),
+                HUNT => in_words(&answer.json()?).context("the hunt's JSON lacks a field")?,
+                _ => format!("{:.1} s of processor time", answer.cpu_seconds),
             };
             set(&row, COLUMN, &cell)?;
         }

@@ -4,17 +4,18 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::path::{self, Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
 use std::{env, io};
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 
 use super::plans;
 use super::results::{Finding, Leg, Results};
 use super::score::{LIMIT, Score};
 use super::table::{Bug, System};
+use crate::launcher::{self, Launch};
 use crate::toolbox;
 
 /// The first seed of `--check`, which is a test and so must be repeatable.
@@ -129,12 +130,8 @@ pub(super) struct Hunter {
 
 impl Hunter {
     pub(super) fn new(cache: PathBuf) -> Result<Self> {
-        let program = toolbox::program()?;
         // Make the path absolute, since a hunt runs in its scenario's folder.
-        let program = match program.components().count() {
-            1 => program,
-            _ => path::absolute(program)?,
-        };
+        let program = launcher::absolute(&toolbox::program()?)?;
         Ok(Hunter { program, cache })
     }
 
@@ -161,30 +158,32 @@ impl Hunter {
     fn keep_plan(&self, goal: &Goal<'_>, finding: &Finding) -> Result<String> {
         toolbox::say(&format!("{}: shrinking {}", goal.title(), finding.run));
         let home = home(&self.cache, goal.system, goal.version);
-        let output = self
-            .testimony(goal.system, &home)?
+        let mut launch = self.testimony(goal.system, &home)?;
+        launch
+            .command
             .args(["shrink", "--plan", "--json", "--within", SHRINKING])
             .arg(home.join("red").join(&finding.run))
             .arg("--out")
-            .arg(home.join("shrunk").join(&finding.run))
-            .output()?;
-        let answer: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+            .arg(home.join("shrunk").join(&finding.run));
+        let ended = launch.run()?;
+
+        let answer: serde_json::Value = ended.json().unwrap_or_default();
         let Some(shrunk) = answer["path"].as_str() else {
-            let log = String::from_utf8_lossy(&output.stderr);
+            let log = ended.log;
             bail!("{} was not shrunk: {}\n{log}", finding.run, answer["what"]);
         };
         plans::keep(goal.system, goal.version, &finding.kind, shrunk.as_ref())
     }
 
     /// The command `testimony`, in the scenario's folder and with the version in `home`.
-    fn testimony(&self, system: &System, home: &Path) -> Result<Command> {
-        let mut command = toolbox::command(&self.program);
-        command
+    fn testimony(&self, system: &System, home: &Path) -> Result<Launch> {
+        let mut launch = Launch::new(&self.program)?;
+        launch
+            .command
             .current_dir(system.scenario().parent().unwrap_or(home))
             .env("PATH", path_with(home.join("bin"))?)
-            .env("PYTHONPATH", toolbox::root().join("clients/python"))
-            .stdin(Stdio::null());
-        Ok(command)
+            .env("PYTHONPATH", toolbox::root().join("clients/python"));
+        Ok(launch)
     }
 
     /// Hunts for the goal's bugs from its first seed, and records nothing.
@@ -219,18 +218,19 @@ impl Hunter {
             attempts += 1;
             let is_virtual = goal.system.real_time.is_none() && attempts < ATTEMPTS;
 
-            let mut command = self.testimony(goal.system, &home)?;
-            command
+            let mut launch = self.testimony(goal.system, &home)?;
+            launch
+                .command
                 .arg("hunt")
                 .args(goal.system.scenario().file_name())
                 .args(seed.map(|seed| format!("--seed={seed}")))
                 .arg(format!("--for={seconds}s"))
                 .args(goal.system.jobs.map(|jobs| format!("--jobs={jobs}")));
             if is_virtual {
-                command.arg("--lab=virtual");
+                launch.command.arg("--lab=virtual");
             }
 
-            let why = match hunt(command, &out) {
+            let why = match hunt(launch, &out) {
                 Ok(tally) if tally.interrupted => bail!("the hunt was interrupted"),
                 Ok(tally) if tally.counts_as_leg(seconds) => break tally,
                 Ok(tally) => tally
@@ -300,18 +300,14 @@ impl Hunter {
 }
 
 /// Runs a command of `testimony hunt`, with its runs and its log in `out`.
-fn hunt(mut command: Command, out: &Path) -> Result<HuntTally> {
+fn hunt(mut launch: Launch, out: &Path) -> Result<HuntTally> {
     let log = out.join("log");
-    let output = command
+    launch
+        .command
         .args(["--json", "--no-shrink", "--out"])
         .arg(out)
-        .stderr(File::create(&log)?)
-        .output()
-        .with_context(|| format!("{} could not be started", command.get_program().display()))?;
-    serde_json::from_slice(&output.stdout).map_err(|_| {
-        let log = fs::read_to_string(&log).unwrap_or_default();
-        anyhow!("the hunt ended with {}:\n{log}", output.status)
-    })
+        .stderr(File::create(&log)?);
+    launch.run_with_log(&log)?.json()
 }
 
 /// Matches the cached failed runs against the current table of bugs again, and updates the results.
