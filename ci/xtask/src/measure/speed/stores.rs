@@ -1,4 +1,8 @@
 //! Simulated stores. Each keeps the promise in its history's header.
+//!
+//! The checker's tests and its benchmark have generators too. Those are modules of a test or a
+//! benchmark, and build histories in memory with our own types. These write the text of a file, so
+//! that any binary can be timed on it, and so that the chores compile without the libraries.
 
 use std::collections::HashMap;
 
