@@ -1,4 +1,8 @@
 //! A key-value server around async-raft.
+//!
+//! The server `openraft-0.6` looks alike, because openraft is a fork of async-raft. What needs
+//! neither crate is shared in `kv`. The rest stays apart: their traits for storage and the network
+//! differ, and this server works around bugs that the other must be free to show.
 
 mod storage;
 
