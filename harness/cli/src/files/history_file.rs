@@ -99,19 +99,24 @@ impl HistoryFile {
         super::run_folder::check_trust(path)?;
         let path = history_in(path);
         let name = path.display().to_string();
-        let source = Source::of(&path).with_context(|| format!("{name} cannot be read"));
-        let source = source.map_err(Failure::usage)?;
+        let source = Source::of(&path)
+            .with_context(|| format!("{name} cannot be read"))
+            .map_err(Failure::usage)?;
+
         let mut options = reading.with_its_file()?;
         let mut file = HistoryFile::of(name.clone(), source.clone(), &options, &watch);
         // If the model cannot be inferred from the functions, the name of a Maelstrom folder may
         // give it.
-        if let (Err(_), None, None) = (&file, &options.model, &options.model_program)
+        if file.is_err()
+            && options.model.is_none()
+            && options.model_program.is_none()
             && let Some(workload) = reader::workload_of(&path)
         {
             options.model = Some(workload);
             file = HistoryFile::of(name, source, &options, &watch).or(file);
         }
         let file = file?;
+
         // The reading options apply to all files of the command, so an option is unused only if no
         // file uses it.
         let mut idle = file.account.idle.clone();
@@ -125,6 +130,7 @@ impl HistoryFile {
         }
         drop(others);
         refuse_idle(&file.name, &idle)?;
+
         file.warn();
         let typed = TypedOptions::of(reading);
         Ok(HistoryFile { typed, ..file })
@@ -181,29 +187,30 @@ impl HistoryFile {
         if let Some((key, value)) = &reading.header_key {
             read.header.set(key, value.clone());
         }
-        let alike = if reading.as_text {
-            spelled_alike(&read.history.expand())
-        } else {
-            None
-        };
-        let history = match alike {
-            Some(alike) => CompactHistory::of(read.history.model(), &alike),
-            None => read.history,
-        };
-        let (lines, events) = read.nemesis.into_iter().unzip();
+
+        let mut history = read.history;
+        if reading.as_text
+            && let Some(alike) = spelled_alike(&history.expand())
+        {
+            history = CompactHistory::of(history.model(), &alike);
+        }
+
         // An initial value that the file uses for "absent" means that the object starts empty.
-        let is_absent = |value: &Value| {
-            let mut entries = intake
-                .account
+        let account = intake.account.unwrap_or_default();
+        let initial = initial(&read.header, reading)?.filter(|value| {
+            !account
+                .reading
+                .entries()
                 .iter()
-                .flat_map(|account| account.reading.entries());
-            entries.any(|entry| matches!(entry, Entry::Absent(absent) if absent == value))
-        };
+                .any(|entry| matches!(entry, Entry::Absent(absent) if absent == value))
+        });
+
+        let (lines, events) = read.nemesis.into_iter().unzip();
         let mut file = HistoryFile {
             key: None,
             zero: 0,
             model_program: reading.model_program.clone(),
-            initial: initial(&read.header, reading)?.filter(|value| !is_absent(value)),
+            initial,
             beginning: Beginning::of(reading, &read.header, intake.tells_initial),
             typed: TypedOptions::default(),
             compares_text: reading.as_text,
@@ -223,20 +230,23 @@ impl HistoryFile {
             name,
             source,
             understood,
-            account: intake.account.unwrap_or_default(),
+            account,
             is_too_large,
             reading: reading.clone(),
         };
         if is_too_large {
             return Ok(file);
         }
+
         file.settle_promise(reading, read.model_from)?;
         file.open_database(intake.transactions, reading)?;
         file.note_what_is_untested();
+
         // If no numbered process completed anything, the named processes must be the clients.
         if file.completed == 0 && !reading.has_named_clients && file.named_call().is_some() {
             return file.read_otherwise(|reading| reading.has_named_clients = true);
         }
+
         file.count_time_from_the_first_event();
         file.seconds = watch.seconds();
         Ok(file)
@@ -413,26 +423,32 @@ impl HistoryFile {
         &mut self,
         operations: impl IntoIterator<Item = &'a Operation<Call, Answer>>,
     ) {
-        let operations = operations.into_iter();
-        let origins = operations.flat_map(|op| [Some(op.call), op.end]).flatten();
-        let origins = origins.map(|mut origin| {
-            origin.time = origin.time.map(|time| time.saturating_add(self.zero));
-            origin
-        });
-        let Ok(recalled) =
-            self.source
-                .events(origins.collect(), &self.understood, self.is_by_lines)
+        // The operations count their times from `zero`, and the file does not.
+        let origins = operations
+            .into_iter()
+            .flat_map(|operation| [Some(operation.call), operation.end])
+            .flatten()
+            .map(|mut origin| {
+                origin.time = origin.time.map(|time| time.saturating_add(self.zero));
+                origin
+            })
+            .collect();
+        let Ok(recalled) = self
+            .source
+            .events(origins, &self.understood, self.is_by_lines)
         else {
             return;
         };
-        let Recording { events, lines, .. } = &mut self.recording;
+
         // Drop the client events of an earlier recall, since duplicates could not be paired.
+        let Recording { events, lines, .. } = &mut self.recording;
         let named = events
             .iter()
             .take_while(|event| matches!(event.process, Process::Named(_)))
             .count();
         events.truncate(named);
         lines.truncate(named);
+
         for (event, line) in recalled {
             events.push(event);
             lines.push(line);

@@ -96,41 +96,46 @@ pub(crate) fn archive(run: &Path, files: &[PathBuf], out: &mut dyn Write) -> io:
 /// Extracts a tar archive into `out`. Nothing is written elsewhere: links, and paths that lead out
 /// of `out`, are refused.
 pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
+    // The crate `tar` reads a long name whole, so each entry has a limit, as the archive does.
     let source = &mut source.take(BYTES_MAX + FILES_MAX as u64 * HEADER_BYTES);
     let left = &Cell::new(HEADER_BYTES_MAX);
     let mut archive = Archive::new(LimitedReader { source, left });
+
     let mut bytes = 0_u64;
     for (count, entry) in (1..).zip(archive.entries()?) {
         let mut entry = entry?;
         bytes = bytes.saturating_add(entry.size());
         check_size(count, bytes)?;
         left.set(entry.size() + HEADER_BYTES_MAX);
+
         let name = entry.path()?.into_owned();
-        let is_inside = |part| matches!(part, Component::Normal(_) | Component::CurDir);
-        ensure!(
-            name.components().all(is_inside),
-            "{name:?} is outside of the run's folder"
-        );
+        let is_inside = name
+            .components()
+            .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+        ensure!(is_inside, "{name:?} is outside of the run's folder");
         match entry.header().entry_type() {
             EntryType::Regular => {}
             EntryType::Directory | EntryType::XGlobalHeader => continue,
             _ => bail!("{name:?} is not a regular file"),
         }
+
         // Skip hidden top-level files. They are Testimony's own bookkeeping, and a foreign one
         // could point to any folder.
-        let mut inside = name.iter().filter(|part| *part != ".").skip(1);
-        if inside
-            .next()
-            .is_some_and(|top| top.as_encoded_bytes()[0] == b'.')
-        {
+        let top = name.iter().filter(|part| *part != ".").nth(1);
+        if top.is_some_and(|top| top.as_encoded_bytes()[0] == b'.') {
             continue;
         }
+
         let path = out.join(&name);
         fs::create_dir_all(path.parent().unwrap_or(out))?;
         let mode = entry.header().mode()? & MODE | 0o600;
-        let mut options = OpenOptions::new();
-        let options = options.write(true).create(true).truncate(true);
-        let copied = io::copy(&mut entry, &mut options.mode(mode).open(path)?)?;
+        let mut file = OpenOptions::new()
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(mode)
+            .open(path)?;
+        let copied = io::copy(&mut entry, &mut file)?;
         ensure!(copied == entry.size(), "it is cut short in {name:?}");
     }
     Ok(())

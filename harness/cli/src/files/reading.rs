@@ -66,6 +66,7 @@ impl Reading {
         let mut option = |name: &str, value: &str| {
             words.push(format!("--{name} {}", testimony_engine::quoted(value)));
         };
+
         if let Some(command) = &self.model_program {
             option("model-program", command);
         }
@@ -75,6 +76,7 @@ impl Reading {
         if let Some(json) = &self.initial_by_key {
             option("initial-by-key", json);
         }
+
         if let Some(format) = &self.format {
             option("format", format);
         }
@@ -88,6 +90,7 @@ impl Reading {
             Some(YesOrNo::Yes) => option("keyed", "yes"),
             Some(YesOrNo::No) => option("keyed", "no"),
         }
+
         for name in &self.not_client {
             option("not-client", name);
         }
@@ -103,6 +106,7 @@ impl Reading {
         for (word, meaning) in &self.outcomes {
             option("outcomes", &format!("{word}={meaning}"));
         }
+
         if let Some(unit) = &self.time_unit {
             option("time-unit", unit);
         }
@@ -110,18 +114,20 @@ impl Reading {
             let error = humantime::format_duration(error).to_string();
             option("clock-error", &error.replace(' ', ""));
         }
-        words.extend(
-            self.total_amount
-                .map(|total| format!("--total-amount={total}")),
-        );
-        words.extend(
-            self.allow_negative_balances
-                .then(|| "--allow-negative-balances".to_owned()),
-        );
-        words.extend(self.as_text.then(|| "--as-text".to_owned()));
-        words.extend(self.excerpt.then(|| "--excerpt".to_owned()));
-        let succeeded = self.all_succeeded;
-        words.extend(succeeded.then(|| "--all-succeeded".to_owned()));
+
+        if let Some(total) = self.total_amount {
+            words.push(format!("--total-amount={total}"));
+        }
+        for (flag, is_set) in [
+            ("--allow-negative-balances", self.allow_negative_balances),
+            ("--as-text", self.as_text),
+            ("--excerpt", self.excerpt),
+            ("--all-succeeded", self.all_succeeded),
+        ] {
+            if is_set {
+                words.push(flag.to_owned());
+            }
+        }
         words
     }
 }
@@ -136,6 +142,7 @@ fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
         // transactions be read straight into columns.
         conventions = conventions.transactions_in_columns();
     }
+
     if reading.has_named_clients {
         conventions = conventions.named_clients();
     }
@@ -157,30 +164,34 @@ fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
     if let Some(bytes) = reading.memory {
         conventions = conventions.memory_limit(bytes);
     }
-    let mut entries = Vec::new();
-    let operations = reading.operations.iter().map(|pair| ("operations", pair));
-    for (table, (key, value)) in
-        operations.chain(reading.outcomes.iter().map(|pair| ("outcomes", pair)))
-    {
-        // Split at the last `=`, since the outcome's word may contain one, as in `ret=-110=failed`.
-        let whole = format!("{key}={value}");
-        let (key, value) = whole.rsplit_once('=').unwrap_or((key, value));
-        entries.push(Entry::parse(&[table, key], &Value::str(value)));
-    }
-    entries.extend(
-        reading
-            .time_unit
-            .iter()
-            .map(|unit| Entry::parse(&["unit"], &Value::str(unit))),
-    );
-    entries.extend(
-        reading
-            .all_succeeded
-            .then(|| Ok(Entry::Outcome("".into(), Meaning::Completed))),
-    );
-    let entries: Result<Vec<Entry>, String> = entries.into_iter().collect();
-    let typed = entries.map_err(|problem| Failure::usage(anyhow!(problem)))?;
+
+    let typed = typed_entries(reading).map_err(|problem| Failure::usage(anyhow!(problem)))?;
     Ok(conventions.reading(&reading.entries.iter().cloned().chain(typed).collect()))
+}
+
+/// The entries of a reading that options of the command line stand for.
+fn typed_entries(reading: &Reading) -> Result<Vec<Entry>, String> {
+    let mut entries = Vec::new();
+    for (table, pairs) in [
+        ("operations", &reading.operations),
+        ("outcomes", &reading.outcomes),
+    ] {
+        for (key, value) in pairs {
+            // Split at the last `=`, since the outcome's word may contain one, as in
+            // `ret=-110=failed`.
+            let whole = format!("{key}={value}");
+            let (key, value) = whole.rsplit_once('=').unwrap_or((key, value));
+            entries.push(Entry::parse(&[table, key], &Value::str(value))?);
+        }
+    }
+
+    if let Some(unit) = &reading.time_unit {
+        entries.push(Entry::parse(&["unit"], &Value::str(unit))?);
+    }
+    if reading.all_succeeded {
+        entries.push(Entry::Outcome("".into(), Meaning::Completed));
+    }
+    Ok(entries)
 }
 
 fn options(reading: &Reading, sort_by_time: bool) -> Result<ReadOptions, Failure> {

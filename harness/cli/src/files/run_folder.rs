@@ -304,35 +304,43 @@ impl RunFolder {
 
     /// Reads back what the run left, but takes `run_end`, if given, in place of `summary.json`.
     pub(crate) fn artifacts_with(&self, run_end: Option<RunEnd>) -> Result<RunArtifacts, Failure> {
-        let read = || -> anyhow::Result<RunArtifacts> {
-            let mut run_end = run_end.map_or_else(|| self.run_end(), Ok)?;
-            if run_end.findings.is_empty() {
-                run_end.findings = self.findings()?;
-            }
-            if run_end.ending.is_none() {
-                run_end.ending = self.ending()?;
-            }
-            let plan = self.plan()?;
-            if run_end.findings.is_empty() {
-                run_end.findings = run_end.findings_of_older_simulation(&plan);
-            }
-            Ok(RunArtifacts {
-                plan,
-                run_end,
-                injections: self.lines("injections.jsonl", |line| serde_json::from_slice(line))?,
-                exits: self.lines(DeclaredExit::FILE, |line| serde_json::from_slice(line))?,
-                holds: self.lines(ThreadHold::FILE, |line| serde_json::from_slice(line))?,
-                status: self.lines("status.jsonl", |line| serde_json::from_slice(line))?,
-                story: self.lines("story.jsonl", Moment::from_line)?,
-                outages: self.lines(Outage::FILE, |line| serde_json::from_slice(line))?,
-                failed_restarts: self
-                    .lines(FailedRestart::FILE, |line| serde_json::from_slice(line))?,
-                rule_effects: self.rule_effects()?,
-            })
-        };
-        read()
+        self.read_artifacts(run_end)
             .with_context(|| self.path.display().to_string())
             .map_err(Failure::usage)
+    }
+
+    fn read_artifacts(&self, run_end: Option<RunEnd>) -> anyhow::Result<RunArtifacts> {
+        let mut run_end = match run_end {
+            Some(run_end) => run_end,
+            None => self.run_end()?,
+        };
+
+        // The findings and the ending have files of their own, and are not in `summary.json`.
+        if run_end.findings.is_empty() {
+            run_end.findings = self.findings()?;
+        }
+        if run_end.ending.is_none() {
+            run_end.ending = self.ending()?;
+        }
+
+        let plan = self.plan()?;
+        if run_end.findings.is_empty() {
+            run_end.findings = run_end.findings_of_older_simulation(&plan);
+        }
+
+        Ok(RunArtifacts {
+            plan,
+            run_end,
+            injections: self.lines("injections.jsonl", |line| serde_json::from_slice(line))?,
+            exits: self.lines(DeclaredExit::FILE, |line| serde_json::from_slice(line))?,
+            holds: self.lines(ThreadHold::FILE, |line| serde_json::from_slice(line))?,
+            status: self.lines("status.jsonl", |line| serde_json::from_slice(line))?,
+            story: self.lines("story.jsonl", Moment::from_line)?,
+            outages: self.lines(Outage::FILE, |line| serde_json::from_slice(line))?,
+            failed_restarts: self
+                .lines(FailedRestart::FILE, |line| serde_json::from_slice(line))?,
+            rule_effects: self.rule_effects()?,
+        })
     }
 
     /// Adds a hint to the failure of a replay if the plan was first run in another working

@@ -168,10 +168,12 @@ impl Runs {
     /// `room` is the limit that the disk's free space sets. To meet it, only passes and nodes' data
     /// are removed.
     fn prune(&self, newest: &Path, limit: u64, room: u64) -> u64 {
+        // A folder that has changed since its run may hold the user's own files.
         let mut runs = self.marked();
         runs.retain(|run| contents::is_untouched(run));
         let mut taken = size(&runs);
         runs.retain(|run| run != newest);
+
         for order in [PruneOrder::Passes, PruneOrder::Data, PruneOrder::Others] {
             let limit = if order == PruneOrder::Others {
                 limit
@@ -181,6 +183,7 @@ impl Runs {
             if taken <= limit {
                 break;
             }
+
             let mut count = 0;
             for run in &runs {
                 if taken <= limit - limit / 10 {
@@ -188,8 +191,11 @@ impl Runs {
                 }
                 let freed = order.remove_from(run);
                 taken = taken.saturating_sub(freed);
-                count += u64::from(freed > 0);
+                if freed > 0 {
+                    count += 1;
+                }
             }
+
             if count > 0 {
                 let out = self.out.display();
                 let what = order.in_words(count);

@@ -241,15 +241,15 @@ impl Source {
     /// Parses only the lines of `origins`, which must be in ascending order.
     fn lines(&self, origins: &[Origin], format: Format) -> io::Result<Vec<Event>> {
         let mut file = BufReader::with_capacity(1 << 20, self.open()?);
+
+        // The lines are parsed as a history of their own, so they need the format's header.
+        let empty = Recording {
+            order: Order::Lines,
+            ..Recording::default()
+        };
         let mut lines = Vec::new();
-        testimony_history::write(
-            &Recording {
-                order: Order::Lines,
-                ..Recording::default()
-            },
-            format,
-            &mut lines,
-        )?;
+        testimony_history::write(&empty, format, &mut lines)?;
+
         let mut number = 0;
         for origin in origins {
             while number + 1 < origin.line {
@@ -259,6 +259,7 @@ impl Source {
             number += 1;
             file.read_until(b'\n', &mut lines)?;
         }
+
         let options = ReadOptions {
             format: Some(format),
             ..ReadOptions::default()

@@ -170,20 +170,10 @@ fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
 
 /// The failure for a file that cannot be read, with a hint based only on the error.
 pub(crate) fn unread(name: &str, error: CompactError) -> Failure {
-    let unknown = |operation: &str| {
-        let option = |meant| testimony_engine::quoted(&format!("{operation}={meant}"));
-        format!(
-            "say which function it is with --operations {} (read, write, remove, cas, ...), or \
-             {OWN_MODEL}. --operations {} leaves it out, which is right only if it changes \
-             nothing; --not-client NAME leaves out a process that is no client",
-            option("FUNCTION"),
-            option("skip")
-        )
-    };
     let hint = match &error {
-        CompactError::UnknownOperation { name, .. } => Some(unknown(name)),
+        CompactError::UnknownOperation { name, .. } => Some(about_unknown(name)),
         CompactError::History(error) => match &error.problem {
-            HistoryProblem::UnknownFunction { f, .. } => Some(unknown(f)),
+            HistoryProblem::UnknownFunction { f, .. } => Some(about_unknown(f)),
             HistoryProblem::TwoOpenCalls { .. } => Some(
                 "end a call that timed out with an event of the type info; if another field names \
                  the client, say --columns client=FIELD"
@@ -196,6 +186,7 @@ pub(crate) fn unread(name: &str, error: CompactError) -> Failure {
         },
         _ => None,
     };
+
     match error {
         CompactError::Io(error) => {
             Failure::usage(anyhow!(error).context(format!("{name} cannot be read")))
@@ -210,6 +201,18 @@ pub(crate) fn unread(name: &str, error: CompactError) -> Failure {
         ),
         error => Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), hint.as_deref()),
     }
+}
+
+/// The hint for an operation that is no known function.
+fn about_unknown(operation: &str) -> String {
+    let option = |meant| testimony_engine::quoted(&format!("{operation}={meant}"));
+    format!(
+        "say which function it is with --operations {} (read, write, remove, cas, ...), or \
+         {OWN_MODEL}. --operations {} leaves it out, which is right only if it changes \
+             nothing; --not-client NAME leaves out a process that is no client",
+        option("FUNCTION"),
+        option("skip")
+    )
 }
 
 pub(crate) fn refused(name: &str, error: ReadError) -> Failure {

@@ -72,17 +72,20 @@ impl HistoryFile {
         reading: &Reading,
         model_from: ModelFrom,
     ) -> Result<(), Failure> {
-        let header = &mut self.recording.header;
         // A set is inferred only from calls of `broadcast`, which promises only eventual
         // consistency.
-        if (self.history.model(), model_from) == (Model::Set, ModelFrom::Functions)
+        let header = &mut self.recording.header;
+        if self.history.model() == Model::Set
+            && model_from == ModelFrom::Functions
             && header.get("promise").is_none()
         {
             header.set_promise(Promise::Eventual(None));
         }
+
         let refuse = |problem: &str| Failure::usage(anyhow!("{}: {problem}", self.name));
-        let weaker = reading.weaker_promise(&self.recording.header, self.model());
-        let weaker = weaker.map_err(|problem| refuse(&problem))?;
+        let weaker = reading
+            .weaker_promise(&self.recording.header, self.model())
+            .map_err(|problem| refuse(&problem))?;
         if weaker.is_some() && self.beginning == Beginning::Any {
             return Err(refuse(
                 "a promise needs a known initial value: give it with --initial",
@@ -93,6 +96,7 @@ impl HistoryFile {
                 "only a lease can be renewed: give its duration, as in --promise \"lease 10s\"",
             ));
         }
+
         if let Some(promise) = weaker.or(reading.promised) {
             self.recording.header.set_promise(promise);
         }

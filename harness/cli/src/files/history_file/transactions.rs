@@ -36,6 +36,7 @@ impl HistoryFile {
         if model != Model::Txn {
             return reading.refuse_level(header, model).map_err(wrong);
         }
+
         header.model = Some(Model::Txn);
         header.initial = self.initial.clone();
         let mut levels = reading.promise(header).map_err(wrong)?;
@@ -43,14 +44,17 @@ impl HistoryFile {
             let why = "--as-text does not apply to first values; spell them as the reads do";
             return Err(wrong(why.to_owned()));
         }
-        let transactions = scanned
-            .map_or_else(|| self.transactions(), Ok)
-            .map_err(wrong)?;
+
+        let transactions = match scanned {
+            Some(transactions) => transactions,
+            None => self.transactions().map_err(wrong)?,
+        };
         let header = &mut self.recording.header;
         if header.is_excerpt() {
             let earlier = transactions.stand_ins() as u64;
             self.recording.warnings.push(Warning::Excerpt { earlier });
         }
+
         if reading.defaults_to_strict
             && header.get("level").is_none()
             && transactions.audits().is_none()
@@ -62,6 +66,8 @@ impl HistoryFile {
             });
         }
         let question = Question::new(header, &levels).map_err(wrong)?;
+
+        // From here on only the database holds the operations.
         self.database = Some(Database {
             transactions,
             question,
@@ -130,36 +136,35 @@ impl Reading {
     /// that were asked for.
     pub(crate) fn promise(&self, header: &mut Header) -> Result<Vec<Level>, String> {
         let is_awdit = header.get("source") == Some(&Value::str("awdit"));
-        let level = |word: &String| match word.as_str() {
-            "read-committed" if is_awdit => {
+        let mut levels = Vec::new();
+        for word in &self.level {
+            if is_awdit && word == "read-committed" {
                 console::tell(
                     "note: in AWDIT's format read-committed is AWDIT's level, which is called \
                      monotonic-read-committed here; Adya's is --level pl-2",
                 );
-                Ok(Level::MonotonicReadCommitted)
+                levels.push(Level::MonotonicReadCommitted);
+            } else {
+                levels.push(word.parse()?);
             }
-            word => word.parse(),
-        };
-        let mut levels = self
-            .level
-            .iter()
-            .map(level)
-            .collect::<Result<Vec<_>, _>>()?;
+        }
         if levels.is_empty() && self.model.as_deref() == Some("long-fork") {
             levels.push(header.level()?.unwrap_or(Level::SnapshotIsolation));
         }
         if let Some(&level) = levels.first() {
             header.set_level(level);
         }
+
+        // The typed values are parsed by way of the header, and then added to those that it had.
         if let Some(json) = &self.initial_by_key {
-            let typed = Value::parse(json);
-            let typed =
-                typed.map_err(|error| format!("--initial-by-key is not a JSON value: {error}"))?;
+            let typed = Value::parse(json)
+                .map_err(|error| format!("--initial-by-key is not a JSON value: {error}"))?;
             let mut first_values = header.first_values()?;
             header.set("initial-by-key", typed);
             first_values.extend(header.first_values()?);
             header.set_first_values(first_values);
         }
+
         if let Some(total) = self.total_amount {
             header.set("total", total.into());
         }

@@ -1,8 +1,6 @@
 //! The TOML file that says how to interpret a history. `--reading` reads it, and `--print-reading`
 //! writes it.
 
-use std::fmt::Write;
-
 use anyhow::{Context, anyhow};
 use testimony_history::account::{Account, Doubt, DraftReading};
 use testimony_history::{Entry, Model, Part, Value, Warning};
@@ -48,6 +46,8 @@ impl Reading {
         let wrong = |expected: &str| anyhow!("{key} must be {expected}, not {value}");
         let word = setting.as_str().ok_or_else(|| wrong("a text"));
         let truth = setting.as_bool().ok_or_else(|| wrong("true or false"));
+
+        // An option that is set already comes from the command line, which takes precedence.
         match key {
             "model" => self.model = self.model.take().or(Some(word?.to_owned())),
             "format" => self.format = self.format.take().or(Some(word?.to_owned())),
@@ -75,11 +75,12 @@ impl Reading {
             }
             "not-clients" => {
                 let names = setting.as_array().ok_or_else(|| wrong("a list of names"))?;
-                let name = |name: &toml::Value| {
-                    name.as_str()
-                        .map_or_else(|| name.to_string(), str::to_owned)
-                };
-                self.not_client.extend(names.iter().map(name));
+                for name in names {
+                    self.not_client.push(match name.as_str() {
+                        Some(text) => text.to_owned(),
+                        None => name.to_string(),
+                    });
+                }
             }
             "fields" | "outcomes" | "operations" | "updates" => {
                 for (name, value) in setting.as_table().ok_or_else(|| wrong("a table"))? {
@@ -87,9 +88,10 @@ impl Reading {
                     self.entries.push(entry.map_err(anyhow::Error::msg)?);
                 }
             }
-            _ => self
-                .entries
-                .push(Entry::parse(&[key], &value).map_err(anyhow::Error::msg)?),
+            _ => {
+                let entry = Entry::parse(&[key], &value).map_err(anyhow::Error::msg)?;
+                self.entries.push(entry);
+            }
         }
         Ok(())
     }
@@ -129,19 +131,19 @@ pub(crate) fn write_draft(
     }
     text += "# Complete it, and give it to `testimony check --reading FILE`. The file begins:\n";
     text.extend(start.iter().map(|line| comment(&format!("  {line}"))));
+
     text += "\n";
-    text.extend(
-        draft
-            .reading
-            .entries()
-            .iter()
-            .map(|entry| format!("{entry}\n")),
-    );
+    let entries = draft.reading.entries();
+    for entry in entries {
+        text += &format!("{entry}\n");
+    }
+
     let stub = |part: &Part| format!("# fields.{} = \"FIELD\"\n", part.name());
     if !draft.lacking.is_empty() {
         text += "\n# Name the field of each of these parts.\n";
         text.extend(draft.lacking.iter().map(stub));
     }
+
     if !draft.unread.is_empty() {
         text += "\n";
         text += &comment(&format!(
@@ -149,10 +151,6 @@ pub(crate) fn write_draft(
             draft.unread.join(", ")
         ));
         text += "# If one of them is one of these parts, name it.\n";
-        let has = |part: &Part| {
-            let mut entries = draft.reading.entries().iter();
-            entries.any(|entry| matches!(entry, Entry::Fields(named, ..) if named == part))
-        };
         let usual = [
             Part::Process,
             Part::Key,
@@ -160,8 +158,16 @@ pub(crate) fn write_draft(
             Part::Output,
             Part::Status,
         ];
-        text.extend(usual.iter().filter(|part| !has(part)).map(stub));
+        for part in &usual {
+            let has_field = entries
+                .iter()
+                .any(|entry| matches!(entry, Entry::Fields(named, ..) if named == part));
+            if !has_field {
+                text += &stub(part);
+            }
+        }
     }
+
     text += "\n# Say what your own words for operations and outcomes mean.\n\
              # operations.WORD = \"write\"    # or \"read\", \"cas\", \"skip\", ...\n\
              # outcomes.WORD = \"failed\"     # or \"completed\", or \"unknown\" if it may take effect\n";
@@ -185,44 +191,40 @@ pub(crate) fn write(name: &str, typed: &Reading, read: Option<Inferred<'_>>) -> 
             + "# The format of this file states what each part is, so nothing is inferred.\n";
     };
     text += &options(typed, model);
+
     if !examples.is_empty() {
         text += "\n# One record of each function, as written and as understood.\n";
     }
     for example in examples {
         text.extend(example.to_string().lines().map(comment));
     }
-    type Belongs = fn(&Entry) -> bool;
-    let sections: [(&str, Belongs); 4] = [
-        (
-            "The field that holds each part. Several fields of the key form it together.",
-            |entry| matches!(entry, Entry::Fields(..)),
-        ),
-        (
-            "What each outcome means: completed, failed, unknown, absent or refused.",
-            |entry| matches!(entry, Entry::Outcome(..)),
-        ),
-        (
-            "The function that each operation means, or \"skip\" to leave it out.",
-            |entry| matches!(entry, Entry::Operation(..)),
-        ),
-        ("Units, order, answers and ignored fields.", |entry| {
+
+    text += &section(
+        "The field that holds each part. Several fields of the key form it together.",
+        account,
+        |entry| matches!(entry, Entry::Fields(..)),
+    );
+    text += &section(
+        "What each outcome means: completed, failed, unknown, absent or refused.",
+        account,
+        |entry| matches!(entry, Entry::Outcome(..)),
+    );
+    text += &section(
+        "The function that each operation means, or \"skip\" to leave it out.",
+        account,
+        |entry| matches!(entry, Entry::Operation(..)),
+    );
+    text += &section(
+        "Units, order, answers and ignored fields.",
+        account,
+        |entry| {
             !matches!(
                 entry,
                 Entry::Fields(..) | Entry::Outcome(..) | Entry::Operation(..)
             )
-        }),
-    ];
-    for (title, belongs) in sections {
-        let entries = account
-            .reading
-            .entries()
-            .iter()
-            .filter(|entry| belongs(entry));
-        let lines: Vec<String> = entries.map(ToString::to_string).collect();
-        if !lines.is_empty() {
-            let _ = writeln!(text, "\n# {title}\n{}", lines.join("\n"));
-        }
-    }
+        },
+    );
+
     if !account.unread.is_empty() {
         text += "\n# These fields are not read. Give each a part above, or list it as ignored.\n";
         text += &comment(&Entry::Ignore(account.unread.clone()).to_string());
@@ -234,15 +236,28 @@ pub(crate) fn write(name: &str, typed: &Reading, read: Option<Inferred<'_>>) -> 
             account.partly_read.join(", ")
         ));
     }
+
     text += &questions(&account.doubts, decisive.as_deref());
     text += &format!("\n# The file has {} records.\n", account.records);
-    text.extend(
-        account
-            .groups
-            .iter()
-            .map(|group| comment(&group.to_string())),
-    );
+    for group in &account.groups {
+        text += &comment(&group.to_string());
+    }
     text
+}
+
+/// The entries of the account's reading that belong under `title`. Empty if there are none.
+fn section(title: &str, account: &Account, belongs: fn(&Entry) -> bool) -> String {
+    let lines: Vec<String> = account
+        .reading
+        .entries()
+        .iter()
+        .filter(|entry| belongs(entry))
+        .map(ToString::to_string)
+        .collect();
+    if lines.is_empty() {
+        return String::new();
+    }
+    format!("\n# {title}\n{}\n", lines.join("\n"))
 }
 
 /// Lists each ambiguity of a history once, as TOML comments, with the entries that would resolve
@@ -250,16 +265,16 @@ pub(crate) fn write(name: &str, typed: &Reading, read: Option<Inferred<'_>>) -> 
 fn questions(all: &[Doubt], decisive: Option<&[Doubt]>) -> String {
     // If the file has no verdict, omit the doubts about whether a field's value marks an outcome.
     // The file has bigger problems.
-    let is_mark =
-        |doubt: &&Doubt| matches!(&doubt.otherwise, Entry::Outcome(word, _) if word.contains('='));
     let doubts = decisive
         .unwrap_or(all)
         .iter()
-        .filter(|doubt| decisive.is_some() || !is_mark(doubt));
-    let doubts = doubts.flat_map(|doubt| match &doubt.narrower[..] {
-        [] => std::slice::from_ref(doubt),
-        narrower => narrower,
-    });
+        .filter(|doubt| decisive.is_some() || !is_about_a_mark(doubt))
+        .flat_map(|doubt| match &doubt.narrower[..] {
+            [] => std::slice::from_ref(doubt),
+            narrower => narrower,
+        });
+
+    // Doubts that ask the same question share one list of entries.
     let mut questions: Vec<(String, Vec<&Entry>)> = Vec::new();
     for doubt in doubts {
         let question = format!("Line {}: {}. To settle it:", doubt.line, doubt.question);
@@ -271,17 +286,18 @@ fn questions(all: &[Doubt], decisive: Option<&[Doubt]>) -> String {
                 questions.len() - 1
             });
         let (_, entries) = &mut questions[at];
-        for entry in doubt
+        let choices = doubt
             .as_read
             .iter()
             .chain([&doubt.otherwise])
-            .chain(&doubt.further)
-        {
+            .chain(&doubt.further);
+        for entry in choices {
             if !entries.contains(&entry) {
                 entries.push(entry);
             }
         }
     }
+
     let mut text = String::new();
     for (question, entries) in questions {
         text += "\n";
@@ -295,43 +311,44 @@ fn questions(all: &[Doubt], decisive: Option<&[Doubt]>) -> String {
     text
 }
 
+/// Whether the doubt is that a field's value may mark an outcome.
+fn is_about_a_mark(doubt: &Doubt) -> bool {
+    matches!(&doubt.otherwise, Entry::Outcome(word, _) if word.contains('='))
+}
+
 /// The TOML lines for the options that are not an [`Entry`], such as the model and the format.
 fn options(typed: &Reading, model: Option<Model>) -> String {
-    let quoted = |text: &str| toml::Value::from(text).to_string();
     let mut lines = vec![match model {
         Some(model) => format!("model = \"{model}\""),
         None => format!("# model = one of {}", Model::choices()),
     }];
-    lines.extend(
-        typed
-            .format
-            .iter()
-            .map(|name| format!("format = {}", quoted(name))),
-    );
-    lines.extend(
-        typed
-            .initial
-            .iter()
-            .map(|initial| format!("initial = {}", quoted(initial))),
-    );
-    lines.extend(
-        typed
-            .keyed
-            .map(|keyed| format!("keyed = {}", matches!(keyed, YesOrNo::Yes))),
-    );
-    lines.extend(typed.as_text.then(|| "as-text = true".to_owned()));
+
+    if let Some(format) = typed.format.as_deref() {
+        lines.push(format!("format = {}", toml::Value::from(format)));
+    }
+    if let Some(initial) = typed.initial.as_deref() {
+        lines.push(format!("initial = {}", toml::Value::from(initial)));
+    }
+    if let Some(keyed) = typed.keyed {
+        lines.push(format!("keyed = {}", matches!(keyed, YesOrNo::Yes)));
+    }
+    if typed.as_text {
+        lines.push("as-text = true".to_owned());
+    }
     match typed.failed_cas {
         FailedCas::Detect => {}
         FailedCas::Silent => lines.push("failed-cas = \"silent\"".to_owned()),
         FailedCas::Mismatch => lines.push("failed-cas = \"mismatch\"".to_owned()),
     }
-    let error = typed.clock_error.map(humantime::format_duration);
-    lines.extend(error.map(|error| format!("clock-error = \"{error}\"")));
+    if let Some(error) = typed.clock_error.map(humantime::format_duration) {
+        lines.push(format!("clock-error = \"{error}\""));
+    }
     if !typed.not_client.is_empty() {
         lines.push(format!(
             "not-clients = {}",
             toml::Value::from(typed.not_client.clone())
         ));
     }
+
     lines.join("\n") + "\n"
 }
