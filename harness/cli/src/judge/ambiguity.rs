@@ -47,6 +47,7 @@ use trial::{Closest, Trial};
 pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Failure> {
     let mut first = AsRead::of(file, limits)?;
     let watch = Stopwatch::start();
+
     let subject = first.subject(file, limits);
     let mut alternatives = trial::all(&subject);
     if let Verdict::Undecided(why) = &first.judged.judgement.verdict {
@@ -55,6 +56,7 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, F
         let lacks_reads = matches!(why.reason, Reason::Untested(_));
         alternatives.retain(|other| lacks_reads && other.concern == Concern::Durations);
     }
+
     let finds_closest = subject.standing == Standing::Broken
         && alternatives.iter().any(|other| other.shown_as.is_some())
         && contradictions_of(&first.judged, file) > 1;
@@ -68,14 +70,18 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, F
         first.judged.withdraw(why);
         return Ok(first.judged);
     }
+
     let explain_seconds = first.judged.explain_seconds;
     let mut judged = first.into_proof(file, limits);
-    if let Some(closest) = trial.closest {
-        let wrong = contradictions_of(&judged, file);
-        if wrong > closest.contradictions.max(1) {
-            judged = judge_closest(file, closest, limits).unwrap_or(judged);
-        }
+
+    // The verdict holds under every reading. Show it under the one with the fewest contradictions,
+    // or the counterexample might blame an answer that was only misread.
+    if let Some(closest) = trial.closest
+        && contradictions_of(&judged, file) > closest.contradictions.max(1)
+    {
+        judged = judge_closest(file, closest, limits).unwrap_or(judged);
     }
+
     if let Verdict::Illegal(found) = &mut judged.judgement.verdict {
         let is_of_one_key =
             file.property() == Property::Linearizable && !judged.keys.is_across_keys;
@@ -145,6 +151,7 @@ impl AsRead {
             file.database = Some(seeded.database);
             return properties::judge_by(&Isolation, file, limits);
         }
+
         let Some(any) = from_any else { return judged };
         let Verdict::Illegal(found) = &any.judgement.verdict else {
             return judged;
@@ -155,12 +162,15 @@ impl AsRead {
         if beginning.is_none() && is_same {
             return judged;
         }
+
         file.history = keys::only(&file.history, found.key.as_ref());
         file.initial = beginning.map(|(_, value)| value.clone());
         let mut again = properties::judge_by(&Linearizability(certainty), file, limits);
         if let Verdict::Illegal(shown) = &mut again.judgement.verdict {
             judged.keys.name_others(shown);
         }
+
+        // Only one key was judged again, but the report describes the whole history.
         let whole = &judged.judgement;
         again.judgement.operations = whole.operations;
         again.judgement.partitions = whole.partitions;
@@ -243,6 +253,7 @@ fn certainty(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Cer
         found: Some(found),
         from_any: None,
     };
+
     // Return early if nothing is ambiguous, as in most files, since copying a key's long history
     // takes much memory.
     if file.beginning == Beginning::Known && trial::of_operations(&subject).is_empty() {
@@ -251,6 +262,7 @@ fn certainty(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Cer
     if budget.stopped() {
         return Certainty::Doubted;
     }
+
     let numbers = file.history.on_key(found.key.as_ref());
     let mut part = file.with_history(&file.history.select(&numbers));
     // Allow any initial value: one that is implausible for this key alone becomes plausible if
@@ -265,6 +277,7 @@ fn certainty(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Cer
     let from_any = beginning::search(&part, limits);
     subject.file = &part;
     subject.from_any = from_any.as_ref();
+
     if !is_decided(&subject) {
         Certainty::Doubted
     } else if from_any.is_some_and(|any| !any.beginnings.is_empty()) {

@@ -181,31 +181,36 @@ impl Checked {
         let detail = &self.judged.detail;
         let verdict = &self.judged.judgement.verdict;
         let levels = detail.levels.as_ref();
+
         let witness_file = folder.join("witness.jsonl");
-        match (verdict, levels.and_then(|levels| levels.witnessed)) {
-            // No single order explains a history that passes only in stretches.
-            _ if self.excused.is_some() => {}
-            (Verdict::Linearizable(witness), Some(level)) => {
-                write_to(&witness_file, |out| {
-                    evidence::write_commits(witness, level, out)
-                })?;
+        // No single order explains a history that passes only in stretches.
+        if self.excused.is_none() {
+            match (verdict, levels.and_then(|levels| levels.witnessed)) {
+                (Verdict::Linearizable(witness), Some(level)) => {
+                    write_to(&witness_file, |out| {
+                        evidence::write_commits(witness, level, out)
+                    })?;
+                }
+                (Verdict::Linearizable(witness), None) if file.has_order(witness) => {
+                    write_to(&witness_file, |out| evidence::write_witness(witness, out))?;
+                }
+                (Verdict::Illegal(found), _) => {
+                    write_to(&folder.join("counterexample.jsonl"), |out| {
+                        if levels.is_some_and(|levels| !levels.contradictions.is_empty()) {
+                            properties::write_counterexample(found, detail, file, out)
+                        } else {
+                            self.report().write_counterexample(out)
+                        }
+                    })?;
+                }
+                _ => {}
             }
-            (Verdict::Linearizable(witness), None) if file.has_order(witness) => {
-                write_to(&witness_file, |out| evidence::write_witness(witness, out))?;
-            }
-            (Verdict::Illegal(found), _) => {
-                write_to(&folder.join("counterexample.jsonl"), |out| {
-                    if levels.is_some_and(|levels| !levels.contradictions.is_empty()) {
-                        properties::write_counterexample(found, detail, file, out)
-                    } else {
-                        self.report().write_counterexample(out)
-                    }
-                })?;
-            }
-            _ => {}
         }
-        let others = levels.iter().flat_map(|levels| &levels.contradictions);
-        for found in others.skip(verdict.counterexample().is_some().into()) {
+
+        // The first contradiction of a violation is its counterexample.
+        let written = usize::from(verdict.counterexample().is_some());
+        let contradictions = levels.iter().flat_map(|levels| &levels.contradictions);
+        for found in contradictions.skip(written) {
             let lines = evidence::contradiction_lines(found, &file.recording);
             let path = folder.join(format!("breaks-{}.jsonl", found.levels[0]));
             write_to(&path, |out| out.write_all(lines.as_bytes()))?;
@@ -240,7 +245,10 @@ fn command(file: &HistoryFile, limits: &[String]) -> String {
         "testimony check".to_owned(),
         testimony_engine::quoted(&name),
     ];
-    words.extend((!file.is_too_large).then(|| format!("--model {}", file.model())));
+
+    if !file.is_too_large {
+        words.push(format!("--model {}", file.model()));
+    }
     if file.beginning == Beginning::Any {
         words.push("--initial unknown".to_owned());
     } else if let Some(initial) = &file.initial {
@@ -252,11 +260,13 @@ fn command(file: &HistoryFile, limits: &[String]) -> String {
     if let Property::Isolation(Some(level)) = file.property() {
         words.push(format!("--level {level}"));
     }
+
     // Add the implied promise, or `--model` would have a broadcast history judged as a linearizable
     // set.
     if file.promise() == Some(Promise::Eventual(None)) && !file.typed.has_promise {
         words.push("--promise eventual".to_owned());
     }
+
     words.extend(file.typed.words.iter().chain(limits).cloned());
     if file.name == "-" {
         words.push("< HISTORY".to_owned());

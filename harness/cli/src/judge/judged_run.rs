@@ -268,7 +268,7 @@ impl JudgedRun {
     /// The run's report, with the folder's path on this machine in its name and commands.
     pub(crate) fn report_here(&self) -> Report<'_> {
         let artifacts = &self.artifacts;
-        let mut report = self.checked.report();
+
         let mut run = run_facts::of(&artifacts.plan, &artifacts.run_end, &self.decision);
         run.injections = &artifacts.injections;
         run.status = &artifacts.status;
@@ -288,8 +288,11 @@ impl JudgedRun {
         run.strikes = self.strike_log.as_ref();
         run.outages = &artifacts.outages;
         run.rule_effects = artifacts.rule_effects.as_deref();
+
+        let mut report = self.checked.report();
         report.run = Some(run);
         report.figures = Some(&self.figures);
+
         // Omit the timings, so that a deterministic run always writes the same bytes.
         if has_fixed_bytes(&artifacts.plan) {
             report.timings = None;

@@ -139,11 +139,14 @@ impl Live {
 
     /// The verdict on all that was fed. What follows a violation is not read.
     pub(crate) fn finish(mut self) -> Result<LiveEnd, Failure> {
-        let found = self.violation().cloned().map(StreamVerdict::Illegal);
-        if found.is_none() {
+        let violation = self.violation().cloned();
+        if violation.is_none() {
             let (last, warning) = self.reader.finish().map_err(|error| self.in_file(error))?;
             let judge = self.judge()?;
-            let pushed = last.map_or(Ok(()), |event| judge.pairing.push(event, &mut judge.paired));
+            let pushed = match last {
+                Some(event) => judge.pairing.push(event, &mut judge.paired),
+                None => Ok(()),
+            };
             let flushed = pushed.and_then(|()| judge.pairing.flush(&mut judge.paired));
             self.forward_paired(flushed)?;
             if let Some(warning) = warning
@@ -152,12 +155,14 @@ impl Live {
                 console::tell(&format!("warning: {}: {warning}", self.name));
             }
         }
+
         let judge = self.judge.ok_or_else(|| no_model(&self.name))?;
-        let (keys, verdict) = match (found, judge.check) {
-            (Some(found), _) => (0, found),
-            (_, OnlineCheck::Objects(stream, _)) => (stream.size().keys, stream.finish()),
-            (_, OnlineCheck::Transactions(follower)) => (1, follower.finish()),
+        let (keys, verdict) = match (violation, judge.check) {
+            (Some(violation), _) => (0, StreamVerdict::Illegal(violation)),
+            (None, OnlineCheck::Objects(stream, _)) => (stream.size().keys, stream.finish()),
+            (None, OnlineCheck::Transactions(follower)) => (1, follower.finish()),
         };
+
         Ok(LiveEnd {
             model: judge.model,
             property: judge.property,
@@ -208,18 +213,20 @@ pub(crate) fn not_followed(what: &str, format: Format) -> Failure {
 
 impl Judge {
     fn of(header: &Header, reading: &Reading, name: &str) -> Result<Self, Failure> {
-        let model = reading.model()?.or(header.model);
-        let model = model.ok_or_else(|| no_model(name))?;
+        let Some(model) = reading.model()?.or(header.model) else {
+            return Err(no_model(name));
+        };
         let initial: Option<Value> = initial(header, reading)?;
+
         let refuse = |what: &str| {
             Failure::usage(anyhow!(
                 "{name}: {what} cannot be followed; check the finished history without --follow"
             ))
         };
-        let promise = reading.weaker_promise(header, model);
-        if let Some(promise) =
-            promise.map_err(|problem| Failure::usage(anyhow!("{name}: {problem}")))?
-        {
+        let promise = reading
+            .weaker_promise(header, model)
+            .map_err(|problem| Failure::usage(anyhow!("{name}: {problem}")))?;
+        if let Some(promise) = promise {
             return Err(refuse(&format!("the promise `{promise}`")));
         }
         if header.clock_error() > 0 || reading.clock_error.is_some_and(|error| !error.is_zero()) {
@@ -228,6 +235,7 @@ impl Judge {
         if reading.excerpt {
             return Err(refuse("an excerpt"));
         }
+
         // Ignore the header's promise: a weaker one was refused above, unless `--promise
         // linearizable` overrides it.
         let property = Property::of(model, &Header::default());
@@ -238,6 +246,7 @@ impl Judge {
                 Ok(OnlineCheck::Objects(stream, Tickets::default()))
             }),
         };
+
         Ok(Judge {
             model,
             property,

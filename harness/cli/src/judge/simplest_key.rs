@@ -71,29 +71,36 @@ impl Comparison {
         if rivals.is_empty() {
             return comparison;
         }
-        let mut stands = |candidate: &Counterexample| {
-            let certainty = scrutiny(file, candidate, &budget);
-            if certainty != Certainty::Doubted {
-                comparison.illegal.extend(candidate.key.clone());
-            }
-            certainty == Certainty::Certain
-        };
-        let mut is_certain = stands(found);
+
+        // A certain counterexample beats an uncertain one, and then the simpler one wins.
+        let mut is_certain = comparison.note(found, scrutiny(file, found, &budget));
         let mut least = difficulty(found, has_preface);
         for rival in rivals {
             let rival_difficulty = difficulty(&rival.found, rival.has_preface);
-            if stands(&rival.found) && (!is_certain || rival_difficulty < least) {
+            let is_rival_certain =
+                comparison.note(&rival.found, scrutiny(file, &rival.found, &budget));
+            if is_rival_certain && (!is_certain || rival_difficulty < least) {
                 *found = rival.found;
                 *log = rival.log;
                 least = rival_difficulty;
                 is_certain = true;
             }
         }
+
         comparison.illegal.sort();
         Comparison {
             is_certain,
             ..comparison
         }
+    }
+
+    /// Lists the key of `found` as illegal, unless that is doubted. Returns whether `found` itself
+    /// is certain.
+    fn note(&mut self, found: &Counterexample, certainty: Certainty) -> bool {
+        if certainty != Certainty::Doubted {
+            self.illegal.extend(found.key.clone());
+        }
+        certainty == Certainty::Certain
     }
 
     /// The counterexamples of the other keys.
@@ -105,14 +112,17 @@ impl Comparison {
         logs: bool,
     ) -> Vec<Rival> {
         let mut rivals = Vec::new();
-        let mut left = OPERATIONS_MAX;
-        let keys = file.history.by_key().into_iter();
-        for (_, numbers) in keys.filter(|(key, _)| Some(key) != first.key.as_ref()) {
-            if rivals.len() == KEYS_MAX || numbers.len() > left || budget.stopped() {
+        let mut operations_left = OPERATIONS_MAX;
+        for (key, numbers) in file.history.by_key() {
+            if first.key.as_ref() == Some(&key) {
+                continue;
+            }
+            if rivals.len() == KEYS_MAX || numbers.len() > operations_left || budget.stopped() {
                 self.unchecked += 1;
                 continue;
             }
-            left -= numbers.len();
+
+            operations_left -= numbers.len();
             let part = CompactHistory::of(file.model(), &file.history.select(&numbers));
             let decision = decide_compact(file.initial.as_ref(), &part, budget);
             let judged = Judged::conclude(decision, logs, 0.0);

@@ -96,17 +96,20 @@ pub(crate) fn judge(
 ) -> Assessed {
     let name = format!("seed {}", plan.seed);
     let source = Source::of_bytes(history);
-    let file = HistoryFile::of_lines(name, source, &as_recorded(plan));
-    let checked = file.and_then(|file| check(file, limits));
-    let checked = match checked.and_then(|checked| {
-        checked.without_excused(plan, injections, end.ending.as_ref(), &as_asked(limits))
-    }) {
+    let result = HistoryFile::of_lines(name, source, &as_recorded(plan))
+        .and_then(|file| check(file, limits))
+        .and_then(|checked| {
+            checked.without_excused(plan, injections, end.ending.as_ref(), &as_asked(limits))
+        });
+    let checked = match result {
         Ok(checked) => checked,
         Err(failure) => return Assessed::broken(&failure),
     };
+
     let mut evidence = run_facts::evidence(plan, end, &checked);
     evidence.injections = injections;
     let decision = decide(&evidence);
+
     let mut report = checked.report();
     report.run = Some(run_facts::of(plan, end, &decision));
     Assessed {

@@ -78,6 +78,12 @@ impl Alternative {
             shown_as: None,
         }
     }
+
+    /// An alternative that may explain a violation but cannot be tried, so that it always makes the
+    /// violation undecided.
+    pub(super) fn untestable(advice: Advice) -> Self {
+        Alternative::new(Concern::Violation, Change::Unknown, advice)
+    }
 }
 
 impl Change {

@@ -24,38 +24,34 @@ pub(super) fn search(file: &HistoryFile, limits: &Limits) -> Option<AnyBeginning
 /// Other interpretations of a violation, in which the objects had initial values instead of
 /// starting empty.
 pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
-    let unknown = |advice| {
-        vec![Alternative::new(
-            Concern::Violation,
-            Change::Unknown,
-            advice,
-        )]
-    };
     if let Some(any) = subject.from_any {
         return match &any.judgement.verdict {
             Verdict::Linearizable(_) => {
                 // Suggest a value only if it suits all keys, since `--initial` also applies to the
                 // keys that started empty.
-                let fits_all = |value: &&Value| {
+                let common = any.common().filter(|value| {
                     any.beginnings.len() == any.judgement.partitions
                         || linearizability(subject.file, Some(value), subject.limits)
                             == Standing::Holds
+                });
+                let how = match common {
+                    Some(value) => started_as(value),
+                    None => "each key started as another value: `--initial unknown`".to_owned(),
                 };
-                let per_key = "each key started as another value: `--initial unknown`";
-                let how = any
-                    .common()
-                    .filter(fits_all)
-                    .map_or(per_key.to_owned(), started_as);
-                unknown(Advice::PassesIf(how))
+                vec![Alternative::untestable(Advice::PassesIf(how))]
             }
-            Verdict::Undecided(why) => unknown(Advice::Undecided(why.clone())),
+            Verdict::Undecided(why) => {
+                vec![Alternative::untestable(Advice::Undecided(why.clone()))]
+            }
             Verdict::Illegal(_) => Vec::new(),
         };
     }
+
     let file = subject.file;
     let (Beginning::Unstated, Some(found)) = (file.beginning, subject.found) else {
         return Vec::new();
     };
+
     let (budget, _deadline) = subject.limits.start();
     let may_be_filled = if let Some(census) = subject.census() {
         census.may_have_started_filled
@@ -71,9 +67,11 @@ pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
     if !may_be_filled {
         return Vec::new();
     }
+
     // Suggest a value only if the promise is kept from it. Otherwise the suggested `--initial`
     // would lead to a violation that may be false.
-    let mut all = Vec::from_iter(likely_value(file, found, &budget).map(|value| {
+    let mut alternatives = Vec::new();
+    if let Some(value) = likely_value(file, found, &budget) {
         let advice = Advice::PassesIf(started_as(&value));
         let change = Change::to(move |file| {
             let mut other = file.with_history(&file.history.expand());
@@ -81,12 +79,13 @@ pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
             other.beginning = Beginning::Known;
             Ok(other)
         });
-        Alternative::new(Concern::Violation, change, advice)
-    }));
+        alternatives.push(Alternative::new(Concern::Violation, change, advice));
+    }
+
     let how = "the objects did not start empty: give their initial value with --initial, or record \
                a first update of each";
-    all.extend(unknown(Advice::PassesIf(how.to_owned())));
-    all
+    alternatives.push(Alternative::untestable(Advice::PassesIf(how.to_owned())));
+    alternatives
 }
 
 /// Doubts a violation across keys if the initial values are unknown, since that order is searched

@@ -24,6 +24,7 @@ pub(super) fn contradictions(file: &HistoryFile) -> u64 {
     if file.model().contents() == Contents::Holder {
         return double_grants(file);
     }
+
     let examined = examination::covers(file.model(), file.history.len()).and_then(|()| {
         let history = file.history.expand();
         // Only the counts are needed, so a stop flag that is already set skips the search for
@@ -39,16 +40,16 @@ pub(super) fn contradictions(file: &HistoryFile) -> u64 {
     if let Ok(examination) = examined {
         return wrong_answers(&examination);
     }
+
     // If staleness cannot be analysed, count only the reads of values that were never written.
     let rows = file.history.rows();
-    let written = rows
+    let written: HashSet<(ValueId, ValueId)> = rows
         .iter()
-        .flat_map(|row| [(row.key, row.argument), (row.key, row.replacement)]);
-    let written: HashSet<(ValueId, ValueId)> = written.collect();
-    let reads = rows.iter().filter(|row| {
-        matches!(row.action, Action::Read | Action::Dequeue) && row.fate == Fate::Completed
-    });
-    reads
+        .flat_map(|row| [(row.key, row.argument), (row.key, row.replacement)])
+        .collect();
+    rows.iter()
+        .filter(|row| matches!(row.action, Action::Read | Action::Dequeue))
+        .filter(|row| row.fate == Fate::Completed)
         .filter(|row| row.answer != ValueId::NULL && !written.contains(&(row.key, row.answer)))
         .count() as u64
 }

@@ -31,6 +31,7 @@ pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) 
     let doubts = &original.account.doubts;
     let states_initial = !original.account.lacks_initial;
     let beginning = Beginning::of(reading, &original.recording.header, states_initial);
+
     // Judge the file only for ambiguities that can be tested now. The others concern promises that
     // only a later `check` will name.
     let can_be_tried = beginning == Beginning::Unstated
@@ -46,25 +47,18 @@ pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) 
     let judged = file.as_ref().zip(first.as_ref());
     let as_read = judged.map(|(file, first)| first.subject(file, limits));
     let subject = as_read.filter(is_decided);
-    let mut kept = doubts_in(&original.recording.header).to_vec();
-    kept.retain(|doubt| Beginning::of_doubt(doubt).is_none());
+
+    let mut kept = KeptDoubts {
+        entries: doubts_in(&original.recording.header).to_vec(),
+        ..KeptDoubts::default()
+    };
+    kept.entries
+        .retain(|doubt| Beginning::of_doubt(doubt).is_none());
     let passes = subject.is_some_and(|subject| subject.standing == Standing::Holds);
     if beginning == Beginning::Any || !passes {
-        kept.extend(beginning.as_doubt());
+        kept.entries.extend(beginning.as_doubt());
     }
-    let mut words = Vec::new();
-    let mut decisive = Vec::new();
-    let mut note = |concern: Concern, sentence: String, decides: bool| {
-        let row = CONCERNS.iter().find(|(listed, _)| *listed == concern);
-        let word = row.map_or("pass", |(_, word)| word);
-        // Record only the first ambiguity of each kind, which is enough to make the verdict
-        // undecided.
-        if !words.contains(&word) {
-            words.push(word);
-            kept.push(Value::list([word, &sentence].map(Value::str)));
-            decisive.extend(decides.then_some(sentence));
-        }
-    };
+
     if let Some(subject) = &subject {
         let mut alternatives = readings::of_reader(subject);
         alternatives.retain(|alternative| can_combine(alternative.concern));
@@ -76,36 +70,69 @@ pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) 
         if let Some(changed) = trial.run(subject, alternatives)
             && let Ok(why) = advice::reason(subject, changed)
         {
-            note(subject.either(), why.reason.to_string(), true);
+            kept.note(subject.either(), why.reason.to_string(), true);
         }
+    } else if let Some(question) = extent::question_of_runs(&original.account) {
+        kept.note(Concern::Pass, question.clone(), false);
+        kept.note(Concern::Violation, question, false);
     }
-    if subject.is_none()
-        && let Some(question) = extent::question_of_runs(&original.account)
-    {
-        note(Concern::Pass, question.clone(), false);
-        note(Concern::Violation, question, false);
-    }
+
     // Record it if the violation depends on a missing argument that the reader filled in. The
     // converted file would hide that.
     if let Some(subject) = &as_read
         && let Some(changed) = Trial::default().run(subject, values::unrecorded_arguments(subject))
         && let Ok(why) = advice::reason(subject, changed)
     {
-        note(Concern::Violation, format!("calls: {}", why.reason), true);
+        kept.note(Concern::Violation, format!("calls: {}", why.reason), true);
     }
+
+    // A doubt that was not tried above may still change the verdict of a later `check`.
     for doubt in doubts {
         let is_tried = subject.is_some_and(|subject| {
             subject.standing == Standing::Holds || subject.is_concerned(doubt.concern)
         });
         if !is_tried || !can_combine(doubt.concern) {
             let sentence = advice::describe_doubt(doubt, "The verdict may depend on that");
-            note(doubt.concern, sentence, doubt.concern == Concern::Untested);
+            kept.note(doubt.concern, sentence, doubt.concern == Concern::Untested);
         }
     }
-    if !kept.is_empty() || has_doubts(&original.recording.header) {
-        original.recording.header.set(DOUBTS, Value::list(kept));
+
+    if !kept.entries.is_empty() || has_doubts(&original.recording.header) {
+        original
+            .recording
+            .header
+            .set(DOUBTS, Value::list(kept.entries));
     }
-    decisive
+    kept.decisive
+}
+
+/// The ambiguities that go into the header of a converted file.
+#[derive(Default)]
+struct KeptDoubts {
+    entries: Vec<Value>,
+    /// The kinds that have been noted, by their words in [`CONCERNS`].
+    kinds: Vec<&'static str>,
+    /// The sentences of the ambiguities that change the verdict.
+    decisive: Vec<String>,
+}
+
+impl KeptDoubts {
+    /// Records only the first ambiguity of each kind, which is enough to make the verdict
+    /// undecided.
+    fn note(&mut self, concern: Concern, sentence: String, decides: bool) {
+        let row = CONCERNS.iter().find(|(listed, _)| *listed == concern);
+        let kind = row.map_or("pass", |(_, word)| word);
+        if self.kinds.contains(&kind) {
+            return;
+        }
+
+        self.kinds.push(kind);
+        self.entries
+            .push(Value::list([kind, &sentence].map(Value::str)));
+        if decides {
+            self.decisive.push(sentence);
+        }
+    }
 }
 
 pub(crate) fn has_doubts(header: &Header) -> bool {

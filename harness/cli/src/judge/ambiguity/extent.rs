@@ -65,33 +65,29 @@ fn with_runs_apart(file: &HistoryFile) -> Result<HistoryFile, NoRewrite> {
 /// counterexample.
 pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
     let file = subject.file;
-    let accused = subject
-        .judged?
-        .judgement
-        .verdict
-        .counterexample()?
-        .operations
-        .operations();
+    let verdict = &subject.judged?.judgement.verdict;
+    let accused = verdict.counterexample()?.operations.operations();
+    // Only timestamps can show that two files cover the same period.
     accused.first()?.call.time?;
+
     // Files that share a client are separate runs, and their first lines usually show that.
-    let head =
-        |name: &str, source| TimedFile::of(name, Source::Start(Box::new(source), HEAD_LINES), file);
-    let whole = |name: &str| TimedFile::of(name, Source::File(name.into()), file);
     let other = file.others().next()?;
-    if let Some(own) = head(&file.name, file.source())
-        && let Some(other) = head(other, Source::File(other.into()))
+    if let Some(own) = TimedFile::read_head(&file.name, file.source(), file)
+        && let Some(other) = TimedFile::read_head(other, Source::File(other.into()), file)
         && !own.clients.is_disjoint(&other.clients)
     {
         return None;
     }
+
     let own = TimedFile::of(&file.name, file.source(), file)?;
-    let times = own
+    let times: BTreeSet<u64> = own
         .operations
         .iter()
-        .flat_map(|operation| own.span(operation));
-    let times = BTreeSet::from_iter(times);
+        .flat_map(|operation| own.span(operation))
+        .collect();
+
     let mut seen = values_of(accused);
-    let steps = Vec::from_iter(seen.iter().filter_map(Micro::of));
+    let steps: Vec<_> = seen.iter().filter_map(Micro::of).collect();
     seen.extend(steps.iter().flat_map(|step| parts(&step.value)).cloned());
     if own.clients.is_empty() {
         // Without client names, only a value that this file never wrote suggests that the run has
@@ -104,23 +100,34 @@ pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
             seen.remove(&value);
         }
         seen.remove(&Value::Null);
-        seen.first()?;
+        if seen.is_empty() {
+            return None;
+        }
     }
-    let mut keys = Vec::from_iter(accused.iter().map(|operation| operation.input.key.clone()));
+
+    let mut keys: Vec<_> = accused
+        .iter()
+        .map(|operation| operation.input.key.clone())
+        .collect();
     keys.extend(steps.into_iter().map(|step| Some(step.key)));
-    let explains = |call: &Call| {
-        keys.contains(&call.key) && matters(file.model(), &call.f, call.value.as_ref(), &seen)
-    };
-    for other in file.others().filter_map(whole) {
+
+    for name in file.others() {
+        let Some(other) = TimedFile::of(name, Source::File(name.into()), file) else {
+            continue;
+        };
         if !own.clients.is_disjoint(&other.clients) {
             return None;
         }
+
         let earliest = times.first()?.saturating_sub(HEAD_START);
         let period = earliest..=*times.last()?;
         let update = other.operations.iter().find(|operation| {
             operation.outcome != Outcome::Failed
                 && other.span(operation).any(|time| period.contains(&time))
-                && updates(&operation.input).iter().any(explains)
+                && updates(&operation.input).iter().any(|call| {
+                    keys.contains(&call.key)
+                        && matters(file.model(), &call.f, call.value.as_ref(), &seen)
+                })
         });
         if let Some(update) = update {
             let why = format!(
@@ -129,11 +136,7 @@ pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
                  and in the order of their times. If not, check this file alone",
                 update.call.line, other.name
             );
-            return Some(Alternative::new(
-                Concern::Violation,
-                Change::Unknown,
-                Advice::undecided(why),
-            ));
+            return Some(Alternative::untestable(Advice::undecided(why)));
         }
     }
     None
@@ -161,30 +164,35 @@ impl TimedFile {
         // One client need not call every function, so its file may suggest a smaller model.
         let mut models = [like.model(), Model::CasRegister, Model::Kv].into_iter();
         let (history, _) = models.find_map(|model| read.recording.history(model).ok())?;
-        let numbers = history
+
+        let mut clients: BTreeSet<String> = history
             .operations()
             .iter()
-            .map(|operation| history.client(operation.process));
-        let mut clients: BTreeSet<String> = numbers.map(|number| number.to_string()).collect();
+            .map(|operation| history.client(operation.process).to_string())
+            .collect();
         for warning in &read.recording.warnings {
             if let Warning::NamedClients { clients: named } = warning {
                 clients = named.iter().map(|(name, _)| name.to_string()).collect();
             }
         }
-        if read
-            .account
-            .doubts
+        let doubts = &read.account.doubts;
+        if doubts
             .iter()
             .any(|doubt| doubt.concern == Concern::Sessions)
         {
             clients.clear();
         }
+
         Some(TimedFile {
             name: read.name,
             operations: history.into_operations(),
             zero: read.account.zero,
             clients,
         })
+    }
+
+    fn read_head(name: &str, source: Source, like: &HistoryFile) -> Option<Self> {
+        TimedFile::of(name, Source::Start(Box::new(source), HEAD_LINES), like)
     }
 
     /// The absolute times of an operation's call and end, where they were recorded.

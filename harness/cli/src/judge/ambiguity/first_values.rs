@@ -77,18 +77,18 @@ pub(super) fn written_again(subject: &Doubted<'_>) -> Option<Alternative> {
     if subject.file.database.is_none() || subject.file.beginning != Beginning::Any {
         return None;
     }
+
     let mut first_reads = HashMap::new();
     for operation in subject.found?.operations.operations() {
         let steps = match &operation.outcome {
             Outcome::Completed(answer) if answer.value.is_some() => &answer.value,
             _ => &operation.input.value,
         };
-        for Micro {
-            verb, key, value, ..
-        } in steps.iter().filter_map(Micro::decode).flatten()
-        {
-            if verb.reads() {
-                for part in parts(&value).iter().filter(|part| **part != Value::Null) {
+
+        for step in steps.iter().filter_map(Micro::decode).flatten() {
+            let Micro { key, value, .. } = &step;
+            if step.verb.reads() {
+                for part in parts(value).iter().filter(|part| **part != Value::Null) {
                     first_reads
                         .entry((key.clone(), part.clone()))
                         .or_insert(operation);
@@ -102,11 +102,7 @@ pub(super) fn written_again(subject: &Doubted<'_>) -> Option<Alternative> {
                      Write only values that the keys never had (if they started empty: `--initial \
                      null`)"
                 ));
-                return Some(Alternative::new(
-                    Concern::Violation,
-                    Change::Unknown,
-                    advice,
-                ));
+                return Some(Alternative::untestable(advice));
             }
         }
     }

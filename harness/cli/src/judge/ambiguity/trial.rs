@@ -95,25 +95,30 @@ impl Trial {
     ) -> Option<Changed> {
         let mut queue = VecDeque::from(alternatives);
         queue.retain(|alternative| subject.is_concerned(alternative.concern));
+
         let mut combinations = HashSet::new();
         let mut watch = Stopwatch::start();
         while let Some(alternative) = queue.pop_front() {
-            match &alternative.advice {
-                Advice::Entries(doubts) if doubts.len() > 1 => {
-                    let tried = combinations.len();
-                    if !combinations.insert(readings::signature(doubts)) {
-                        continue;
-                    }
-                    if tried == COMBINATIONS_MAX
-                        || watch.seconds() > subject.limits.time().as_secs_f64()
-                    {
-                        let why = Reason::NotUnderstood(readings::too_many(subject, tried));
-                        return Some(withheld(Advice::Undecided(Exhausted::because(why))));
-                    }
+            if let Advice::Entries(doubts) = &alternative.advice
+                && doubts.len() > 1
+            {
+                let tried = combinations.len();
+                if !combinations.insert(readings::signature(doubts)) {
+                    continue;
                 }
+
+                // A combination that is left untried might change the verdict.
+                if tried == COMBINATIONS_MAX
+                    || watch.seconds() > subject.limits.time().as_secs_f64()
+                {
+                    let why = Reason::NotUnderstood(readings::too_many(subject, tried));
+                    return Some(withheld(Advice::Undecided(Exhausted::because(why))));
+                }
+            } else {
                 // The time limit applies only to the combinations, which come last in the queue.
-                _ => watch = Stopwatch::start(),
+                watch = Stopwatch::start();
             }
+
             if let Some(changed) = self.try_one(subject, alternative, &mut queue) {
                 return Some(changed);
             }

@@ -35,6 +35,7 @@ pub(super) fn as_text(subject: &Doubted<'_>) -> Vec<Alternative> {
     if subject.census().is_some() && file.is_edn() {
         return Vec::new();
     }
+
     let advice = |how| Advice::PassesIf(format!("523 and \"523\" are the same: {how}"));
     let change = Change::to(|file| {
         let alike = spelled_alike(&file.history.expand()).ok_or(NoRewrite::Irrelevant)?;
@@ -46,13 +47,10 @@ pub(super) fn as_text(subject: &Doubted<'_>) -> Vec<Alternative> {
         shown_as: (file.account.records > 0).then(|| "`--as-text`".to_owned()),
         ..Alternative::new(Concern::Violation, change, advice("`--as-text`"))
     }];
+
     // `--as-text` does not apply to the messages of a poll or the events of a watch.
     if subject.census().is_some() {
-        all.push(Alternative::new(
-            Concern::Violation,
-            Change::Unknown,
-            advice("record both alike"),
-        ));
+        all.push(Alternative::untestable(advice("record both alike")));
     }
     all
 }
@@ -115,25 +113,22 @@ fn with_new_balances(file: &HistoryFile) -> Result<HistoryFile, NoRewrite> {
 /// out and may have written anything, but the reader gave it a value that no other update wrote.
 pub(super) fn unrecorded_arguments(subject: &Doubted<'_>) -> Vec<Alternative> {
     let file = subject.file;
-    let mut warnings = file.recording.warnings.iter();
-    let calls = warnings.find_map(|warning| match warning {
-        Warning::UnlearntArguments { calls, .. } if may_be_misread(subject) => Some(calls),
-        _ => None,
-    });
+    let calls = file
+        .recording
+        .warnings
+        .iter()
+        .find_map(|warning| match warning {
+            Warning::UnlearntArguments { calls, .. } if may_be_misread(subject) => Some(calls),
+            _ => None,
+        });
     let (Some(calls), Some(found)) = (calls, subject.found) else {
         return Vec::new();
     };
-    let unknown = |advice| {
-        vec![Alternative::new(
-            Concern::Violation,
-            Change::Unknown,
-            advice,
-        )]
-    };
     if file.promise().is_some() {
         let how = "the calls without a recorded argument had other values";
-        return unknown(Advice::PassesIf(how.to_owned()));
+        return vec![Alternative::untestable(Advice::PassesIf(how.to_owned()))];
     }
+
     let of_key = file
         .history
         .select(&file.history.on_key(found.key.as_ref()))
@@ -147,21 +142,25 @@ pub(super) fn unrecorded_arguments(subject: &Doubted<'_>) -> Vec<Alternative> {
          argument in the invocation",
         of_key[first].input.f, of_key[first].call.index
     ))));
+
+    // Each value costs a check, so they are tried only for a single call, and only if they are few.
     let values = values_of(&of_key);
     if unrecorded.next().is_some() || values.len() > ARGUMENTS_MAX {
-        return unknown(advice);
+        return vec![Alternative::untestable(advice)];
     }
+
     let of_key = std::rc::Rc::new(of_key);
-    let with = |value: Value| {
+    let mut alternatives = Vec::new();
+    for value in values {
         let of_key = of_key.clone();
         let change = Change::to(move |file| {
             let mut operations = of_key.to_vec();
             operations[first].input.value = Some(value.clone());
             Ok(file.with_history(&RecordedHistory::from_operations(operations)))
         });
-        Alternative::new(Concern::Violation, change, advice.clone())
-    };
-    values.into_iter().map(with).collect()
+        alternatives.push(Alternative::new(Concern::Violation, change, advice.clone()));
+    }
+    alternatives
 }
 
 /// The arguments and answers of some operations, with each list taken apart.

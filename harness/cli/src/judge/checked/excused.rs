@@ -50,10 +50,12 @@ impl Checked {
         let losses = excused_nanos(Excusable::LostWrites, plan, &times);
         let stale = excused_nanos(Excusable::StaleReads, plan, &times);
         let has_excuse = !losses.is_empty() || !stale.is_empty();
-        let is_plain = self.file.property() == Property::Linearizable;
-        if !has_excuse || !is_plain || self.judged.judgement.verdict.holds() {
+        let asks_linearizability = self.file.property() == Property::Linearizable;
+        if !has_excuse || !asks_linearizability || self.judged.judgement.verdict.holds() {
             return Ok(self);
         }
+
+        // No fault excuses a value that no update has supplied.
         let mut operations = self.file.history.expand().into_operations();
         for history in invented::suspects(&operations, self.file.model()) {
             let checked = Checked::of_run(self.file.with_history(&history), limits)?;
@@ -61,31 +63,37 @@ impl Checked {
                 return Ok(checked);
             }
         }
+
         let mut excused = ExcusedAnswers::default();
         excused.results = results_after_first_fault(&operations, faults);
         operations.retain(|operation| !is_excused_read(operation, &stale));
         let mut judgement = self.judged.judgement.clone();
         judgement.verdict = Verdict::Linearizable(Witness::default());
         judgement.operations = 0;
+
+        // Writes may be lost in the excused times, so judge each stretch between them alone.
         let mut undecided = None;
         for stretch in between(losses) {
             let history = seen_in(&operations, &stretch, EarlierUpdates::Unknown);
             let completed = history
                 .operations()
                 .iter()
-                .filter(|call| call.returned.is_some());
-            let completed = completed.count();
+                .filter(|call| call.returned.is_some())
+                .count();
             if completed == 0 {
                 continue;
             }
             judgement.operations += completed;
             excused.judged += results_after_first_fault(history.operations(), faults);
+
             let checked = Checked::of_run(self.file.with_history(&history), limits)?;
             match checked.judged.judgement.verdict.standing() {
                 Standing::VIOLATED => return Ok(checked),
                 Standing::Undecided => undecided = undecided.or(Some(checked)),
                 Standing::Holds => {}
             }
+
+            // Above, an earlier update could take effect at any time, and so hide a stale read.
             if stretch.start > 0
                 && let Some(file) = wrong_from_any_state(&self.file, &operations, &stretch, limits)
             {
@@ -101,6 +109,7 @@ impl Checked {
         if let Some(undecided) = undecided {
             return Ok(undecided);
         }
+
         if self.judged.judgement.verdict.counterexample().is_some() {
             excused.first = self.report().cause().map(|(_, text)| text);
         }

@@ -37,25 +37,26 @@ impl<'a> Restarts<'a> {
             self.calls.insert(event.process.clone(), now);
             return;
         }
+
         let called = self.calls.remove(&event.process);
         let (Kind::Ok, Some(node)) = (event.kind, event.node.as_deref()) else {
             return;
         };
+
         let is_over = |fault: &InjectionRecord| fault.ended_at <= Some(now);
         while self.faults.front().is_some_and(|fault| is_over(fault)) {
             self.faults.pop_front();
         }
+
         // A call from before the kill may have been answered before the kill, so it proves no
         // restart.
         let faults = self.faults.iter_mut();
         for fault in faults.take_while(|fault| fault.started_at < called) {
-            if !is_over(fault)
-                && fault
-                    .action
-                    .lives()
-                    .iter()
-                    .any(|life| life.as_str() == node)
-            {
+            if is_over(fault) {
+                continue;
+            }
+            let killed = fault.action.lives();
+            if killed.iter().any(|name| name.as_str() == node) {
                 fault.ended_at = Some(Nanos(now.0.saturating_sub(1)));
             }
         }

@@ -32,6 +32,8 @@ impl Check for OnePass {
             judge(&file.history, self.0, circumstances)
         };
         let (mut judgement, mut census) = judge_with(file, &[]);
+
+        // A file may mark its final reads itself, which only a second look at its events shows.
         let uses_marks = match self.0 {
             Promise::Eventual(quiet) => quiet.is_none() || census.final_from.is_none(),
             _ => false,
@@ -45,6 +47,7 @@ impl Check for OnePass {
         if let Some(index) = census.final_from {
             file.recording.header.set_final_from(index);
         }
+
         let mut judged = Judged::new(judgement, watch.seconds());
         judged.detail.census = Some(census);
         if !limits.verdict_only {

@@ -27,6 +27,7 @@ impl Check for WeakerPromise {
         let (budget, _deadline) = limits.start();
         let mut circumstances = Circumstances::of(&file.recording.header);
         circumstances.initial = file.initial.as_ref();
+
         if file.history.len() >= LARGE
             && let Some(found) = shortcut(&file.history, self.0, circumstances, &budget)
         {
@@ -36,6 +37,8 @@ impl Check for WeakerPromise {
             recall(&judged.judgement, file);
             return judged;
         }
+
+        // An inquiry needs this memory before its search begins.
         let is_too_large = file.history.len() as u64 * INQUIRY_BYTES > budget.bytes;
         if is_too_large || budget.stopped() {
             let reason = if is_too_large {
@@ -53,23 +56,27 @@ impl Check for WeakerPromise {
             };
             return Judged::new(judgement, watch.seconds());
         }
+
         let model = file.model();
         let initial = file.initial.as_ref();
-        let error = file.recording.header.clock_error();
-        let mut inquiry = Inquiry::of_columns(initial, &file.history, &budget, error);
+        let clock_error = file.recording.header.clock_error();
+        let mut inquiry = Inquiry::of_columns(initial, &file.history, &budget, clock_error);
         let mut judged = Judged::new(inquiry.judge(self.0), watch.seconds());
-        if !limits.verdict_only {
-            judged.detail.other_promises = limits.search_after_verdict(|budget| {
-                inquiry.stop_with(budget);
-                inquiry.others(self.0)
-            });
-            drop(inquiry);
-            if Promise::AtLeastOnce.fitting(model).is_ok() {
-                let history = file.history.expand();
-                judged.detail.undelivered = undelivered(model, initial, &history, self.0);
-            }
-            recall(&judged.judgement, file);
+        if limits.verdict_only {
+            return judged;
         }
+
+        judged.detail.other_promises = limits.search_after_verdict(|budget| {
+            inquiry.stop_with(budget);
+            inquiry.others(self.0)
+        });
+        drop(inquiry);
+
+        if Promise::AtLeastOnce.fitting(model).is_ok() {
+            let history = file.history.expand();
+            judged.detail.undelivered = undelivered(model, initial, &history, self.0);
+        }
+        recall(&judged.judgement, file);
         judged
     }
 

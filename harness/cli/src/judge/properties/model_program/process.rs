@@ -40,6 +40,7 @@ impl Process {
     ) -> io::Result<Self> {
         let (stderr, their_stderr) = io::pipe()?;
         let relayed = relay(stderr)?;
+
         let mut shell = sh(command);
         if let Some(folder) = folder {
             shell.current_dir(folder);
@@ -49,6 +50,8 @@ impl Process {
             .stdout(streams)
             .stderr(their_stderr)
             .spawn()?;
+
+        // If the guard cannot be started, dropping `process` kills the shell.
         let mut process = Process {
             shell,
             guard: None,
