@@ -30,16 +30,10 @@ pub(crate) fn launch(
     spec: &RunSpec,
     target: impl Fn(&RunSpec) -> Result<Arc<dyn Target>, Failure>,
 ) -> Result<Launch, Failure> {
-    let local = |threads| {
-        let target = target(spec)?;
-        Ok::<_, Failure>(Session::new(threads, async |plan, options| {
-            testimony_lab::run(plan, target, options).await
-        }))
-    };
     Ok(match LabKind::from_name(&spec.lab) {
-        Some(LabKind::Process) => Launch::Direct(local(Threads::One)?),
-        Some(LabKind::Netns) => Launch::Direct(local(Threads::Many)?),
-        Some(LabKind::Virtual) => Launch::InBox(local(Threads::One)?),
+        Some(LabKind::Process) => Launch::Direct(local_session(Threads::One, target(spec)?)),
+        Some(LabKind::Netns) => Launch::Direct(local_session(Threads::Many, target(spec)?)),
+        Some(LabKind::Virtual) => Launch::InBox(local_session(Threads::One, target(spec)?)),
         Some(LabKind::Sim) => {
             return Err(Failure::usage(anyhow!("the simulator starts no programs")));
         }
@@ -54,11 +48,13 @@ pub(crate) fn launch(
             Launch::Direct(Session::new(Threads::Many, maelstrom::run))
         }
         Some(LabKind::Compose) => {
-            // All runs of a command use the same Compose file, so its notes are printed once.
-            static TOLD: Once = Once::new();
             let target = target(spec)?;
             let file = ResolvedFile::of(spec)?;
+
+            // All runs of a command use the same Compose file, so its notes are printed once.
+            static TOLD: Once = Once::new();
             TOLD.call_once(|| file.notes().iter().for_each(|note| console::progress(note)));
+
             Launch::Direct(Session::new(Threads::Many, async |plan, options| {
                 compose::run(plan, target, file, options).await
             }))
@@ -69,6 +65,13 @@ pub(crate) fn launch(
             let why = anyhow!("this program cannot start the lab `{lab}`; it has {known}");
             return Err(Failure::usage(why));
         }
+    })
+}
+
+/// The session of a lab that starts its nodes on this machine.
+fn local_session(threads: Threads, target: Arc<dyn Target>) -> Session {
+    Session::new(threads, async |plan, options| {
+        testimony_lab::run(plan, target, options).await
     })
 }
 

@@ -112,15 +112,15 @@ impl<'a> Runner<'a> {
 
 /// The plan in one line.
 pub(crate) fn headline(plan: &RunSpec) -> String {
-    let bug = plan
-        .bug
-        .as_ref()
-        .map(|bug| format!(", planted bug {bug}"))
-        .unwrap_or_default();
+    let bug = match &plan.bug {
+        Some(bug) => format!(", planted bug {bug}"),
+        None => String::new(),
+    };
     let triggers = match plan.keys().triggers.len() as u64 {
         0 => String::new(),
         count => format!(" and {}", counted(count, "trigger")),
     };
+
     let place = if plan.clients_at == Some(ClientPlace::Beside) {
         " beside the nodes"
     } else {
@@ -134,6 +134,7 @@ pub(crate) fn headline(plan: &RunSpec) -> String {
             counted(plan.rate.into(), "operation")
         ),
     };
+
     // Round down to milliseconds, since the time of a shrunk plan is exact to the nanosecond.
     let time = Duration::new(plan.time.as_secs(), plan.time.subsec_millis() * 1_000_000);
     format!(
@@ -169,61 +170,65 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
     for (label, text) in inputs(plan) {
         console::progress(&format!("{label}: {text}"));
     }
+
     if plan.lab_kind().row().has_interleavings {
         let virtual_lab = plan.virtual_lab();
-        let names = virtual_lab
+        let inherited: Vec<&str> = virtual_lab
             .environment
             .keys()
-            .filter(|name| std::env::var_os(name).is_some());
-        let names = Vec::from_iter(names.cloned()).join(", ");
-        let variables = if names.is_empty() {
-            names
-        } else {
-            format!("; of your environment, programs get only {names}")
-        };
-        console::progress(&format!(
-            "interleaving {}{variables}",
-            virtual_lab.interleaving
-        ));
+            .filter(|name| std::env::var_os(name).is_some())
+            .map(String::as_str)
+            .collect();
+        let mut line = format!("interleaving {}", virtual_lab.interleaving);
+        if !inherited.is_empty() {
+            line += "; of your environment, programs get only ";
+            line += &inherited.join(", ");
+        }
+        console::progress(&line);
     }
+
     match plan.property() {
         Property::Promise(promise) => {
             console::progress(&format!("judged at its end by the promise \"{promise}\""));
         }
         Property::Isolation(Some(level)) => {
-            let asked = plan.isolation().map(|name| format!(" at isolation {name}"));
             let workload = plan.workload.name;
-            let asked = asked.unwrap_or_default();
+            let asked = match plan.isolation() {
+                Some(name) => format!(" at isolation {name}"),
+                None => String::new(),
+            };
             console::progress(&format!("workload {workload}{asked}, judged as {level}"));
         }
         _ => {}
     }
+
     let upgrades = plan
         .injections
         .iter()
-        .filter(|injection| injection.kind == FaultKind::RollingUpgrade);
-    let upgrades = upgrades.count();
+        .filter(|injection| injection.kind == FaultKind::RollingUpgrade)
+        .count();
     let nodes = plan.node_names().len();
-    if upgrades < nodes
-        && plan
-            .description()
-            .is_some_and(|system| system.upgrade.is_some())
-    {
+    let has_upgrade = plan
+        .description()
+        .is_some_and(|system| system.upgrade.is_some());
+    if has_upgrade && upgrades < nodes {
         console::tell(&format!(
             "warning: this plan upgrades {upgrades} of {nodes} nodes; name rolling-upgrade in \
              --nemesis, and give it enough --time"
         ));
     }
+
     for injection in &plan.injections {
-        let at = injection.at;
-        let lasts = injection.duration;
-        let span = testimony_engine::span::format;
-        let lasts = if lasts.is_zero() {
+        let at = testimony_engine::span::format(injection.at);
+        let lasts = if injection.duration.is_zero() {
             String::new()
         } else {
-            format!(" for {}", span(lasts))
+            format!(
+                " for {}",
+                testimony_engine::span::format(injection.duration)
+            )
         };
-        console::detail(&format!("  {:>8}  {}{lasts}", span(at), injection.name()));
+        console::detail(&format!("  {at:>8}  {}{lasts}", injection.name()));
     }
     console::progress(&format!("plan: {}", folder.file("plan.toml").display()));
 }

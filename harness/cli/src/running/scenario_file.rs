@@ -77,28 +77,33 @@ pub(crate) fn as_written(
     let Some(path) = path else {
         return Ok((typed, None));
     };
+
     let name = path.display().to_string();
-    let text = fs::read_to_string(path).with_context(|| format!("{name} cannot be read"));
-    let is_plan = text
-        .as_ref()
-        .is_ok_and(|text| Plan::from_toml(text).is_ok());
-    let written = WrittenKeys::of(text.as_deref().unwrap_or_default());
-    let scenario = text.and_then(|text| Draft::from_toml(&text).context(name.clone()));
-    let mut scenario =
-        scenario.map_err(|error| Failure::usage(wrong_command_error(path).unwrap_or(error)))?;
+    let refuse = |error| Failure::usage(wrong_command_error(path).unwrap_or(error));
+    let text = fs::read_to_string(path)
+        .with_context(|| format!("{name} cannot be read"))
+        .map_err(refuse)?;
+    let mut scenario = Draft::from_toml(&text)
+        .context(name.clone())
+        .map_err(refuse)?;
     if scenario == Draft::default() {
         return Err(Failure::usage(anyhow!(
             "{name} has no settings; remove it, and `testimony init {name}` \
              writes one to start from"
         )));
     }
+
     // Environment variables override a scenario's defaults, but not a complete plan, which has to
     // repeat its run.
+    let is_plan = Plan::from_toml(&text).is_ok();
     if !is_plan {
-        let taken = scenario.take_variables(&|name| std::env::var(name).ok());
-        taken.map_err(Failure::usage)?;
+        scenario
+            .take_variables(&|name| std::env::var(name).ok())
+            .map_err(Failure::usage)?;
+        let written = WrittenKeys::of(&text);
         scenario.change_keys(|keys| keys.origin = Some(written.origin(path)))?;
     }
+
     let lab = scenario.lab.clone();
     Ok((scenario.overlay(typed), lab))
 }

@@ -27,13 +27,19 @@ pub(crate) fn settle(plan: &mut RunSpec) -> Result<Secrets, Failure> {
     if named.values().is_empty() {
         return Ok(named);
     }
-    let inherited = plan.virtual_lab().inherit.clone().into_iter();
-    let inherited = inherited.filter_map(|name| Some((name.clone(), env::var(name).ok()?)));
+
+    let inherited = plan
+        .virtual_lab()
+        .inherit
+        .clone()
+        .into_iter()
+        .filter_map(|name| Some((name.clone(), env::var(name).ok()?)));
     for (name, value) in inherited.chain(plan.variables()) {
         if !named.values().contains_key(&name) && named.occur_in(&value) {
             plan.add_secret(&name, &value);
         }
     }
+
     let secrets = of(plan)?;
     let text = plan.to_toml();
     for (name, value) in secrets.values() {

@@ -22,19 +22,18 @@ pub(crate) fn perform(
     plan: &RunSpec,
     folder: &RunFolder,
 ) -> Result<RunEnd, Failure> {
-    let run = simulator.run(
-        plan,
-        SimOptions {
-            story: true,
-            ..SimOptions::default()
-        },
-    );
-    let run = run.map_err(|error| match error {
+    let options = SimOptions {
+        story: true,
+        ..SimOptions::default()
+    };
+    let run = simulator.run(plan, options).map_err(|error| match error {
         SimError::UnknownTarget(name) if name == Simulator::OWN_TARGET => Failure::usage(anyhow!(
             "this plan's protocol exists only in a Rust test; {REPLAY}=FOLDER cargo test repeats it"
         )),
         error => Failure::Broken(error.into()),
     })?;
+
+    // The run cannot be judged without its history. Any other file that fails is only a warning.
     let ended = &run.simulated;
     folder.write("history.jsonl", &ended.history)?;
     console::warn_on_error(folder.write(EndRecord::FILE, run.ending.to_json().as_bytes()));
@@ -47,6 +46,7 @@ pub(crate) fn perform(
     console::warn_on_error(folder.write("injections.jsonl", &ended.injections));
     console::warn_on_error(folder.write("status.jsonl", &ended.status));
     console::warn_on_error(folder.write("story.jsonl", &ended.story));
+
     Ok(run_end(run))
 }
 

@@ -97,27 +97,28 @@ impl When {
         end: Result<RunEnd, Failure>,
         limits: &Limits,
     ) -> Result<Occasion, Failure> {
-        let artifacts = || folder.artifacts_with(Some(end?));
-        let judge = |artifacts| -> Result<JudgedRun, Failure> {
+        let judge = |end: RunEnd| -> Result<JudgedRun, Failure> {
+            let artifacts = folder.artifacts_with(Some(end))?;
             let mut run = JudgedRun::of_artifacts(folder.clone(), artifacts, limits)?;
             run.recall_all()?;
             Ok(run)
         };
+
         match self {
             When::Time(time) => Ok(Occasion::Time(*time, "as asked".to_owned())),
             When::Log(node, text) => Ok(Occasion::Log(node.clone(), text.clone())),
-            When::Finding => finding(&judge(artifacts()?)?.report()),
+            When::Finding => finding(&judge(end?)?.report()),
             When::Hold => {
-                let mut run = judge(artifacts()?)?;
+                let mut run = judge(end?)?;
                 if run.plan().lab_kind().row().has_interleavings {
                     run.complete(run.plan().clone())?;
                 }
                 let hold = run.report().named_hold();
                 hold.map(Occasion::Hold).ok_or_else(no_hold)
             }
-            When::Operation(number) => operation(&judge(artifacts()?)?.report(), *number),
+            When::Operation(number) => operation(&judge(end?)?.report(), *number),
             When::Injection(number) => {
-                let all = artifacts()?.injections;
+                let all = folder.artifacts_with(Some(end?))?.injections;
                 let Some(record) = all.iter().find(|record| record.injection == *number) else {
                     let made = counted(all.len() as u64, "injection");
                     let why = format!("the run made {made}, and none has the number {number}");

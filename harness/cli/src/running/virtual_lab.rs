@@ -104,10 +104,12 @@ impl VirtualRun {
     ) -> Result<JudgedRun, Failure> {
         let account = self.run_in_box(folder, &self.first_order(folder)?, true)?;
         if let Ending::FoundLoop(instruction) = &account.ending {
+            // The run is repeatable only if the box knows this waiting loop from the start.
             let informed = self.with_loop(instruction);
             folder.start_over(&informed.plan)?;
             return informed.perform(folder, repeats_findings, judge);
         }
+
         console::warn_on_error(holds::record(&account, folder));
         let mut fingerprint =
             dependencies::fingerprint(&account, &self.surroundings, &self.secrets);
@@ -115,6 +117,7 @@ impl VirtualRun {
             console::tell(&dependencies::compare(recorded, &fingerprint));
         }
         self.write_plan(folder, &fingerprint);
+
         let mut failure = take_failure(folder);
         if repeats_findings && !self.was_interrupted() {
             self.add_backtrace(folder, &account);
@@ -122,9 +125,11 @@ impl VirtualRun {
                 self.add_backtrace_at_start(folder, failure, &account);
             }
         }
+
         let run_end = secrets::redact(run_end(folder, &account, failure), &self.secrets)?;
         self.pass_on_carried_model(folder)?;
         let mut judged = judge(run_end)?;
+
         if judged.outcome() == RunOutcome::Violation && !self.was_interrupted() {
             if repeats_findings {
                 fingerprint.repeated = self.repeats(folder, &fingerprint);
@@ -132,6 +137,7 @@ impl VirtualRun {
             console::warn_on_error(self.carry(&fingerprint, folder));
         }
         judged.complete(self.write_plan(folder, &fingerprint))?;
+
         if repeats_findings && judged.outcome() == RunOutcome::Violation && !self.was_interrupted()
         {
             self.add_frames_of_hold(&mut judged, &account);
@@ -201,28 +207,27 @@ impl VirtualRun {
         if !fingerprint.preempted.is_empty() {
             return None;
         }
-        if self
-            .recorded
-            .as_ref()
-            .is_some_and(|recorded| recorded.digest == fingerprint.digest)
+        if let Some(recorded) = &self.recorded
+            && recorded.digest == fingerprint.digest
         {
             return Some(true);
         }
+
         console::progress("a finding: running it again, to see whether it is repeatable");
         let second = RunFolder::make_at(&folder.file(SECOND), &self.plan).ok()?;
         let account = self
             .run_in_box(&second, &self.order(&second).ok()?, false)
             .inspect_err(|failure| console::tell(&failure.to_string()));
-        let history = |folder: &RunFolder| fs::read(folder.file("history.jsonl")).ok();
         let is_same = match account {
-            Ok(account) if !self.was_interrupted() => {
-                let is_equal = dependencies::hex(account.digest) == fingerprint.digest;
-                Some(
-                    is_equal && account.preempted.is_empty() && history(folder) == history(&second),
-                )
-            }
+            Ok(account) if !self.was_interrupted() => Some(
+                dependencies::hex(account.digest) == fingerprint.digest
+                    && account.preempted.is_empty()
+                    && read_history(folder) == read_history(&second),
+            ),
             _ => None,
         };
+
+        // A second run that differs is kept, so that the user can compare the two.
         if is_same != Some(false) {
             console::warn_on_error(disk::remove(second.path()));
         }
@@ -258,29 +263,35 @@ impl VirtualRun {
         let mut order = order(&["--quiet", HARNESS], folder.path())?;
         order.seed = self.plan.seed;
         order.interleaving = virtual_lab.interleaving;
+
         order.environment = surroundings::fixed_environment();
         order.environment.extend(virtual_lab.environment.clone());
         // Secrets may go into these settings, because they reach the box through a pipe and not a
         // file.
         order.environment.extend(self.secrets.values().clone());
-        let data = |node| format!("nodes/{node}/data").into();
-        let with_data = [self.plan.node_names(), self.plan.service_names()].concat();
-        order.in_memory = with_data.into_iter().map(data).collect();
+
         order.lean = self.plan.behaviours().is_lean;
         order.revision = self.plan.behaviours().revision;
         order.breakpoints = virtual_lab.breakpoints().to_vec();
         order.hit = virtual_lab.hit;
         order.loops.clone_from(&virtual_lab.loops);
         order.has_addresses = self.plan.has_addresses();
+
+        let with_data = [self.plan.node_names(), self.plan.service_names()].concat();
+        order.in_memory = with_data
+            .into_iter()
+            .map(|node| format!("nodes/{node}/data").into())
+            .collect();
         order.project.clone_from(&self.surroundings.project);
         order.shown.clone_from(&self.surroundings.shown);
+
         order.trace = std::env::var_os(TRACE).is_some();
         if program::is_delegate() {
             order.grace = WORKER_GRACE;
         }
-        order.patience = order
-            .patience
-            .max(self.plan.keys().findings.patience.unwrap_or_default());
+        if let Some(patience) = self.plan.keys().findings.patience {
+            order.patience = order.patience.max(patience);
+        }
         Ok(order)
     }
 
@@ -376,6 +387,7 @@ fn run_end(
 ) -> Result<RunEnd, Failure> {
     let has_events =
         fs::metadata(folder.file("history.jsonl")).is_ok_and(|history| history.len() > 0);
+
     let why = match &account.ending {
         Ending::Exited(0) => return folder.run_end().map_err(Failure::Broken),
         Ending::Stalled(why) if has_events => {
@@ -420,6 +432,10 @@ fn run_end(
         },
     };
     Err(with_differences(StoredFailure::broken(why), account))
+}
+
+fn read_history(folder: &RunFolder) -> Option<Vec<u8>> {
+    fs::read(folder.file("history.jsonl")).ok()
 }
 
 /// Appends to a failure where the box behaved differently from Linux. That may be the cause, so

@@ -51,13 +51,6 @@ impl Display {
 }
 
 fn line(progress: &Progress, sees_calls: bool) -> String {
-    let leader = match (&progress.leader, progress.term) {
-        (Some(leader), Some(term)) => format!("{leader} leads term {term}"),
-        (Some(leader), None) => format!("{leader} leads"),
-        // The nodes do not tell which one leads, or the system has no leader.
-        (None, _) if progress.leaderless => String::new(),
-        (None, _) => "no leader".to_owned(),
-    };
     let mut parts = Vec::new();
     if sees_calls {
         parts.push(format!(
@@ -69,13 +62,20 @@ fn line(progress: &Progress, sees_calls: bool) -> String {
             progress.operations_per_second,
         ));
     } else if progress.phase == Phase::FinalReads {
+        // The lab makes no final reads for a workload program.
         parts.push(Phase::Healing.to_string());
     } else {
         parts.push(progress.phase.to_string());
     }
-    if !leader.is_empty() {
-        parts.push(leader);
+
+    match (&progress.leader, progress.term) {
+        (Some(leader), Some(term)) => parts.push(format!("{leader} leads term {term}")),
+        (Some(leader), None) => parts.push(format!("{leader} leads")),
+        // The nodes do not tell which one leads, or the system has no leader.
+        (None, _) if progress.leaderless => {}
+        (None, _) => parts.push("no leader".to_owned()),
     }
+
     if !progress.faults.is_empty() {
         let faults: Vec<&str> = progress.faults.iter().map(|kind| kind.name()).collect();
         parts.push(format!("[{}]", faults.join(" ")));

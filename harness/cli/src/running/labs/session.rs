@@ -55,9 +55,8 @@ pub(crate) fn run(
     folder: &Path,
     to_the_end: bool,
 ) -> Result<RunEnd, Failure> {
-    let program = program::path();
     let launcher = Launcher {
-        program: program?,
+        program: program::path()?,
         args: Vec::new(),
     };
     let (interrupt, interrupts) = unbounded_channel();
@@ -78,25 +77,34 @@ pub(crate) fn run(
         // The nodes' data are removed later, depending on the verdict.
         keep_data: true,
     };
-    let mut runtime = match session.threads {
+
+    let mut builder = match session.threads {
         Threads::One => Builder::new_current_thread(),
         Threads::Many => Builder::new_multi_thread(),
     };
-    let runtime = runtime
+    let runtime = builder
         .enable_all()
         .build()
         .context("the runtime cannot be started")
         .map_err(Failure::Broken)?;
+
     let interrupter = Interrupter::new(interrupt);
-    let watcher = (!to_the_end && StopOnViolation::can_watch(plan))
-        .then(|| StopOnViolation::start(plan, folder, interrupter.clone()));
+    let watcher = if !to_the_end && StopOnViolation::can_watch(plan) {
+        Some(StopOnViolation::start(plan, folder, interrupter.clone()))
+    } else {
+        None
+    };
     runtime.spawn(forward_interrupts(interrupter, interrupt_message(plan)));
     let ended = (session.start)(&runtime, plan, options);
     let stopped_early = watcher.and_then(StopOnViolation::end);
+
+    // The history of a failed client program may accuse a correct system, so later commands have to
+    // refuse it too.
     if let Err(error @ LabError::Client(_)) = &ended {
         let noted = std::fs::write(folder.join(run_folder::DISTRUST), format!("{error}\n"));
         console::warn_on_error(noted.map_err(Failure::from));
     }
+
     let (summary, untested_reasons) = match ended {
         // A full disk or a lack of descriptors does not discard a violation that was already
         // recorded.
@@ -108,6 +116,8 @@ pub(crate) fn run(
         Err(error) => return Err(broke_off(error, folder)),
         Ok(ended) => (ended.summary, Vec::new()),
     };
+
+    // Relative paths in the user's commands are meant from this working directory.
     let has_commands =
         (plan.system.is_some() || plan.program.is_some()) && !plan.lab_kind().row().repeatable;
     Ok(RunEnd {

@@ -115,16 +115,19 @@ fn watch(
 ) -> Result<Option<StoppedEarly>, Failure> {
     let mut tail = None;
     while is_over.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
+        // The watcher starts before the lab, so the file may not exist yet.
         if tail.is_none() && history.exists() {
             tail = Some(Tail::open(history)?);
         }
         let Some(tail) = &mut tail else { continue };
+
         tail.read(|bytes| {
             live.feed(bytes)?;
             // Once the run is over, skip the rest: the whole history is about to be judged anyway.
             Ok(live.violation().is_some() || is_over.try_recv() == Err(TryRecvError::Disconnected))
         })?;
         live.catch_up(false)?;
+
         if let Some(violation) = live.violation() {
             console::progress(&format!("violation: {}", described(violation)));
             let event = violation.event;

@@ -89,6 +89,7 @@ impl VirtualRun {
         let run = self.stopped_at(death.point, account)?;
         let process = first_process(&run)?;
         let runtime = Runtime::of(process.thread);
+
         let tool;
         let mut frames = Vec::new();
         match runtime.stack_command(process.thread) {
@@ -110,11 +111,15 @@ impl VirtualRun {
                 }
             }
         }
+
         // A Go program dies on its runtime's own stack, and has logged the trace that matters.
-        let is_go_panic = |frame: &String| frame.contains(" runtime.fatalpanic");
-        if frames.is_empty() || frames.iter().any(is_go_panic) {
+        let is_go_panic = frames
+            .iter()
+            .any(|frame| frame.contains(" runtime.fatalpanic"));
+        if frames.is_empty() || is_go_panic {
             return Ok(None);
         }
+
         let node = breakpoints::node_on(death.host);
         frames.insert(0, format!("backtrace of {node}, from {tool} in a replay:"));
         Ok(Some(frames))

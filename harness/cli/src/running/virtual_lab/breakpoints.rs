@@ -21,15 +21,14 @@ const NOTICED_WITHIN: Duration = Duration::from_millis(500);
 /// a first replay. Also returns a description of that moment.
 pub(super) fn find(occasion: Occasion, account: &Account) -> Result<(Breakpoint, String), Failure> {
     let landmarks = &account.landmarks;
-    let at = |time: Nanos| Breakpoint::Time(time.into());
     Ok(match occasion {
         Occasion::Time(time, _) if time > account.length.into() => {
             return Err(stopping::beyond(time, account.length.into()));
         }
-        Occasion::Time(time, words) => (at(time), words),
+        Occasion::Time(time, words) => (Breakpoint::Time(time.into()), words),
         Occasion::Answer(answer) => match send(&answer, landmarks) {
             Some(sent) => (Breakpoint::Point(sent.point), answer.before_sending()),
-            None => (at(answer.returned), answer.at_return()),
+            None => (Breakpoint::Time(answer.returned.into()), answer.at_return()),
         },
         Occasion::Log(node, text) => {
             let found = lines(node.as_slice(), &text, landmarks).next();
@@ -40,27 +39,33 @@ pub(super) fn find(occasion: Occasion, account: &Account) -> Result<(Breakpoint,
             let words = format!("where a thread of {} is held", node_on(hold.host));
             (Breakpoint::Point(hold.point), words)
         }
-        Occasion::Found(finding) => {
-            let dies = death(&finding, landmarks).map(|exit| {
-                (
-                    Breakpoint::Point(exit.point),
-                    format!("before {} dies", node_on(exit.host)),
-                )
-            });
-            // Fall back to the log line, since a panic that ends only one thread causes no exit.
-            let is_logged = matches!(
-                finding.kind,
-                FindingKind::Crash | FindingKind::Panic | FindingKind::Log
-            );
-            let line = if is_logged {
-                finding.lines.first()
-            } else {
-                None
-            };
-            dies.or_else(|| lines(&finding.nodes, line?, landmarks).next())
-                .unwrap_or_else(|| (at(finding.time), stopping::at_finding(&finding)))
-        }
+        Occasion::Found(finding) => at_finding(&finding, landmarks),
     })
+}
+
+/// The breakpoint for a finding, and its description.
+fn at_finding(finding: &Finding, landmarks: &[Landmark]) -> (Breakpoint, String) {
+    if let Some(exit) = death(finding, landmarks) {
+        let words = format!("before {} dies", node_on(exit.host));
+        return (Breakpoint::Point(exit.point), words);
+    }
+
+    // Fall back to the log line, since a panic that ends only one thread causes no exit.
+    let is_logged = matches!(
+        finding.kind,
+        FindingKind::Crash | FindingKind::Panic | FindingKind::Log
+    );
+    if is_logged
+        && let Some(line) = finding.lines.first()
+        && let Some(found) = lines(&finding.nodes, line, landmarks).next()
+    {
+        return found;
+    }
+
+    (
+        Breakpoint::Time(finding.time.into()),
+        stopping::at_finding(finding),
+    )
 }
 
 /// Builds a crash finding for a run that aborted with `failure` because a node died. If the node

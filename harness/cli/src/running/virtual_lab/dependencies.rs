@@ -24,38 +24,51 @@ pub(super) fn fingerprint(
     surroundings: &Surroundings,
     secrets: &Secrets,
 ) -> Fingerprint {
-    let hashed = |path: &std::path::PathBuf| {
-        let name = path.display().to_string();
-        let file = surroundings.locate(path)?;
-        let is_secret = path.starts_with(paths::PROJECT)
-            && (secrets.occur_in(&name) || testimony_lab::holds_secret(&file, secrets).ok()?);
-        // The hash of a small file would let a reader test guesses of the secret.
-        let hash = if is_secret {
-            HOLDS_SECRET.to_owned()
-        } else {
-            hash(&file)?
-        };
-        Some((secrets.redact(&name).into_owned(), hash))
-    };
-    let read = |path| fs::read_to_string(path).unwrap_or_default();
-    let processor = read("/proc/cpuinfo");
+    let processor = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let flags = processor
         .lines()
         .find(|line| line.starts_with("flags"))
         .unwrap_or_default();
-    let features = FEATURES
+    let features: Vec<&str> = FEATURES
         .split(' ')
-        .filter(|feature| flags.split(' ').any(|flag| flag == *feature));
+        .filter(|feature| flags.split(' ').any(|flag| flag == *feature))
+        .collect();
+    let kernel = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
+
     let mut fingerprint = Fingerprint::default();
     fingerprint.digest = hex(account.digest);
     fingerprint.unknown_calls.clone_from(&account.unknown_calls);
     fingerprint.differences.clone_from(&account.differences);
     fingerprint.preempted.clone_from(&account.preempted);
     fingerprint.testimony = env!("CARGO_PKG_VERSION").to_owned();
-    fingerprint.kernel = read("/proc/sys/kernel/osrelease").trim().to_owned();
-    fingerprint.processor = Vec::from_iter(features).join(" ");
-    fingerprint.files = account.files.iter().filter_map(hashed).collect();
+    fingerprint.kernel = kernel.trim().to_owned();
+    fingerprint.processor = features.join(" ");
+    fingerprint.files = account
+        .files
+        .iter()
+        .filter_map(|path| name_and_hash(path, surroundings, secrets))
+        .collect();
     fingerprint
+}
+
+/// A fingerprint's entry for a file that the run has read. `None` if it cannot be read now.
+fn name_and_hash(
+    path: &Path,
+    surroundings: &Surroundings,
+    secrets: &Secrets,
+) -> Option<(String, String)> {
+    let name = path.display().to_string();
+    let file = surroundings.locate(path)?;
+    let is_secret = path.starts_with(paths::PROJECT)
+        && (secrets.occur_in(&name) || testimony_lab::holds_secret(&file, secrets).ok()?);
+
+    // The hash of a small file would let a reader test guesses of the secret.
+    let hash = if is_secret {
+        HOLDS_SECRET.to_owned()
+    } else {
+        hash(&file)?
+    };
+    Some((secrets.redact(&name).into_owned(), hash))
 }
 
 pub(super) fn hex(hash: u64) -> String {
@@ -108,13 +121,17 @@ fn differences(then: &Fingerprint, now: &Fingerprint) -> Vec<String> {
             lines.push(format!("{what} is {now}, and was {then}"));
         }
     }
-    let [had, has] = [then, now].map(|run| BTreeSet::from_iter(run.processor.split_whitespace()));
-    let [was_read, is_read] =
-        [then, now].map(|run| BTreeSet::from_iter(run.files.keys().map(String::as_str)));
-    let both = was_read.intersection(&is_read).copied();
-    let changed = both
+
+    let had: BTreeSet<&str> = then.processor.split_whitespace().collect();
+    let has: BTreeSet<&str> = now.processor.split_whitespace().collect();
+    let was_read: BTreeSet<&str> = then.files.keys().map(String::as_str).collect();
+    let is_read: BTreeSet<&str> = now.files.keys().map(String::as_str).collect();
+    let changed = was_read
+        .intersection(&is_read)
+        .copied()
         .filter(|path| then.files[*path] != now.files[*path])
         .collect();
+
     for (what, names) in [
         ("this processor lacks", &had - &has),
         ("this processor also has", &has - &had),
@@ -122,20 +139,20 @@ fn differences(then: &Fingerprint, now: &Fingerprint) -> Vec<String> {
         ("read then and not now", &was_read - &is_read),
         ("read now and not then", &is_read - &was_read),
     ] {
-        let mut names = Vec::from_iter(names);
+        if names.is_empty() {
+            continue;
+        }
+
         // List programs and the project's files first: they matter more than a runtime's many small
         // files.
+        let mut names: Vec<&str> = names.into_iter().collect();
         names.sort_by_key(|name| (!name.starts_with("/box"), !name.contains("/bin/")));
-        let more = names.len().saturating_sub(NAMED_MAX);
-        let more = if more > 0 {
-            format!(" and {more} more")
-        } else {
-            String::new()
+        let more = match names.len().saturating_sub(NAMED_MAX) {
+            0 => String::new(),
+            count => format!(" and {count} more"),
         };
         names.truncate(NAMED_MAX);
-        if !names.is_empty() {
-            lines.push(format!("{what}: {}{more}", names.join(", ").escape_debug()));
-        }
+        lines.push(format!("{what}: {}{more}", names.join(", ").escape_debug()));
     }
     lines
 }

@@ -36,22 +36,27 @@ impl VirtualRun {
         when: &When,
         limits: &Limits,
     ) -> Result<(StoppedRun, String), Failure> {
+        // A recording does not show when an answer was sent, so a first replay notes each send, log
+        // line and exit.
         console::progress("replaying the whole run, to find the moment");
-        let (place, folder) = stopping::scratch(&self.plan)?;
+        let (scratch, folder) = stopping::scratch(&self.plan)?;
         let mut order = self.order(&folder)?;
         order.survey = true;
         let account = self.run_in_box(&folder, &order, true)?;
         self.check_interrupts()?;
         self.compare_with_recorded(&account);
         holds::record(&account, &folder)?;
+
         let mut failure = take_failure(&folder);
         let mut crash = None;
         if let Some(failure) = &mut failure {
+            // The scratch folder is about to be removed, so the failure must not point to it.
             if let Some(broke_off) = &mut failure.broke_off {
                 broke_off.folder = None;
             }
             crash = breakpoints::crash_at_start(&folder, failure, &account.landmarks);
         }
+
         let end = run_end(&folder, &account, failure);
         self.pass_on_carried_model(&folder)?;
         let occasion = match crash {
@@ -59,7 +64,8 @@ impl VirtualRun {
             _ => when.find(&folder, secrets::redact(end, &self.secrets), limits)?,
         };
         let (breakpoint, words) = breakpoints::find(occasion, &account)?;
-        drop(place);
+        drop(scratch);
+
         console::progress("replaying it up to that moment");
         let run = self.run_to(breakpoint, &account)?;
         if !run.is_same {
@@ -68,6 +74,7 @@ impl VirtualRun {
                  stand at another moment",
             );
         }
+
         let time = match breakpoint {
             Breakpoint::Time(time) => time,
             _ => run.stopped.standstill.point.time,

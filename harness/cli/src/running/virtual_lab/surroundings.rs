@@ -72,16 +72,20 @@ impl Surroundings {
         if plan.system.is_none() {
             return Ok(Surroundings::of_a_target(plan));
         }
+
         let here = env::current_dir()?;
         let mut virtual_lab = plan.virtual_lab().clone();
         let mut bare = plan.with_virtual_lab(|settings| *settings = Virtual::default());
         bare.change_keys(|keys| keys.origin = None);
         let text = bare.to_toml();
+
         let is_first = virtual_lab.folder.is_none();
         let start = virtual_lab
             .folder
             .get_or_insert_with(|| start_of(&here, &text));
         let mut project = project_at(&here, Path::new(start))?;
+
+        // The first run records its environment in the plan, and later runs follow the plan.
         if is_first {
             let searches_output = plan.searches_node_output() || plan.searches_workload_output();
             virtual_lab.switch_on_for_first_run(searches_output);
@@ -107,6 +111,7 @@ impl Surroundings {
         virtual_lab
             .environment
             .retain(|name, _| !secrets.contains(name));
+
         let carried = earlier.and_then(|folder| stand_in(folder.path(), &project));
         let is_carried = carried.is_some();
         if let Some(source) = carried {
@@ -117,17 +122,16 @@ impl Surroundings {
             project.source = source;
             project.place = PathBuf::new();
         }
+
         let values = virtual_lab.environment.values().map(String::as_str);
         let shown = named_temporary_entries(values.chain([text.as_str()]));
-        let project = Some(project);
-        Ok((
-            Surroundings {
-                project,
-                shown,
-                is_carried,
-            },
-            plan.with_virtual_lab(|settings| *settings = virtual_lab),
-        ))
+        let surroundings = Surroundings {
+            project: Some(project),
+            shown,
+            is_carried,
+        };
+        let settled = plan.with_virtual_lab(|settings| *settings = virtual_lab);
+        Ok((surroundings, settled))
     }
 
     /// The environment for a built-in target: the variables that the plan inherits. A third party's
@@ -172,23 +176,23 @@ impl Surroundings {
         fingerprint: &Fingerprint,
         folder: &RunFolder,
     ) -> Result<(), Failure> {
-        let (secret, own): (Vec<_>, Vec<_>) = fingerprint
-            .files
-            .iter()
-            .partition(|(_, hash)| *hash == HOLDS_SECRET);
-        for (path, _) in secret {
-            let path = path
-                .trim_start_matches(paths::PROJECT)
-                .trim_start_matches('/');
-            console::tell(&format!(
-                "{path} holds a secret, so the run's folder does not carry it"
-            ));
+        let mut files = Vec::new();
+        for (path, hash) in &fingerprint.files {
+            if hash == HOLDS_SECRET {
+                let path = path
+                    .trim_start_matches(paths::PROJECT)
+                    .trim_start_matches('/');
+                console::tell(&format!(
+                    "{path} holds a secret, so the run's folder does not carry it"
+                ));
+            } else if let Ok(relative) = Path::new(path).strip_prefix(paths::PROJECT)
+                && let Some(source) = self.locate(Path::new(path))
+            {
+                files.push((relative, source));
+            }
         }
-        let own = own.into_iter().map(|(path, _)| Path::new(path));
-        let own = own
-            .filter_map(|path| Some((path.strip_prefix(paths::PROJECT).ok()?, self.locate(path)?)));
-        let own = Vec::from_iter(own);
-        let bytes: u64 = own
+
+        let bytes: u64 = files
             .iter()
             .filter_map(|(_, source)| Some(source.metadata().ok()?.len()))
             .sum();
@@ -198,11 +202,11 @@ impl Surroundings {
             );
             return Ok(());
         }
-        for (relative, source) in own {
+
+        for (relative, source) in files {
             let copy = folder.file(CARRIED).join(relative);
-            let copied = fs::create_dir_all(copy.parent().unwrap_or(&copy))
-                .and_then(|()| fs::copy(source, &copy));
-            copied
+            fs::create_dir_all(copy.parent().unwrap_or(&copy))
+                .and_then(|()| fs::copy(source, &copy))
                 .with_context(|| format!("{} cannot be written", copy.display()))
                 .map_err(Failure::Broken)?;
         }
