@@ -147,6 +147,7 @@ impl Account {
     /// violation, an undecided run or an unexplained symptom of any attempt is kept. A run that
     /// only tested too little is replaced by a pass of the same seed.
     pub(crate) fn of_attempts(mut attempts: Vec<Account>) -> Option<Account> {
+        // The attempt that got furthest is the base, to which the others add.
         if attempts.len() > 1 {
             // The debug text only breaks ties, so that the order of the files changes nothing.
             attempts.sort_by_cached_key(|attempt| {
@@ -159,6 +160,7 @@ impl Account {
             });
         }
         let mut best = attempts.pop()?;
+
         for other in attempts.iter().rev() {
             best.clear_broken_runs(other);
             for (signature, runs) in &other.further_signatures {
@@ -170,6 +172,8 @@ impl Account {
             best.panics.extend(other.panics.clone());
             best.coverage.assertions.extend(&other.coverage.assertions);
         }
+
+        // A seed counts for its worst outcome in any attempt.
         for outcome in [
             RunOutcome::Violation,
             RunOutcome::Undecided,
@@ -180,6 +184,7 @@ impl Account {
                 best.adopt(cause);
             }
         }
+
         best.causes.retain(|cause| cause.count > 0);
         Some(best)
     }
@@ -203,24 +208,34 @@ impl Account {
     /// Copies a group of failed runs from another attempt, for the seeds that had a better outcome
     /// in this attempt.
     fn adopt(&mut self, cause: &Cause) {
-        let is_as_bad = |known: &&Cause| known.outcome >= cause.outcome && known.stands();
-        let as_bad = self.causes.iter().filter(is_as_bad);
-        let known = BTreeSet::from_iter(as_bad.clone().flat_map(|known| &known.seeds));
-        let new = cause.seeds.iter().filter(|seed| !known.contains(seed));
-        let new = BTreeSet::from_iter(new.copied());
+        let as_bad = self
+            .causes
+            .iter()
+            .filter(|known| known.outcome >= cause.outcome && known.stands());
+        let known: BTreeSet<&u64> = as_bad.clone().flat_map(|known| &known.seeds).collect();
+        let new: BTreeSet<u64> = cause
+            .seeds
+            .iter()
+            .filter(|seed| !known.contains(seed))
+            .copied()
+            .collect();
         let mut first_runs = cause.first_runs.clone();
         first_runs.retain(|name| !as_bad.clone().any(|known| known.first_runs.contains(name)));
         if new.is_empty() && first_runs.is_empty() {
             return;
         }
+
         self.first_runs
             .extend(first_runs.iter().map(|name| (*name, cause.outcome)));
-        let milder = self.causes.iter_mut();
-        let moved: u64 = milder
-            .map(|cause| cause.drop_seeds(|seed| new.contains(&seed)))
-            .sum();
+
+        // Each seed counts once, so the new ones leave their milder causes, or else the passes.
+        let mut moved = 0;
+        for milder in &mut self.causes {
+            moved += milder.drop_seeds(|seed| new.contains(&seed));
+        }
         let count = new.len() as u64;
         self.passed = self.passed.saturating_sub(count.saturating_sub(moved));
+
         // The counts of settings, faults and log lines cannot be split by seed, so they are copied
         // only if all seeds are.
         let mut circumstances = CircumstanceCounts::default();
@@ -230,7 +245,7 @@ impl Account {
         self.note(Cause {
             circumstances,
             count: count + first_runs.len() as u64,
-            seeds: Vec::from_iter(new),
+            seeds: new.into_iter().collect(),
             first_runs,
             ..cause.clone()
         });

@@ -29,6 +29,7 @@ impl Merger {
             is_whole: true,
             ..Results::default()
         });
+
         let earlier = &whole.subject;
         let later = &results.subject;
         if earlier != later {
@@ -39,18 +40,20 @@ impl Merger {
             );
             bail!("{earlier} and {later} are not parts of one campaign");
         }
+
         // The shards ran side by side, on machines of their own.
         whole.seconds = whole.seconds.max(results.seconds);
-        results
-            .findings
-            .into_values()
-            .for_each(|found| whole.list(found));
+        for found in results.findings.into_values() {
+            whole.list(found);
+        }
         for (seed, why) in results.troubles {
             whole.list_trouble(seed, why);
         }
         if let Some(hunts) = results.earlier {
             whole.remember(hunts);
         }
+
+        // The same results may come more than once, and are then no further attempt.
         for account in results.accounts {
             let attempts = self.attempts.entry(account.part).or_default();
             if !attempts.contains(&account) {

@@ -117,6 +117,7 @@ impl Regressions<'_> {
             console::progress(&format!("{name} is about another system, and is left out"));
             return Ok(None);
         };
+
         console::progress(&format!("trying {name}: {}", counted(runs, "run")));
         let repetition = Repetition {
             grace: Duration::ZERO,
@@ -132,38 +133,43 @@ impl Regressions<'_> {
             out: self.out,
         };
         let repeated = repetition.until(Goal::Passes(runs))?;
-        let Some(red) = &repeated.red else {
-            if repeated.has_open_run && !repeated.is_interrupted {
-                return Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim())));
-            }
-            // The end of the time interrupts the runs in progress too.
-            let is_late = self
-                .time_limit
-                .is_some_and(|(watch, limit)| watch.left_of(limit).is_zero());
-            if repeated.is_interrupted && !is_late {
-                return Err(Failure::Broken(anyhow!("interrupted")));
-            }
-            if repeated.rate.runs < runs {
-                return Err(Failure::Broken(anyhow!(
-                    "the time of {} was used up after {} of its runs; give more time",
-                    Caller::of(self.usual).duration_option(),
-                    repeated.rate.runs
-                )));
-            }
-            console::progress(&format!("{name} has passed"));
-            repeated.remarks().lines().for_each(console::tell);
-            return Ok(None);
-        };
-        console::tell(&format!("{name} is red again"));
-        RunFolder::open(red.folder())?.point_latest_here(self.out);
-        let id = RunId {
-            seed: red.plan().seed,
-            ..RunId::default()
-        };
-        Ok(Some(RunResult {
-            is_extra: true,
-            ..RunResult::recorded(id, red)
-        }))
+
+        if let Some(red) = &repeated.red {
+            console::tell(&format!("{name} is red again"));
+            RunFolder::open(red.folder())?.point_latest_here(self.out);
+            let id = RunId {
+                seed: red.plan().seed,
+                ..RunId::default()
+            };
+            return Ok(Some(RunResult {
+                is_extra: true,
+                ..RunResult::recorded(id, red)
+            }));
+        }
+
+        // Without a violation, the regression passes only if all its runs were made, and none had
+        // an unexplained symptom.
+        if repeated.has_open_run && !repeated.is_interrupted {
+            return Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim())));
+        }
+        // The end of the time interrupts the runs in progress too.
+        let is_late = self
+            .time_limit
+            .is_some_and(|(watch, limit)| watch.left_of(limit).is_zero());
+        if repeated.is_interrupted && !is_late {
+            return Err(Failure::Broken(anyhow!("interrupted")));
+        }
+        if repeated.rate.runs < runs {
+            return Err(Failure::Broken(anyhow!(
+                "the time of {} was used up after {} of its runs; give more time",
+                Caller::of(self.usual).duration_option(),
+                repeated.rate.runs
+            )));
+        }
+
+        console::progress(&format!("{name} has passed"));
+        repeated.remarks().lines().for_each(console::tell);
+        Ok(None)
     }
 
     /// The plan with the system of today's scenario. `None` if the command tests another system.

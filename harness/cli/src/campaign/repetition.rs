@@ -127,23 +127,26 @@ impl Repetition<'_> {
         let watch = sweep.watch;
         let end = self.duration.map(|time| time.saturating_add(self.grace));
         let stop_request = || StopRequest::at(watch, end, self.plan.lab_kind());
+
         if let Goal::Rate(earlier) = goal {
             sweep.wanted = Some(Wanted::Findings(earlier.hits_missing()));
         }
         let race_search = RaceSearch::new(goal);
         let make = |id: RunId| {
             let perform_whole = |plan| workers.perform_until(id, plan, &stop_request);
-            let perform = |plan| match (goal, self.finding) {
-                (Goal::Rate(_), Some(finding)) => {
+            let plan = self.plan_of(id.seed)?;
+            let mut run = if let (Goal::Rate(_), Some(finding)) = (goal, self.finding) {
+                race_search.perform(plan, id.seed, &|plan| {
                     brief_ending::perform(plan, finding, &perform_whole)
-                }
-                _ => perform_whole(plan),
+                })?
+            } else {
+                race_search.perform(plan, id.seed, &perform_whole)?
             };
-            let mut run = race_search.perform(self.plan_of(id.seed)?, id.seed, &perform)?;
             run.settlement = self.settlement(&run);
             run.is_unfinished = run.is_interrupted && !run.is_judged();
             Ok(run)
         };
+
         let mut red = None;
         let ends_at_red = !matches!(goal, Goal::Rate(_));
         let has_ended = |red: &Option<JudgedRun>| ends_at_red && red.is_some();
@@ -153,6 +156,7 @@ impl Repetition<'_> {
             if let Some(passes) = repeated.passes_wanted(goal) {
                 sweep.end_after(passes - repeated.rate.runs);
             }
+
             let mut failure = None;
             sweep.run(&make, &mut |results, run| {
                 let so_far = self.read(results, goal);
@@ -164,9 +168,12 @@ impl Repetition<'_> {
                 }
                 failure.is_none() && !has_ended(&red) && !so_far.is_over(goal)
             })?;
-            failure.map_or(Ok(()), Err)?;
+            if let Some(failure) = failure {
+                return Err(failure);
+            }
             repeated = self.read(sweep.results(), goal);
         }
+
         if repeated.is_hopeless() && !has_ended(&red) && !repeated.is_interrupted {
             return Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim())));
         }
@@ -282,6 +289,7 @@ impl Repetition<'_> {
             let may_hide_finding = matches!(goal, Goal::Absence(_)) && is_other(cause);
             cause.outcome != RunOutcome::Violation || may_hide_finding
         };
+
         let others = results.count_where(is_other);
         let untested = results.count_where(is_untested);
         let hits = results.count(RunOutcome::Violation) - others;
@@ -289,6 +297,7 @@ impl Repetition<'_> {
         if let Goal::Rate(earlier) = goal {
             rate = rate.and(earlier);
         }
+
         // Under another seed a fault may keep the few calls of a shrunk plan from completing. Such
         // a run is tolerated, for up to half of all. It cannot show the finding, so it is no
         // evidence of a fix.
@@ -296,13 +305,16 @@ impl Repetition<'_> {
         if matches!(goal, Goal::Rate(_) | Goal::Passes(_)) {
             rate.runs += unserved;
         }
-        let causes = || results.accounts.iter().flat_map(|account| &account.causes);
+
         // Report the main reason for untested runs: an unexplained symptom if there is one, or else
         // the most frequent reason.
-        let obstacle = causes()
+        let causes = results.accounts.iter().flat_map(|account| &account.causes);
+        let obstacle = causes
+            .clone()
             .filter(is_untested)
             .max_by_key(|cause| (cause.open, cause.count));
-        let other = causes().find(is_other).map(|cause| &cause.smallest);
+        let other = causes.clone().find(is_other).map(|cause| &cause.smallest);
+
         Repeated {
             rate,
             made: results.runs() + results.unfinished().len() as u64,

@@ -197,15 +197,17 @@ impl Results {
         let mut missing = Vec::new();
         if self.is_whole {
             for siblings in self.accounts.chunk_by(|a, b| a.part.is_sibling_of(b.part)) {
+                // The accounts are in the order of their shards, so absent ones are the gaps.
                 let any = siblings[0].part;
-                let mut before = 0;
+                let mut previous = 0;
                 for account in siblings {
-                    missing.extend(absence(any, before, account.part.part - 1));
-                    before = account.part.part;
+                    missing.extend(absence(any, previous, account.part.part - 1));
+                    previous = account.part.part;
                 }
-                missing.extend(absence(any, before, any.of));
+                missing.extend(absence(any, previous, any.of));
             }
         }
+
         for account in self.accounts.iter().filter(|account| !account.finished) {
             let part = account.part;
             let runs = counted(account.runs, "run");
@@ -219,6 +221,7 @@ impl Results {
                 None => format!("{name}: ended after {runs}, before the time was up"),
             });
         }
+
         missing.extend(self.gaps());
         missing.extend(self.doubts.iter().map(|doubt| doubt.why.clone()));
         missing

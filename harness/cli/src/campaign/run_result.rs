@@ -207,6 +207,7 @@ impl RunResult {
             unchecked: self.unchecked.clone(),
             ..Activity::default()
         };
+
         for (kind, counts) in &self.summary.injections {
             if counts.verified > 0 {
                 activity
@@ -221,6 +222,7 @@ impl RunResult {
                 activity.pairs.insert(workload.to_owned(), faults.collect());
             }
         }
+
         // A run in which nothing was answered has not tested its settings.
         if let Some(plan) = &self.plan
             && self.has_answered()
@@ -244,31 +246,38 @@ impl RunResult {
         limits: &Limits,
         measures: bool,
     ) -> Self {
-        let mut result = RunResult::lost(id, String::new());
-        match simulator.run(&plan, SimOptions::default()) {
-            Ok(mut run) => {
-                let files = &run.simulated;
-                if measures {
-                    result.failover = failover_in(&lines(&files.injections), &lines(&files.status));
-                }
-                result.virtual_micros = micros(files.costs.length.into());
-                result.summary = files.summary.clone();
-                result.strikes = run.strikes.take().unwrap_or_default();
-                result.served = run.served;
-                result.log = std::mem::take(&mut run.log);
-                let unchecked = run.ending.observations.unchecked.clone();
-                let assessed = simulation::judge(&plan, run, limits);
-                result.unchecked = (assessed.outcome == RunOutcome::Pass).then_some(unchecked);
-                result.violations = assessed.violations;
-                result.signatures = assessed.signatures;
-                result.proofs = assessed.proofs;
-                result.has_excused_finding = assessed.has_excused_finding;
-                result.outcome = assessed.outcome;
-                result.signature = assessed.signature;
-                result.cause = assessed.cause.map(|(kind, what)| (kind.to_owned(), what));
+        let mut run = match simulator.run(&plan, SimOptions::default()) {
+            Ok(run) => run,
+            Err(error) => {
+                return RunResult {
+                    plan: Some(plan),
+                    ..RunResult::lost(id, error.to_string())
+                };
             }
-            Err(error) => result = RunResult::lost(id, error.to_string()),
+        };
+
+        // Judging consumes the run, so its counts are taken first.
+        let mut result = RunResult::lost(id, String::new());
+        let files = &run.simulated;
+        if measures {
+            result.failover = failover_in(&lines(&files.injections), &lines(&files.status));
         }
+        result.virtual_micros = micros(files.costs.length.into());
+        result.summary = files.summary.clone();
+        result.strikes = run.strikes.take().unwrap_or_default();
+        result.served = run.served;
+        result.log = std::mem::take(&mut run.log);
+        let unchecked = run.ending.observations.unchecked.clone();
+
+        let assessed = simulation::judge(&plan, run, limits);
+        result.unchecked = (assessed.outcome == RunOutcome::Pass).then_some(unchecked);
+        result.violations = assessed.violations;
+        result.signatures = assessed.signatures;
+        result.proofs = assessed.proofs;
+        result.has_excused_finding = assessed.has_excused_finding;
+        result.outcome = assessed.outcome;
+        result.signature = assessed.signature;
+        result.cause = assessed.cause.map(|(kind, what)| (kind.to_owned(), what));
         result.plan = Some(plan);
         result
     }
@@ -276,18 +285,28 @@ impl RunResult {
     /// The result of a run that was recorded in a folder.
     pub(crate) fn recorded(id: RunId, judged: &JudgedRun) -> Self {
         let report = judged.report();
-        let folder = RunFolder::open(judged.folder());
-        let strikes = folder.ok().and_then(|folder| folder.strikes());
         let run = report.run.as_ref();
-        let findings = run.iter().flat_map(|run| &run.findings);
-        let panics = findings
-            .filter(|finding| finding.kind == FindingKind::Panic && !finding.is_violation());
+        let panics = run
+            .iter()
+            .flat_map(|run| &run.findings)
+            .filter(|finding| finding.kind == FindingKind::Panic && !finding.is_violation())
+            .map(|panic| (panic.cause.clone(), panic.text.clone()))
+            .collect();
+
+        // A run that did not come to its end has no log of strikes, so they are counted from its
+        // injections.
+        let strikes = RunFolder::open(judged.folder())
+            .ok()
+            .and_then(|folder| folder.strikes());
+        let unlogged_strikes = match strikes {
+            Some(_) => 0,
+            None => judged.strikes() as u64,
+        };
+
         RunResult {
             harm: report.harm(),
             coverage: judged.coverage.clone(),
-            panics: panics
-                .map(|panic| (panic.cause.clone(), panic.text.clone()))
-                .collect(),
+            panics,
             outcome: judged.outcome(),
             proofs: Proofs::of(&judged.decision),
             has_excused_finding: judged.decision.has_excused_finding(),
@@ -297,11 +316,7 @@ impl RunResult {
             violations: report.separate_violations(),
             served: judged.served,
             summary: run.map(|run| run.summary.clone()).unwrap_or_default(),
-            unlogged_strikes: if strikes.is_none() {
-                judged.strikes() as u64
-            } else {
-                0
-            },
+            unlogged_strikes,
             strikes: strikes.unwrap_or_default(),
             failover: run.and_then(|run| failover_in(run.injections, run.status)),
             is_interrupted: judged.is_interrupted(),

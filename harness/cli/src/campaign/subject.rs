@@ -134,17 +134,20 @@ impl Subject {
                 format!("{REPLAY}={} cargo test", quoted(&found.folder))
             };
         }
+
         let lab = found.lab.as_ref().unwrap_or(&self.lab);
-        let own = match (self.method, found.interleaving) {
+        if self.method != Method::Simulate && !found.folder.is_empty() {
+            // In real time, a violation may take several tries.
+            let tries = if LabKind::of(lab).row().repeatable {
+                ""
+            } else {
+                " --until-violation 5"
+            };
+            return format!("testimony replay {}{tries}", quoted(&found.folder));
+        }
+
+        let options = match (self.method, found.interleaving) {
             (Method::Simulate, _) => format!("--seeds {seed}..{}", seed.saturating_add(1)),
-            _ if !found.folder.is_empty() => {
-                let tries = if LabKind::of(lab).row().repeatable {
-                    ""
-                } else {
-                    " --until-violation 5"
-                };
-                return format!("testimony replay {}{tries}", quoted(&found.folder));
-            }
             (Method::Hunt, _) => format!("--lab {lab} --seed {seed} --runs 1"),
             (Method::Run, None) => format!("--lab {lab} --seed {seed}"),
             (Method::Run, Some(interleaving)) => {
@@ -154,7 +157,7 @@ impl Subject {
                 )
             }
         };
-        let command = format!("testimony {} {own} {}", self.method.name(), self.with);
+        let command = format!("testimony {} {options} {}", self.method.name(), self.with);
         command.trim_end().to_owned()
     }
 

@@ -219,12 +219,15 @@ impl Sweep {
     ) -> Result<(), Failure> {
         self.listen_for_interrupts();
         self.schedule.open();
-        let is_alone = self.jobs.place == Place::Here;
+
         let planned = self
             .seeds()
             .planned()
             .and_then(|runs| usize::try_from(runs).ok());
         let jobs = self.jobs.count.min(planned.unwrap_or(usize::MAX));
+
+        // A run in this process shows its own progress, so the sweep then shows none.
+        let is_alone = self.jobs.place == Place::Here;
         let now = self.watch.seconds();
         let shared = Mutex::new(Shared {
             runs_before: self.results.runs(),
@@ -247,12 +250,14 @@ impl Sweep {
             },
             file_due: 0.0,
         });
+
         lock(&shared).tick();
         if is_alone {
             work(&shared, make);
         } else {
             pool::run_on_threads(jobs, &|| work(&shared, make), &mut || lock(&shared).tick());
         }
+
         shared
             .into_inner()
             .unwrap_or_else(PoisonError::into_inner)
@@ -377,18 +382,21 @@ impl Shared<'_, '_> {
     fn progress(&self, now: f64) -> (f64, String) {
         let runs = self.sweep.results.runs();
         let planned = self.sweep.expected_runs();
+
+        // The sweep ends with its last run or at its time limit, whichever comes first.
         let spent = now - self.begun_at;
         let made = runs - self.runs_before;
-        let mut by_runs = None;
-        if made > 0 {
-            by_runs = planned.map(|all| spent * all.saturating_sub(runs) as f64 / made as f64);
-        }
+        let by_runs = match planned {
+            Some(all) if made > 0 => Some(spent * all.saturating_sub(runs) as f64 / made as f64),
+            _ => None,
+        };
         let by_time = self
             .sweep
             .stop
             .duration
             .map(|limit| (limit.as_secs_f64() - now).max(0.0));
         let left = by_runs.into_iter().chain(by_time).reduce(f64::min);
+
         let done = match planned {
             Some(planned) if matches!(self.sweep.wanted, Some(Wanted::Findings(_))) => {
                 format!("{runs} of about {}", counted(planned, "run"))
@@ -397,24 +405,20 @@ impl Shared<'_, '_> {
             None => counted(runs, "run"),
         };
         let findings = counted(self.sweep.results.count(RunOutcome::Violation), "finding");
-        if self.running > 0
-            && (self.sweep.schedule.is_closed() || by_time.is_some_and(|seconds| seconds <= 0.0))
-        {
-            return (
-                1.0,
-                format!("{done}, {findings}; waiting for the runs that have begun"),
-            );
+        let is_closed =
+            self.sweep.schedule.is_closed() || by_time.is_some_and(|seconds| seconds <= 0.0);
+        if is_closed && self.running > 0 {
+            let words = format!("{done}, {findings}; waiting for the runs that have begun");
+            return (1.0, words);
         }
-        match left.and_then(|seconds| Duration::try_from_secs_f64(seconds.ceil()).ok()) {
-            Some(left) => (
-                spent / (spent + left.as_secs_f64()).max(f64::MIN_POSITIVE),
-                format!(
-                    "{done}, {findings}, {} left",
-                    humantime::format_duration(left)
-                ),
-            ),
-            None => (0.0, format!("{done}, {findings}")),
-        }
+
+        let Some(left) = left.and_then(|seconds| Duration::try_from_secs_f64(seconds.ceil()).ok())
+        else {
+            return (0.0, format!("{done}, {findings}"));
+        };
+        let share = spent / (spent + left.as_secs_f64()).max(f64::MIN_POSITIVE);
+        let time = humantime::format_duration(left);
+        (share, format!("{done}, {findings}, {time} left"))
     }
 
     fn end(self) -> Result<(), Failure> {

@@ -205,12 +205,14 @@ impl<'a> Workers<'a> {
         job: usize,
         stop_request: &dyn Fn() -> StopRequest,
     ) -> Result<RunResult, Failure> {
+        // The order is a file, so it names the secrets, and their values go in the environment.
         let mut spec = plan.clone();
         let secrets = secrets::settle(&mut spec)?;
         let folder = tempfile::tempdir()?;
-        let order = serde_json::to_vec(&self.order(id, &spec, job));
-        let order = order.map_err(|error| Failure::Broken(error.into()))?;
+        let order = serde_json::to_vec(&self.order(id, &spec, job))
+            .map_err(|error| Failure::Broken(error.into()))?;
         fs::write(folder.path().join(ORDER), order)?;
+
         let mut command = bound_to_this_thread()?;
         let color = if console::installed().has_colours() {
             "always"
@@ -225,20 +227,25 @@ impl<'a> Workers<'a> {
         command.args(["--quiet", "--color", color, "__run"]);
         command.arg(folder.path()).envs(secrets.values());
         command.stderr(File::create(folder.path().join(STDERR))?);
+
         let mut warnings = Warnings::in_file(folder.path().join(STDERR));
         let _watch = activity::WatchedFile::on(&folder.path().join(ACTIVITY));
         let status = wait_for(command.spawn()?, stop_request, &mut || {
             self.tell(&mut warnings);
         })?;
-        let read = |name| fs::read(folder.path().join(name)).unwrap_or_default();
+
         if let Some(failure) = StoredFailure::take(&failure_file) {
             return Err(failure.into());
         }
-        let Ok(result) = serde_json::from_slice::<RunResult>(&read(ANSWER)) else {
-            let said = String::from_utf8_lossy(&read(STDERR)).trim().to_owned();
+        let answer = fs::read(folder.path().join(ANSWER)).unwrap_or_default();
+        let Ok(result) = serde_json::from_slice::<RunResult>(&answer) else {
+            let stderr = fs::read(folder.path().join(STDERR)).unwrap_or_default();
+            let said = String::from_utf8_lossy(&stderr).trim().to_owned();
             let why = format!("the run's process ended without a result ({status})\n{said}");
             return Err(Failure::Broken(anyhow!("{}", why.trim_end())));
         };
+
+        // A worker leaves the pruning of old runs to this process.
         if let Some(folder) = result.folder() {
             self.runner().runs.make_room(Path::new(folder));
         }

@@ -53,9 +53,11 @@ impl Activity {
         for (workload, faults) in &other.pairs {
             add_all(self.pairs.entry(workload.clone()).or_default(), faults);
         }
+
         self.runs_with_faults = self.runs_with_faults.saturating_add(other.runs_with_faults);
         self.real_time_runs = self.real_time_runs.saturating_add(other.real_time_runs);
         self.excused_runs = self.excused_runs.saturating_add(other.excused_runs);
+
         self.strikes = self.strikes.saturating_add(other.strikes);
         self.failovers = self.failovers.saturating_add(other.failovers);
         for (event, counts) in &other.rare_events {
@@ -63,9 +65,12 @@ impl Activity {
             sum.seen = sum.seen.saturating_add(counts.seen);
             sum.struck = sum.struck.saturating_add(counts.struck);
         }
+
         self.backlog = self.backlog.max(other.backlog);
         self.called_micros = self.called_micros.saturating_add(other.called_micros);
         self.outage_micros = self.outage_micros.saturating_add(other.outage_micros);
+
+        // Fixed settings and missing checks have to hold for all runs, so they are intersected.
         if let Some(theirs) = &other.fixed_settings {
             let fixed = self.fixed_settings.get_or_insert_with(|| theirs.clone());
             fixed.retain(|name, value| theirs.get(name) == Some(value));

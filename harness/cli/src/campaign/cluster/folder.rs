@@ -122,25 +122,26 @@ impl CampaignFolder {
         let mut file = File::open(path)?;
         let offset = self.read.entry((shard, number)).or_default();
         file.seek(SeekFrom::Start(*offset))?;
-        let mut file = BufReader::new(file);
+
+        // A line without its newline is still being written, and is left for the next call.
+        let mut reader = BufReader::new(file);
         let mut line = Vec::new();
-        while file.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
+        while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
             *offset += line.len() as u64;
             let text = String::from_utf8_lossy(&line);
             match Frame::of_line(&text) {
                 Some(Frame::Results(json)) => attempt.results = Some(Results::from_json(&json)?),
                 // Only warn if unpacking fails, so that the results after it are still read.
                 Some(Frame::Run(run)) => {
-                    let unpacked = pack::extract(&mut &run[..], &runs);
-                    let described = || format!("a run cannot be unpacked in {}", runs.display());
-                    console::warn_on_error(
-                        unpacked.with_context(described).map_err(Failure::Broken),
-                    );
+                    let unpacked = pack::extract(&mut &run[..], &runs)
+                        .with_context(|| format!("a run cannot be unpacked in {}", runs.display()));
+                    console::warn_on_error(unpacked.map_err(Failure::Broken));
                 }
                 Some(Frame::End(end)) => attempt.end = Some(end),
                 None => {
-                    attempt.last_line =
-                        log::text_of(&text).unwrap_or(&attempt.last_line).to_owned();
+                    if let Some(text) = log::text_of(&text) {
+                        text.clone_into(&mut attempt.last_line);
+                    }
                 }
             }
             line.clear();

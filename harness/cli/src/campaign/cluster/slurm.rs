@@ -63,17 +63,26 @@ impl Engine for Slurm<'_> {
             Some(retry) => (retry.shard - 1).to_string(),
             None => format!("0-{}%{}", job.shards - 1, job.parallel),
         };
+
         let mut exports = String::new();
         for (name, value) in job.environment() {
             let _ = writeln!(exports, "export {}", quoted(&format!("{name}={value}")));
         }
         let words = [vec![job.slurm.program.clone()], job.arguments("auto")].concat();
-        let command = Vec::from_iter(words.iter().map(|word| quoted(word))).join(" ");
-        let attempts = Vec::from_iter((1..=ATTEMPTS).map(|number| number.to_string())).join(" ");
+        let command = words
+            .iter()
+            .map(|word| quoted(word))
+            .collect::<Vec<_>>()
+            .join(" ");
+        let attempts = (1..=ATTEMPTS)
+            .map(|number| number.to_string())
+            .collect::<Vec<_>>()
+            .join(" ");
         let directory = quoted(&job.slurm.directory);
         let logs = quoted(&job.slurm.logs);
         let name = &job.name;
         let cpus = job.cpus;
+
         format!(
             r#"#!/bin/sh
 #SBATCH --job-name={name}

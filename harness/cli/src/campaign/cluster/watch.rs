@@ -87,14 +87,17 @@ impl<'a> Watch<'a> {
         let states = engine.look(self.folder);
         self.folder.read_logs(&mut self.shards);
         self.states = states?;
+
+        // A cancelled campaign submits no retries.
         if self.folder.is_cancelled() {
             use ShardState::{Ended, Failed, Passed};
-            let is_over = |state: &&mut ShardState| matches!(state, Ended | Passed | Failed);
-            self.states
-                .values_mut()
-                .filter(is_over)
-                .for_each(|state| *state = ShardState::Cancelled);
+            for state in self.states.values_mut() {
+                if matches!(state, Ended | Passed | Failed) {
+                    *state = ShardState::Cancelled;
+                }
+            }
         }
+
         let is_idle = !self
             .states
             .values()
@@ -118,6 +121,7 @@ impl<'a> Watch<'a> {
                 self.states.insert(shard, ShardState::Waiting(None));
             }
         }
+
         self.tell_findings();
         Ok(())
     }
@@ -171,28 +175,21 @@ impl<'a> Watch<'a> {
     /// Shows the counts of shards, runs and findings on the progress bar, or else prints them when
     /// a line is due.
     fn show(&self, bar: Option<&Bar>, line_due: &mut f64) {
-        let most = |of: &dyn Fn(&Results) -> u64| -> u64 {
-            let of_shard = |attempts: &Attempts| {
-                let results = attempts.0.values().flat_map(|attempt| &attempt.results);
-                results.map(of).max()
-            };
-            self.shards.values().filter_map(of_shard).sum()
-        };
         let settled = self.job.shards - self.unsettled();
         let running = self
             .states
             .values()
-            .filter(|state| **state == ShardState::Running);
+            .filter(|state| **state == ShardState::Running)
+            .count();
+        let runs = self.sum_over_shards(Results::runs);
+        let findings = self.sum_over_shards(|results| results.count(RunOutcome::Violation));
         let words = format!(
-            "{settled} of {} done, {} running; {}, {}",
+            "{settled} of {} done, {running} running; {}, {}",
             counted(self.job.shards, "shard"),
-            running.count(),
-            counted(most(&Results::runs), "run"),
-            counted(
-                most(&|results| results.count(RunOutcome::Violation)),
-                "finding"
-            ),
+            counted(runs, "run"),
+            counted(findings, "finding"),
         );
+
         let now = self.clock.seconds();
         if let Some(bar) = bar {
             bar.show(settled, words);
@@ -200,6 +197,16 @@ impl<'a> Watch<'a> {
             *line_due = now + (now / 10.0).max(PROGRESS_SECONDS);
             console::progress(&format!("{now:.0} s: {words}"));
         }
+    }
+
+    /// Adds up a count. The attempts at a shard run the same seeds, so only their highest is taken.
+    fn sum_over_shards(&self, count: fn(&Results) -> u64) -> u64 {
+        let mut sum = 0;
+        for attempts in self.shards.values() {
+            let results = attempts.0.values().flat_map(|attempt| &attempt.results);
+            sum += results.map(count).max().unwrap_or(0);
+        }
+        sum
     }
 
     /// Whether any shard ended with a usage error.
@@ -224,6 +231,7 @@ impl<'a> Watch<'a> {
                 };
                 let runs = self.folder.runs_of(shard, number);
                 results.relocate(&|folder| run_by_name(folder, &runs));
+
                 // Merging fails if the hunt chose another lab on this machine. The shard's outcome
                 // still counts.
                 let outcome = results.outcome();
@@ -233,10 +241,9 @@ impl<'a> Watch<'a> {
                     doubts.push(ForcedOutcome { outcome, why });
                 }
             }
-            if self
-                .states
-                .get(&shard)
-                .is_some_and(|state| attempts.may_hide_a_finding(state))
+
+            if let Some(state) = self.states.get(&shard)
+                && attempts.may_hide_a_finding(state)
             {
                 let why = "may have ended with a finding, but no log shows whether it did";
                 doubts.push(ForcedOutcome {
@@ -247,6 +254,7 @@ impl<'a> Watch<'a> {
             let troubles = attempts.troubles(self.need(shard) != Need::Time);
             notes.extend(troubles.iter().map(|trouble| format!("{name}, {trouble}")));
         }
+
         let whole = merger.finish()?;
         Ok(Results {
             doubts,

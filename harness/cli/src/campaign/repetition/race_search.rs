@@ -60,8 +60,10 @@ impl RaceSearch {
         if plan.virtual_lab().breakpoints().is_empty() {
             return perform(plan);
         }
+
         let old = plan.virtual_lab().breakpoints().to_vec();
         let plan = races::searching(plan)?;
+
         // The other jobs wait for the sample, since they have nothing to deal without it.
         let mut progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
         if progress.runs >= progress.sample_due {
@@ -76,6 +78,7 @@ impl RaceSearch {
                      registers, so no run could show it; use another machine"
                 )));
             }
+
             progress.candidates.add(sample);
             let is_first = progress.sample_due == 0;
             progress.sample_due = FIRST_SAMPLE_SERVES.max(2 * progress.runs);
@@ -83,6 +86,8 @@ impl RaceSearch {
                 return Ok(run);
             }
             discard(&run)?;
+
+            // Where one finding settles the matter, first look near the old address.
             if is_first
                 && self.looks_nearby
                 && let [old] = &old[..]
@@ -91,6 +96,7 @@ impl RaceSearch {
                 return Ok(red);
             }
         }
+
         progress.runs += 1;
         let dealt = progress.candidates.deal(&plan, number);
         drop(progress);

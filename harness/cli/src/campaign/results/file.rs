@@ -64,6 +64,8 @@ impl Results {
         if let Some(part) = file.parts.iter().find(|part| !part.is_valid()) {
             anyhow::bail!("there is no {part}");
         }
+
+        // The files of older releases have only sums, and no account for each shard.
         let has_accounts = file
             .shards
             .iter()
@@ -80,6 +82,7 @@ impl Results {
                 account.part
             );
         }
+
         let mut results = Results {
             subject: Subject {
                 method: file.command,
@@ -95,15 +98,16 @@ impl Results {
             troubles: file.troubles,
             ..Results::default()
         };
+
         for hunt in file.earlier_hunts.iter_mut().flatten() {
             if hunt.kinds.is_empty() {
                 hunt.kinds = results.estimated_kinds(hunt);
             }
         }
         results.earlier = file.earlier_hunts;
-        file.findings
-            .into_iter()
-            .for_each(|found| results.list(found));
+        for found in file.findings {
+            results.list(found);
+        }
         Ok(results)
     }
 }
@@ -112,27 +116,26 @@ impl ResultsFile {
     /// Rebuilds the accounts of an older file, which has only sums over its parts and a list of
     /// violations.
     fn accounts_from_sums(&self) -> Vec<Account> {
-        let mut causes: BTreeMap<Part, Vec<Cause>> = BTreeMap::new();
         let mut ranges = self.parts.clone();
         ranges.dedup_by(|part, other| part.is_sibling_of(*other));
-        let present = BTreeSet::from_iter(&self.parts);
+        let present: BTreeSet<&Part> = self.parts.iter().collect();
         let owner_of = |seed| {
-            let owner = ranges.iter().find_map(|range| range.owner_of(seed));
-            owner
+            ranges
+                .iter()
+                .find_map(|range| range.owner_of(seed))
                 .filter(|part| present.contains(part))
                 .unwrap_or(self.parts[0])
         };
+
+        let mut causes: BTreeMap<Part, Vec<Cause>> = BTreeMap::new();
         for found in &self.findings {
             let known = causes.entry(owner_of(found.seed)).or_default();
-            match known
-                .last_mut()
-                .filter(|cause| is_just_one_more(cause, found))
-            {
-                Some(cause) => {
+            match known.last_mut() {
+                Some(cause) if is_just_one_more(cause, found) => {
                     cause.count += 1;
                     cause.seeds.push(found.seed);
                 }
-                None => known.push(cause_of(found)),
+                _ => known.push(cause_of(found)),
             }
         }
         for cause in self.troubles_from_sums() {
@@ -141,20 +144,27 @@ impl ResultsFile {
                 .or_default()
                 .push(cause);
         }
+
+        // The file does not say which part had which passes, so they fill the parts in order.
         let mut passes = self.passed;
-        let account_of = |part: &Part| {
+        let mut accounts = Vec::new();
+        for part in &self.parts {
             let planned = part.share_of(part.end - part.first);
             let mut account = Account::new(*part, Some(planned));
             account.causes = Cause::grouped(&causes.remove(part).unwrap_or_default());
-            let failed = account.causes.iter().map(|cause| cause.count);
-            let failed = failed.fold(0, u64::saturating_add);
+            let failed = account
+                .causes
+                .iter()
+                .map(|cause| cause.count)
+                .fold(0, u64::saturating_add);
             account.passed = passes.min(planned.saturating_sub(failed));
             passes -= account.passed;
             account.runs = account.passed + failed;
             account.finished = account.runs >= planned;
-            account
-        };
-        let mut accounts = Vec::from_iter(self.parts.iter().map(account_of));
+            accounts.push(account);
+        }
+
+        // The other sums cannot be split either, and go to the first part.
         let time = Duration::try_from_secs_f64(self.virtual_seconds).unwrap_or_default();
         accounts[0].virtual_micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         accounts[0].operations = self.operations;
@@ -170,39 +180,43 @@ impl ResultsFile {
             (RunOutcome::Broken, self.broken),
         ];
         for (outcome, mut left) in sums {
-            let seed = self.parts[0].first;
-            let finding = outcome.name();
-            let cause = |seed, what: &str| {
-                let found = Found {
-                    seed,
-                    finding: finding.to_owned(),
-                    what: what.to_owned(),
-                    command: format!(
-                        "testimony simulate --seeds {seed}..{} {}",
-                        seed.saturating_add(1),
-                        self.with
-                    ),
-                    ..Found::default()
-                };
-                Cause::of(outcome, None, found)
-            };
-            let mut rest = cause(seed, "the file does not say why, nor in which seeds");
             for (seed, why) in &self.troubles {
                 let why = why
-                    .strip_prefix(finding)
+                    .strip_prefix(outcome.name())
                     .and_then(|rest| rest.strip_prefix(": "));
                 if let Some(why) = why
                     && left > 0
                 {
-                    causes.push(cause(*seed, why));
+                    causes.push(self.trouble(outcome, *seed, why));
                     left -= 1;
                 }
             }
-            rest.count = left;
-            rest.seeds = Vec::new();
-            causes.extend((left > 0).then_some(rest));
+
+            if left > 0 {
+                let why = "the file does not say why, nor in which seeds";
+                let mut rest = self.trouble(outcome, self.parts[0].first, why);
+                rest.count = left;
+                rest.seeds = Vec::new();
+                causes.push(rest);
+            }
         }
         causes
+    }
+
+    /// The cause of one broken or undecided seed.
+    fn trouble(&self, outcome: RunOutcome, seed: u64, what: &str) -> Cause {
+        let found = Found {
+            seed,
+            finding: outcome.name().to_owned(),
+            what: what.to_owned(),
+            command: format!(
+                "testimony simulate --seeds {seed}..{} {}",
+                seed.saturating_add(1),
+                self.with
+            ),
+            ..Found::default()
+        };
+        Cause::of(outcome, None, found)
     }
 }
 

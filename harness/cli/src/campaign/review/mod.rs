@@ -122,26 +122,32 @@ impl<'a> Review<'a> {
     /// hunt lacks.
     fn compare_with(&mut self, earlier: &[HuntRecord]) {
         let own = self.record();
-        let hunts = Vec::from_iter(earlier.iter().chain([&own]));
-        let trend_of =
-            |signature: &str, part| TrackedFinding::new(signature, part, &hunts).through(&hunts);
-        let reach = self.reach.as_ref();
-        let unknown = reach.map_or(RunsOf::All, |reach| {
-            RunsOf::NoEntry(&reach.facts.known_entries)
-        });
+        let hunts: Vec<&HuntRecord> = earlier.iter().chain([&own]).collect();
+
+        // An entry of `hunt.known` splits the runs of a signature into the known bug and the rest,
+        // and each part has its own trend.
+        let unknown = match &self.reach {
+            Some(reach) => RunsOf::NoEntry(&reach.facts.known_entries),
+            None => RunsOf::All,
+        };
         for finding in self.findings.iter_mut().chain(&mut self.known) {
-            let known = finding.cause.known.as_ref();
-            let part = known.map_or(unknown, |known| RunsOf::Entry(&known.entry));
-            finding.trend = trend_of(&finding.cause.signature, part);
+            let part = match &finding.cause.known {
+                Some(known) => RunsOf::Entry(&known.entry),
+                None => unknown,
+            };
+            finding.trend =
+                TrackedFinding::new(&finding.cause.signature, part, &hunts).through(&hunts);
         }
-        let sightings = BTreeMap::from_iter(earlier.iter().flat_map(|hunt| &hunt.findings));
+
+        // This hunt also lacks an earlier finding if `hunt.known` now covers all runs that have it.
+        let sightings: BTreeMap<_, _> = earlier.iter().flat_map(|hunt| &hunt.findings).collect();
         for (signature, sighting) in sightings {
             let part = match own.findings.get(signature) {
                 None => RunsOf::All,
                 Some(now) if now.runs == total(now.known.values().copied()) => unknown,
                 Some(_) => continue,
             };
-            if let Some(trend) = trend_of(signature, part) {
+            if let Some(trend) = TrackedFinding::new(signature, part, &hunts).through(&hunts) {
                 self.earlier_findings.push(EarlierFinding {
                     kind: sighting.kind.clone(),
                     signature: signature.clone(),
@@ -172,6 +178,7 @@ impl<'a> Review<'a> {
             record.commit = reach.facts.commit();
             record.scope.clone_from(&reach.facts.scope);
         }
+
         for Group { cause, .. } in self.findings.iter().chain(&self.known) {
             let sighting = record.findings.entry(cause.signature.clone()).or_default();
             sighting.kind.clone_from(&cause.smallest.finding);
@@ -180,6 +187,7 @@ impl<'a> Review<'a> {
                 add_to(&mut sighting.known, &known.entry, cause.count);
             }
         }
+
         record.kinds = results
             .kinds()
             .unwrap_or_else(|| results.estimated_kinds(&record));

@@ -110,12 +110,12 @@ fn candidates(all: &CircumstanceCounts) -> Vec<Circumstance> {
 /// The sets of a setting's values that are worth testing: each word, each frequent number, and the
 /// numbers below and above a few cuts.
 fn value_sets(values: &Counts) -> Vec<ValueSet> {
-    let part = total(values.values().copied()).div_ceil(PARTS);
+    let runs_per_part = total(values.values().copied()).div_ceil(PARTS);
     let mut sets = Vec::new();
     let mut numbers_by_unit: BTreeMap<&str, BTreeMap<u64, u64>> = BTreeMap::new();
     for (value, runs) in values {
         let quantity = Quantity::of(value);
-        if quantity.is_none() || *runs >= part {
+        if quantity.is_none() || *runs >= runs_per_part {
             sets.push(ValueSet::One(value.clone()));
         }
         if let Some(Quantity { number, unit }) = quantity {
@@ -125,20 +125,24 @@ fn value_sets(values: &Counts) -> Vec<ValueSet> {
                 .insert(number, *runs);
         }
     }
+
     for (unit, runs_by_number) in numbers_by_unit {
-        let numbers = Vec::from_iter(runs_by_number.keys().copied());
+        let numbers: Vec<u64> = runs_by_number.keys().copied().collect();
         let least = numbers[0];
         let most = numbers[numbers.len() - 1];
         let mut ranges = vec![ValueSet::between(least, most, unit)];
+
+        // The cuts leave about equally many runs between them, and set a frequent number apart.
         let mut runs_since_cut: u64 = 0;
         for pair in numbers.windows(2) {
             runs_since_cut = runs_since_cut.saturating_add(runs_by_number[&pair[0]]);
-            if runs_since_cut >= part || runs_by_number[&pair[1]] >= part {
+            if runs_since_cut >= runs_per_part || runs_by_number[&pair[1]] >= runs_per_part {
                 runs_since_cut = 0;
                 ranges.push(ValueSet::between(least, pair[0], unit));
                 ranges.push(ValueSet::between(pair[1], most, unit));
             }
         }
+
         ranges.retain(|range| !sets.contains(range));
         sets.extend(ranges);
     }

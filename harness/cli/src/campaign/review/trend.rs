@@ -130,6 +130,7 @@ impl<'f> TrackedFinding<'f> {
         let latest = *hunts.last()?;
         let first = *episode.present.first()?;
         let (last, before) = episode.present.split_last()?;
+
         let mark = match episode.gone_for {
             0 if episode.untested_for > GONE_LISTED => return None,
             0 if !self.shows_in(latest) => Mark::Unseen,
@@ -138,6 +139,7 @@ impl<'f> TrackedFinding<'f> {
             1..=GONE_LISTED => Mark::Gone,
             _ => return None,
         };
+
         let rates = self.rates_by_kind(&episode);
         let since = RunsSince::of(&episode.absent, &rates);
         let mut trend = Trend {
@@ -153,6 +155,7 @@ impl<'f> TrackedFinding<'f> {
             passes_needed: None,
             differences: Vec::new(),
         };
+
         if mark == Mark::Ongoing {
             let was = self.rate_over(&independent(before));
             let now = self.rate_over(&[latest]);
@@ -178,6 +181,7 @@ impl<'f> TrackedFinding<'f> {
         let mut episode = Episode::default();
         for &hunt in hunts {
             if self.shows_in(hunt) {
+                // A finding that shows after it was gone is new again.
                 if episode.gone_for > 0 {
                     episode = Episode::default();
                     episode.has_returned = true;
@@ -188,18 +192,18 @@ impl<'f> TrackedFinding<'f> {
             } else if episode.gone_for > 0 {
                 episode.gone_for += 1;
             } else if let Some(last) = episode.present.last() {
+                // A hunt with another scenario or other options cannot count against the finding.
                 if !hunt.differences_from(last).is_empty() {
                     episode.untested_for += 1;
                     continue;
                 }
                 episode.untested_for = 0;
                 episode.absent.push(hunt);
+
                 let rates = self.rates_by_kind(&episode);
                 let since = RunsSince::of(&episode.absent, &rates);
-                if self
-                    .rate_to_beat(&episode, &rates)
-                    .has_fallen_after(since.passed, since.open)
-                {
+                let rate = self.rate_to_beat(&episode, &rates);
+                if rate.has_fallen_after(since.passed, since.open) {
                     episode.gone_for = 1;
                 }
             }
@@ -346,12 +350,9 @@ pub(crate) fn short_commit(commits: &str) -> String {
 impl fmt::Display for Trend {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let runs = counted(self.rate.runs, "run");
-        write!(
-            f,
-            "{} of {runs} in {}",
-            self.rate.hits,
-            counted(self.hunts, "hunt")
-        )?;
+        let hunts = counted(self.hunts, "hunt");
+        write!(f, "{} of {runs} in {hunts}", self.rate.hits)?;
+
         if let Some((day, _)) = self.first_seen.split_once('T') {
             let verb = if self.has_returned {
                 "came back"
@@ -369,6 +370,7 @@ impl fmt::Display for Trend {
         if matches!(self.mark, Mark::New | Mark::Ongoing) {
             return Ok(());
         }
+
         write!(f, "; {} passed since", counted(self.passes_since, "run"))?;
         if self.mark == Mark::Gone {
             if self.other_findings_since > 0 {

@@ -91,17 +91,11 @@ pub(crate) fn parse_shard(text: &str) -> Result<Shard, String> {
 
 /// The shard that the environment names.
 fn from_environment(variable: &dyn Fn(&str) -> Option<String>) -> Result<Shard, String> {
-    let number = |name: &str| {
-        let parse = |text: String| {
-            let number = text.trim().parse::<u64>();
-            number.map_err(|_| format!("{name} is {text:?}, which is not a number"))
-        };
-        variable(name).map(parse).transpose()
-    };
     for scheduler in &SCHEDULERS {
-        let Some(index) = number(scheduler.index)? else {
+        let Some(index) = number_in(scheduler.index, variable)? else {
             continue;
         };
+
         let mut count = scheduler.count;
         let mut first = scheduler.first;
         let mut step = 1;
@@ -110,23 +104,42 @@ fn from_environment(variable: &dyn Fn(&str) -> Option<String>) -> Result<Shard, 
         if scheduler.name == "Slurm" && variable(SHARDS).is_some() {
             count = SHARDS;
         } else if scheduler.name == "Slurm" {
-            first = number("SLURM_ARRAY_TASK_MIN")?.unwrap_or(first);
-            step = number("SLURM_ARRAY_TASK_STEP")?.unwrap_or(step).max(1);
+            first = number_in("SLURM_ARRAY_TASK_MIN", variable)?.unwrap_or(first);
+            step = number_in("SLURM_ARRAY_TASK_STEP", variable)?
+                .unwrap_or(step)
+                .max(1);
         }
+
         let name = scheduler.name;
         let place = scheduler.index;
-        let lacking = || format!("{place} is set, as under {name}, but {count} is not");
-        let parts = number(count)?.ok_or_else(lacking)?;
-        let part = index.checked_sub(first).map(|offset| offset / step);
-        let part = part.filter(|part| *part < parts).ok_or_else(|| {
-            format!("{place} is {index} and {count} is {parts}, but the first job has {first}")
-        })?;
-        return Ok(Shard { part, parts });
+        let Some(parts) = number_in(count, variable)? else {
+            return Err(format!(
+                "{place} is set, as under {name}, but {count} is not"
+            ));
+        };
+        return match index.checked_sub(first).map(|offset| offset / step) {
+            Some(part) if part < parts => Ok(Shard { part, parts }),
+            _ => Err(format!(
+                "{place} is {index} and {count} is {parts}, but the first job has {first}"
+            )),
+        };
     }
-    let names = Vec::from_iter(SCHEDULERS.iter().map(|scheduler| scheduler.index)).join(", ");
+
+    let names = SCHEDULERS.map(|scheduler| scheduler.index).join(", ");
     Err(format!(
         "no scheduler says which shard this is: none of {names} is set; give K/N instead"
     ))
+}
+
+/// The number in the variable `name`. `None` if that is not set.
+fn number_in(name: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<Option<u64>, String> {
+    let Some(text) = variable(name) else {
+        return Ok(None);
+    };
+    match text.trim().parse() {
+        Ok(number) => Ok(Some(number)),
+        Err(_) => Err(format!("{name} is {text:?}, which is not a number")),
+    }
 }
 
 #[cfg(test)]

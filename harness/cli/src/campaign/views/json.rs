@@ -1,7 +1,7 @@
 //! Results as JSON. `cargo xtask json` makes the manual's reference from these types.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use serde::Serialize;
 use testimony_engine::trigger::RareCounts;
@@ -261,10 +261,11 @@ impl Review<'_> {
     pub(crate) fn to_json(&self, lists: Lists, files: &ResultFiles) -> String {
         let results = self.results;
         let subject = &results.subject;
-        let mut causes = Vec::from_iter(self.findings.iter().map(CauseJson::of));
+
+        let mut causes: Vec<_> = self.findings.iter().map(CauseJson::of).collect();
         causes.sort_by_key(|row| (std::cmp::Reverse(row.count), row.kind, row.cause));
         causes.extend(self.troubles.iter().map(CauseJson::of));
-        let text_of = |path: &PathBuf| path.display().to_string();
+
         let json = ResultsJson {
             command: subject.method,
             target: &subject.target,
@@ -272,8 +273,8 @@ impl Review<'_> {
             lab: &subject.lab,
             with: &subject.with,
             scenario: subject.scenario.as_deref(),
-            page: files.page.as_ref().map(text_of),
-            file: files.json.as_ref().map(text_of),
+            page: files.page.as_ref().map(|path| path.display().to_string()),
+            file: files.json.as_ref().map(|path| path.display().to_string()),
             parts: results
                 .accounts
                 .iter()

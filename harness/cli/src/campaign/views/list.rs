@@ -62,17 +62,17 @@ impl Results {
             Method::Run | Method::Hunt => {
                 let faults = counted(self.faults(), "fault");
                 let lab = &self.subject.lab;
-                (
-                    "run",
-                    format!("and {faults} in the {lab} lab, {seconds:.1} s"),
-                )
+                let effort = format!("and {faults} in the {lab} lab, {seconds:.1} s");
+                ("run", effort)
             }
         };
+
         let mut runs = counted(self.runs(), unit);
         let first_runs = self.first_runs_that(false);
         if first_runs > 0 {
             runs += &format!(" and {}", counted(first_runs, "first run"));
         }
+
         format!(
             "{}  {}: {runs}, {} passed, {}, {} undecided, {} broken; {} {effort}",
             self.outcome().name().to_uppercase(),

@@ -34,25 +34,31 @@ impl Review<'_> {
         page.missing = results.missing();
         page.notes = [results.notes.clone(), results.panics()].concat();
         page.sentences.extend(self.marks_in_words());
-        page.sentences
-            .extend(self.why_no_pass().filter(|why| !page.missing.contains(why)));
+        if let Some(why) = self.why_no_pass()
+            && !page.missing.contains(&why)
+        {
+            page.sentences.push(why);
+        }
         page.shards = results.accounts.iter().map(shard_entry).collect();
         page.total = Some(self.total());
-        let seeds = results
+
+        let listed: BTreeMap<u64, &Found> = results
             .findings
             .values()
-            .filter(|found| found.first_run.is_none());
-        let listed = BTreeMap::from_iter(seeds.map(|found| (found.seed, found)));
+            .filter(|found| found.first_run.is_none())
+            .map(|found| (found.seed, found))
+            .collect();
         for groups in [&self.findings, &self.known, &self.troubles] {
-            let shown = groups.iter().take(CAUSES_SHOWN);
-            page.causes
-                .extend(shown.map(|group| cause_entry(group, &listed, out)));
+            for group in groups.iter().take(CAUSES_SHOWN) {
+                page.causes.push(cause_entry(group, &listed, out));
+            }
             if groups.len() > CAUSES_SHOWN {
                 let more = counted((groups.len() - CAUSES_SHOWN) as u64, "more group");
                 page.notes
                     .push(format!("the JSON file lists {more} of runs"));
             }
         }
+
         page.earlier = PageTable::new("Earlier findings", &["mark", "finding", "history"]);
         for earlier in self.earlier_findings.iter().take(CAUSES_SHOWN) {
             let mark = earlier.trend.mark.name().to_owned();
@@ -62,6 +68,7 @@ impl Review<'_> {
                 earlier.trend.to_string(),
             ]);
         }
+
         let mut covered = self.run_rows();
         covered.extend(self.covered_rows());
         page.tables
@@ -187,6 +194,8 @@ fn cause_entry(group: &Group, listed: &BTreeMap<u64, &Found>, out: &Path) -> Cau
     entry.others = other_runs(cause, listed, out);
     entry.drawn = drawn_in_words(&cause.smallest);
     entry.next = group.next().map(|step| step.command());
+
+    // Only a finding has a rate. Any other group is of broken or undecided runs.
     if let Some(rate) = group.rate {
         entry.signature = Some(cause.signature.clone());
         let behind = behind_in_words(group).map(|words| format!("; {words}"));
@@ -194,13 +203,15 @@ fn cause_entry(group: &Group, listed: &BTreeMap<u64, &Found>, out: &Path) -> Cau
     } else {
         entry.marks.push(trouble_label(group).to_owned());
     }
+
     if let Some(trend) = &group.trend {
         entry.marks.push(trend.mark.name().to_owned());
-        entry
-            .marks
-            .extend(trend.risen_from.map(|_| "risen".to_owned()));
+        if trend.risen_from.is_some() {
+            entry.marks.push("risen".to_owned());
+        }
         entry.history = Some(trend.to_string());
     }
+
     entry.shared = PageTable::new("", &["what its runs share", "failing runs", "passing runs"]);
     entry.shared.has_counts = true;
     for shared in &group.shared {
@@ -211,6 +222,7 @@ fn cause_entry(group: &Group, listed: &BTreeMap<u64, &Found>, out: &Path) -> Cau
             shared.passing_in_words(),
         ]);
     }
+
     if let Some(known) = &cause.known {
         entry.known_as = Some(known.entry.clone());
         entry.issue.clone_from(&known.issue);

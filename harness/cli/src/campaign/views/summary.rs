@@ -110,12 +110,14 @@ impl Review<'_> {
     }
 
     fn finding_rows(&self) -> Vec<SummaryRow> {
-        let mut rows = Vec::from_iter(self.marks_in_words().map(|words| row("marks", words)));
-        rows.extend(
-            self.findings
-                .iter()
-                .map(|finding| row("finding", in_words(finding))),
-        );
+        let mut rows = Vec::new();
+        if let Some(words) = self.marks_in_words() {
+            rows.push(row("marks", words));
+        }
+        for finding in &self.findings {
+            rows.push(row("finding", in_words(finding)));
+        }
+
         let entries = self.results.known().into_keys();
         for (entry, words) in entries.zip(self.results.known_in_words()) {
             let mut lines = vec![words];
@@ -129,16 +131,14 @@ impl Review<'_> {
             }
             rows.push(row("known", lines.join("\n")));
         }
+
         for earlier in &self.earlier_findings {
             let text = format!("{}\n{}", earlier.signature, earlier.trend);
             rows.push(row(earlier.trend.mark.name(), text));
         }
-        rows.extend(
-            self.results
-                .panics()
-                .into_iter()
-                .map(|panic| row("panic", panic)),
-        );
+        for panic in self.results.panics() {
+            rows.push(row("panic", panic));
+        }
         rows
     }
 
@@ -154,11 +154,10 @@ impl Review<'_> {
             && reach.facts.commits.len() > 1
             && let Some(commits) = reach.facts.commit()
         {
-            rows.push(row(
-                "commits",
-                format!("the shards differ, and tested {}", short_commit(&commits)),
-            ));
+            let text = format!("the shards differ, and tested {}", short_commit(&commits));
+            rows.push(row("commits", text));
         }
+
         let mut counts = format!(
             "{}: {} passed, {} with a finding, {} undecided, {} broken",
             results.all_runs(),
@@ -171,20 +170,23 @@ impl Review<'_> {
             counts += &format!(", {} with a known cause", results.known_runs());
         }
         rows.push(row("runs", counts));
-        let first_runs = results.first_runs().into_iter();
-        let first_runs = first_runs.map(|(name, outcome)| format!("{name}: {outcome}"));
+
+        let mut first_runs: Vec<String> = results
+            .first_runs()
+            .into_iter()
+            .map(|(name, outcome)| format!("{name}: {outcome}"))
+            .collect();
         let facts = self.reach.as_ref().map(|reach| &reach.facts);
-        let left_out = facts.is_some_and(|facts| facts.lacks_first_runs).then(|| {
-            format!(
-                "the others need a longer {}",
-                self.caller().duration_option()
-            )
-        });
-        rows.extend(list_row("first runs", first_runs.chain(left_out), "; "));
+        if facts.is_some_and(|facts| facts.lacks_first_runs) {
+            let option = self.caller().duration_option();
+            first_runs.push(format!("the others need a longer {option}"));
+        }
+        rows.extend(list_row("first runs", first_runs, "; "));
         if let Some(facts) = facts {
             rows.extend(list_row("trials", facts.trials.in_words(), "; "));
         }
-        let unfinished = Vec::from_iter(results.unfinished());
+
+        let unfinished: Vec<u64> = results.unfinished().into_iter().collect();
         if !self.has_stopped_at_finding()
             && let Some(first) = unfinished.first()
         {
@@ -317,61 +319,49 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     for kind in &facts.dropped {
         rows.push(row("dropped", format!("{kind}, which took no effect")));
     }
-    rows.push(row(
-        "elections",
-        format!(
-            "{} won by a new leader or in a new term",
-            activity.failovers
-        ),
-    ));
+
+    let elections = activity.failovers;
+    let text = format!("{elections} won by a new leader or in a new term");
+    rows.push(row("elections", text));
     if !activity.rare_events.is_empty() {
+        let kinds = counted(activity.rare_events.len() as u64, "kind");
+        let struck = activity
+            .rare_events
+            .values()
+            .filter(|counts| counts.struck > 0)
+            .count();
         let text = format!(
-            "{} of messages, fsyncs or log lines were rare, and a fault was aimed at {}",
-            counted(activity.rare_events.len() as u64, "kind"),
-            activity
-                .rare_events
-                .values()
-                .filter(|counts| counts.struck > 0)
-                .count()
+            "{kinds} of messages, fsyncs or log lines were rare, and a fault was aimed at {struck}"
         );
         rows.push(row("rare events", text));
     }
+
     if let Some(percent) = activity.served_percent() {
         rows.push(row("availability", format!("{percent}% of the time")));
     }
     if activity.excused_runs > 0 {
         let runs = counted(activity.excused_runs, "run");
-        rows.push(row(
-            "excused",
-            format!("{runs} had a symptom that the scenario excuses"),
-        ));
+        let text = format!("{runs} had a symptom that the scenario excuses");
+        rows.push(row("excused", text));
     }
     if activity.backlog > 0 {
         let updates = counted(activity.backlog, "update");
-        rows.push(row(
-            "lagging node",
-            format!("a node missed {updates}, and had to catch up"),
-        ));
+        let text = format!("a node missed {updates}, and had to catch up");
+        rows.push(row("lagging node", text));
     }
-    rows.extend(
-        facts
-            .weaker_lab
-            .iter()
-            .map(|sentence| row("weaker lab", sentence)),
-    );
+
+    for sentence in &facts.weaker_lab {
+        rows.push(row("weaker lab", sentence));
+    }
     if let Some(races) = facts.races.filter(|races| races.instructions > 0) {
         let instructions = counted(races.instructions, "instruction");
-        rows.push(row(
-            "breakpoints",
-            format!("drawn among {instructions}, to show races"),
-        ));
+        let text = format!("drawn among {instructions}, to show races");
+        rows.push(row("breakpoints", text));
     }
     if activity.real_time_runs > 0 {
         let runs = counted(activity.real_time_runs, "run");
-        rows.push(row(
-            "real time",
-            format!("{runs}, for races between system calls"),
-        ));
+        let text = format!("{runs}, for races between system calls");
+        rows.push(row("real time", text));
     }
     rows
 }
@@ -379,28 +369,32 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
 /// The rows about gaps in coverage: faults, workloads and pairs of them that no run had, and
 /// settings that never varied.
 fn never_rows(reach: &Reach, caller: Caller) -> Vec<SummaryRow> {
+    // The fixed settings are known once the system has answered in some run.
     let Some(fixed) = &reach.activity.fixed_settings else {
         return Vec::new();
     };
+    let mut rows = Vec::new();
+
     let mut lacking = reach.never_injected();
     let is_single = fixed.get("nodes").is_some_and(|nodes| nodes == "1");
     if reach.activity.backlog == 0 && !is_single {
         lacking.push("a lagging node");
     }
-    let mut rows = Vec::from_iter(list_row("never had", lacking, ", "));
-    let mut never_run = Vec::from_iter(reach.never_run().into_iter().map(str::to_owned));
+    rows.extend(list_row("never had", lacking, ", "));
+
+    let mut never_run: Vec<String> = reach.never_run().into_iter().map(str::to_owned).collect();
     for length in &reach.missing_lengths {
         never_run.push(format!("a {} run", length.name()));
     }
     rows.extend(list_row("never ran", never_run, ", "));
+
     let unmet: usize = reach.never_paired().values().map(Vec::len).sum();
     if unmet > 0 && reach.workloads().len() > 1 {
         let all = reach.workloads().len() * reach.faults().len();
-        rows.push(row(
-            "never paired",
-            format!("{unmet} of {all} pairs of a workload and a fault"),
-        ));
+        let text = format!("{unmet} of {all} pairs of a workload and a fault");
+        rows.push(row("never paired", text));
     }
+
     let mut fixed = fixed.clone();
     if reach.facts.trials.has(TrialKind::RefusedValue) {
         fixed.remove("value_size");
@@ -435,7 +429,7 @@ pub(super) fn trouble_label(trouble: &Group) -> &'static str {
 fn in_words(group: &Group) -> String {
     let cause = &group.cause;
     let run = &cause.smallest;
-    let mut names = Vec::from_iter(cause.first_runs.iter().map(FirstRun::to_string));
+    let mut names: Vec<String> = cause.first_runs.iter().map(FirstRun::to_string).collect();
     if !cause.seeds.is_empty() {
         names.push(seeds_in_words(&cause.seeds));
     }
@@ -445,6 +439,7 @@ fn in_words(group: &Group) -> String {
         run.brief(),
         names.join(", ")
     )];
+
     lines.extend(run.continued.as_ref().map(ToString::to_string));
     lines.extend(behind_in_words(group));
     lines.extend(trend_in_words(group));
@@ -457,6 +452,7 @@ fn in_words(group: &Group) -> String {
         ));
     }
     lines.extend(drawn_in_words(run));
+
     if run.has_other_findings {
         lines.push(format!(
             "{} has other findings too, and shrinking follows the earliest",

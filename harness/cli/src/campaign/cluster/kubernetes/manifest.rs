@@ -21,12 +21,14 @@ pub(super) fn of(job: &Job, retry: Option<Retry>) -> Value {
     let mut labels = json!({ CAMPAIGN: job.name });
     let mut name = job.name.clone();
     let mut shard = "auto".to_owned();
+    // A retry is a job of its own, for a single shard.
     if let Some(retry) = retry {
         name = format!("{name}-{}-{}", retry.shard, retry.attempt);
         shard = format!("{}/{}", retry.shard, job.shards);
         labels[SHARD] = retry.shard.to_string().into();
         labels[FIRST_ATTEMPT] = retry.attempt.to_string().into();
     }
+
     json!({
         "apiVersion": "batch/v1",
         "kind": "Job",

@@ -27,10 +27,12 @@ pub(super) struct Pod {
 
 /// The states of the shards, and the pods, from what `kubectl get jobs,pods` has listed.
 pub(super) fn of(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>, Vec<Pod>) {
-    let of_kind = |kind: &'static str| items.iter().filter(move |object| object["kind"] == kind);
-    let mut states = BTreeMap::from_iter((1..=shards).map(|shard| (shard, ShardState::Cancelled)));
+    let mut states: BTreeMap<u64, ShardState> = (1..=shards)
+        .map(|shard| (shard, ShardState::Cancelled))
+        .collect();
+
     // A retry overrides what the earlier jobs say of its shard.
-    let mut jobs = Vec::from_iter(of_kind("Job"));
+    let mut jobs: Vec<&Value> = items.iter().filter(|item| item["kind"] == "Job").collect();
     jobs.sort_by_key(|job| number(&job["metadata"]["labels"][FIRST_ATTEMPT]));
     let mut first_attempts = BTreeMap::new();
     for job in jobs {
@@ -48,7 +50,13 @@ pub(super) fn of(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>, Ve
         };
         states.insert(shard, state);
     }
-    let pods = Vec::from_iter(of_kind("Pod").filter_map(pod));
+
+    // A job never learns that a shard has exited while a sidecar keeps its pod running.
+    let pods: Vec<Pod> = items
+        .iter()
+        .filter(|item| item["kind"] == "Pod")
+        .filter_map(pod)
+        .collect();
     for pod in &pods {
         let first = first_attempts.get(&pod.shard).copied().flatten();
         let is_of_latest_job = first <= Some(pod.attempt.into());
@@ -62,10 +70,12 @@ pub(super) fn of(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>, Ve
             };
         }
     }
+
+    // A pod of a deleted job may still be running and writing its log.
     for pod in pods.iter().filter(|pod| pod.state != ShardState::Ended) {
-        let state = states.get_mut(&pod.shard);
-        // A pod of a deleted job may still be running and writing its log.
-        if let Some(state) = state.filter(|state| **state != ShardState::Running) {
+        if let Some(state) = states.get_mut(&pod.shard)
+            && *state != ShardState::Running
+        {
             *state = pod.state.clone();
         }
     }
