@@ -50,16 +50,12 @@ impl Hunter {
         setup: &mut HuntSetup<'_>,
         runs: &HuntRuns<'_, '_>,
     ) -> Result<Option<RunResult>, Failure> {
-        let mut make =
-            |setup: &HuntSetup<'_>| match setup.hunt.first_run_without_faults(FIRST_RUNS_SEED) {
-                Some(draft) => self.make_first_run(setup, runs, &draft, FirstRun::WithoutFaults),
-                None => Ok(None),
-            };
         let cost = CostMeter::start();
-        let Some(run) = make(setup)? else {
+        let Some(run) = self.make_run_without_faults(setup, runs)? else {
             return Ok(None);
         };
         cost.tell(setup, &run);
+
         let has_ended = !run.is_interrupted && !run.is_unfinished;
         if has_ended && let Some(pace) = pace_in(&run.summary) {
             setup.hunt.set_pace(pace);
@@ -71,14 +67,28 @@ impl Hunter {
             "the system is slow, so the hunt lowers its rate to {pace} and makes longer runs; set \
              `rate` to choose another"
         ));
-        let is_thin = run.outcome == RunOutcome::Broken && run.proofs.open.is_none();
-        if is_thin && let Some(paced) = make(setup)? {
+
+        let tested_too_little = run.outcome == RunOutcome::Broken && run.proofs.open.is_none();
+        if tested_too_little && let Some(paced) = self.make_run_without_faults(setup, runs)? {
             runs.note_trial(TrialKind::TooFast, &run);
             return Ok(Some(paced));
         }
         Ok(Some(run))
     }
 
+    fn make_run_without_faults(
+        &mut self,
+        setup: &HuntSetup<'_>,
+        runs: &HuntRuns<'_, '_>,
+    ) -> Result<Option<RunResult>, Failure> {
+        let Some(draft) = setup.hunt.first_run_without_faults(FIRST_RUNS_SEED) else {
+            return Ok(None);
+        };
+        self.make_first_run(setup, runs, &draft, FirstRun::WithoutFaults)
+    }
+
+    /// Tells the hunt how long the cluster takes to replace its leader, as an earlier hunt or the
+    /// first run that shows it has measured.
     fn measure_failover(
         &mut self,
         setup: &mut HuntSetup<'_>,
@@ -95,13 +105,19 @@ impl Hunter {
             setup.hunt.set_failover(failover);
             return Ok(());
         }
+
         let mut no_failover = None;
         for (draft, name) in drafts.into_iter().zip(FirstRun::MEASURING) {
-            let faults = draft.injections.iter().flatten();
-            let waited = faults.map(|fault| fault.duration).max();
+            let waited = draft
+                .injections
+                .iter()
+                .flatten()
+                .map(|fault| fault.duration)
+                .max();
             let Some(run) = self.make_first_run(setup, runs, &draft, name)? else {
                 return Ok(());
             };
+
             let failover = run.failover;
             let has_waited = run.summary.all_injections().healed > 0 && !run.is_unfinished;
             no_failover = has_waited.then(|| NoFailover {
@@ -109,12 +125,16 @@ impl Hunter {
                 folder: run.folder().map(str::to_owned),
             });
             self.count(setup, run);
+
             if let Some(failover) = failover {
                 setup.hunt.set_failover(failover);
-                memory.inspect(|memory| memory.write(failover));
+                if let Some(memory) = memory {
+                    memory.write(failover);
+                }
                 return Ok(());
             }
         }
+
         if no_failover.is_some() && self.sweep.results().count(RunOutcome::Violation) == 0 {
             console::progress(&format!(
                 "no other node was seen to take over, so the hunt assumes a failover of {}; set \
@@ -141,6 +161,7 @@ impl Hunter {
         let Some(run) = self.make_first_run(setup, runs, &draft, FirstRun::Sample)? else {
             return Ok(());
         };
+
         if let Some(sample) = &run.sample
             && run.has_answered()
         {
@@ -153,10 +174,12 @@ impl Hunter {
                 console::tell(&format!("warning: {obstacle}"));
             }
             self.note(|facts| facts.races = Some(races));
+
             let mut candidates = Candidates::default();
             candidates.add(sample);
             runs.candidates.get_or_init(|| candidates);
         }
+
         self.count(setup, run);
         Ok(())
     }
@@ -171,6 +194,7 @@ impl Hunter {
         if self.is_decided(setup.options) {
             return Ok(());
         }
+
         for lab in runs.real_time.all(&setup.hunt) {
             let Some(draft) = lab.setup.hunt.control_run(FIRST_RUNS_SEED) else {
                 continue;
@@ -179,6 +203,7 @@ impl Hunter {
             else {
                 return Ok(());
             };
+
             let works = run.has_answered();
             lab.control
                 .get_or_init(|| works.then(|| run.proofs.clone()));
@@ -186,6 +211,7 @@ impl Hunter {
                 self.count(setup, run);
                 return Ok(());
             }
+
             runs.note_trial(TrialKind::UnusableLab, &run);
             let why = run.cause.map(|(_, why)| why).unwrap_or_default();
             let name = lab.setup.lab;

@@ -32,11 +32,12 @@ impl HuntRuns<'_, '_> {
         draft: &Draft,
         mut first: RunResult,
     ) -> Result<RunResult, Failure> {
-        let mut runs = vec![first.proofs.clone()];
-        let mut has_left_the_box = false;
         // The run without faults is the baseline for the other runs, and has no baseline itself.
         let is_control = first.id.first_run.is_some_and(FirstRun::is_without_faults);
         let has_control = |proof| !is_control && self.control(setup).seen.contains(&proof);
+
+        let mut runs = vec![first.proofs.clone()];
+        let mut has_left_the_box = false;
         let settlement = loop {
             let repeat = match repeats::next(&runs, &has_control) {
                 Next::Settle(settlement) => break settlement,
@@ -45,6 +46,7 @@ impl HuntRuns<'_, '_> {
             if self.is_too_late() || interrupts::count() > 0 {
                 break Settlement::Unsettled;
             }
+
             if !setup.lab.is_simulated() && !has_left_the_box {
                 console::progress(&format!("repeating {}: {}", first.id, first.in_brief()));
             }
@@ -52,6 +54,7 @@ impl HuntRuns<'_, '_> {
             let Some(run) = self.repeat(setup, draft, &first, repeat)? else {
                 break Settlement::Unsettled;
             };
+
             if run.outcome == RunOutcome::Violation {
                 self.note_trial(TrialKind::Repeat, &first);
                 return Ok(run);
@@ -62,6 +65,7 @@ impl HuntRuns<'_, '_> {
             }
             runs.push(run.proofs);
         };
+
         first.settlement = Some(settlement);
         Ok(first)
     }
@@ -75,29 +79,31 @@ impl HuntRuns<'_, '_> {
         repeat: Repeat,
     ) -> Result<Option<RunResult>, Failure> {
         if !repeat.leaves_the_box {
-            let plan = first.plan.clone().map(|plan| plan_of_repeat(plan, repeat));
-            return plan.map(|plan| self.run(setup, first.id, plan)).transpose();
+            let Some(plan) = first.plan.clone() else {
+                return Ok(None);
+            };
+            let run = self.run(setup, first.id, plan_of_repeat(plan, repeat))?;
+            return Ok(Some(run));
         }
+
         let labs = self.real_time.all(&setup.hunt);
-        let same_plan = |lab: &RealTimeLab<'_>| {
+        let same_plans = labs.iter().filter_map(|lab| {
             let mut draft = draft.clone();
             draft.lab = Some(lab.setup.lab.name().to_owned());
-            lab.setup.plan(draft).ok()
-        };
+            Some((lab, lab.setup.plan(draft).ok()?))
+        });
         // If no lab supports the plan's faults, draw a plan for the lab from the same seed, which
         // keeps the drawn settings.
-        let same_seed =
-            |lab: &RealTimeLab<'_>| lab.setup.plan(lab.setup.draft(first.id.seed).ok()?).ok();
-        let same_plans = labs.iter().map(|lab| (lab, same_plan(lab)));
-        let same_seeds = labs.iter().map(|lab| (lab, same_seed(lab)));
+        let same_seeds = labs.iter().filter_map(|lab| {
+            let draft = lab.setup.draft(first.id.seed).ok()?;
+            Some((lab, lab.setup.plan(draft).ok()?))
+        });
+
         for (lab, plan) in same_plans.chain(same_seeds) {
-            if let Some(plan) = plan
-                && self.works_in(lab)
-            {
+            if self.works_in(lab) {
                 let _turn = lab.take_turn();
-                return self
-                    .run(&lab.setup, first.id, plan_of_repeat(plan, repeat))
-                    .map(Some);
+                let run = self.run(&lab.setup, first.id, plan_of_repeat(plan, repeat))?;
+                return Ok(Some(run));
             }
         }
         Ok(None)

@@ -124,12 +124,15 @@ impl<'a> HuntSetup<'a> {
     ) -> Result<Self, Failure> {
         Hunt::blind(&mut info);
         let first_seed = draft.seed.replace(0);
+
         // Resolving the draft first reports a mistake in the scenario with its line.
-        let usual = planning::resolved(draft.clone(), &info, scenario.as_deref())?;
-        let usual = planning::overridden(usual, options.overrides)?;
+        let resolved = planning::resolved(draft.clone(), &info, scenario.as_deref())?;
+        let usual = planning::overridden(resolved, options.overrides)?;
+
         let names_a_system = scenario_file::names_a_system(&draft);
         draft.lab = Some(usual.lab.clone());
         let hunt = Hunt::new(draft.clone(), info, choices)?;
+
         Ok(HuntSetup {
             options,
             lab: usual.lab_kind(),

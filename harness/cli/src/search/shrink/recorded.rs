@@ -45,8 +45,10 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
     let is_virtual = judged.plan().lab_kind().row().repeatable;
     let start = resumed(earlier, &symptom, options).unwrap_or(judged);
     let mut tries = Tries::new(options, earlier, symptom, start, allowance)?;
+
     let mut remark = String::new();
     if is_virtual {
+        // A finding that needs no breakpoint would recur with any, which would then get the blame.
         if let Some(without) = breakpoints::without_any(&tries.best) {
             tries.first_of(&[without], TRIES_WITHOUT_BREAKPOINTS)?;
         }
@@ -60,6 +62,7 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
         console::progress("shrinking in real time: each try runs the cluster (--tries, --within)");
         cut(&mut tries, &REAL_ROUNDS)?;
     }
+
     let after = size_of(&tries.best);
     let text = tries
         .allowance
@@ -73,6 +76,7 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
         tries.best_folder()?.point_latest_here(&options.out);
         return Ok(with_story(text, &tries.best));
     }
+
     // Run the smallest plan once more, to see whether it is repeatable.
     let shrunk = conclude(options, &tries.best_folder()?, tries.best.plan(), text)?;
     console::warn_on_error(disk::remove(tries.best.folder()));
@@ -155,25 +159,26 @@ fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
     } = tries.rate(HITS, SAMPLES)?;
     let remark = format!("  {hits} of {samples} other interleavings showed it");
     if hits == 0 {
-        return Ok(if tries.is_over() {
-            String::new()
-        } else {
-            remark
-                + ": that rate is too low to go on, since a smaller plan would not show it either\n"
-        });
+        if tries.is_over() {
+            return Ok(String::new());
+        }
+        let why = "that rate is too low to go on, since a smaller plan would not show it either";
+        return Ok(format!("{remark}: {why}\n"));
     }
     let times = (EXPECTED_HITS * samples).div_ceil(hits);
+
+    // Once the plan lists its operations, each can be removed without moving the others.
     tries.best.recall_all()?;
     let report = tries.best.report();
     let events = report.recording.events.as_slice();
     let guesses = guesses(report.counterexample(), events);
     let listed = tries.symptom.listing(tries.best.plan(), events);
     tries.first_of(&[("list of operations", listed)], times)?;
+
     let start = Plan::clone(tries.best.plan());
     let mut failure = None;
     smallest(start, &guesses, |plan, what| {
-        let shown = tries.first_of(&[(what, plan.clone())], times);
-        let shown = match shown {
+        let shown = match tries.first_of(&[(what, plan.clone())], times) {
             Ok(shown) => shown,
             Err(error) => {
                 failure = Some(error);
@@ -185,6 +190,11 @@ fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
             is_last: tries.is_over(),
         }
     });
-    let remark = format!("{remark}, so each plan was tried with up to {times}\n");
-    failure.map_or(Ok(remark), Err)
+
+    match failure {
+        Some(failure) => Err(failure),
+        None => Ok(format!(
+            "{remark}, so each plan was tried with up to {times}\n"
+        )),
+    }
 }

@@ -48,6 +48,7 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
     let events = report.recording.events.as_slice();
     let pinned = with_strikes(plan, earlier.strikes().as_ref());
     let before = Size::of(&pinned.scripted(events));
+
     let mut trials = SimulatedTrials {
         limits: &options.limits,
         simulator: options.simulator,
@@ -57,6 +58,8 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
         allowance: Allowance::new(options, plan, WITHIN),
         silence: Stopwatch::start(),
     };
+
+    // Begin with a short excerpt that shows the finding, or else with the run's own operations.
     let end = trials.symptom.end_in(&judged).unwrap_or(plan.time);
     let (start, guesses) = match trials.briefest(plan, pinned.until(end)) {
         Some(start) => (start, Vec::new()),
@@ -66,13 +69,17 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
             (listed.unwrap_or_else(|| Plan::clone(plan)), guesses)
         }
     };
+
     let shrunk = smallest(start, &guesses, |plan, what| TryResult {
         reproducing: trials.shows(plan, what),
         is_last: trials.allowance.is_spent(),
     });
     let shrunk = RunSpec::try_from(shrunk)?;
+
     let after = Size::of(&trials.pinned(&shrunk));
-    let summary = (trials.allowance).summary(&trials.symptom.signature, &before, &after);
+    let summary = trials
+        .allowance
+        .summary(&trials.symptom.signature, &before, &after);
     conclude(options, earlier, &shrunk, summary)
 }
 
@@ -170,6 +177,7 @@ impl SimulatedTrials<'_> {
             console::progress(&format!("{made} tries: {size}; trying less: {what}"));
             self.silence = Stopwatch::start();
         }
+
         // Stop at the first broken invariant if that is the finding, since diverged nodes may go on
         // with much useless work.
         let options = SimOptions {
@@ -181,13 +189,16 @@ impl SimulatedTrials<'_> {
         };
         let run = self.simulator.run(plan, options).ok()?;
         let assessed = simulation::judge(plan, run.clone(), &self.limits.for_verdict());
+
+        // A smaller plan is of no use if even a fixed system would fail it.
         if !fairness::could_pass(plan, &assessed.proofs, &run.simulated.summary) {
             return None;
         }
-        let harm = || simulated::harm(plan, &run.simulated, self.limits);
-        let is_shown = self
-            .symptom
-            .is_shown(assessed.signature.as_deref(), &run.findings, harm);
+
+        let signature = assessed.signature.as_deref();
+        let is_shown = self.symptom.is_shown(signature, &run.findings, || {
+            simulated::harm(plan, &run.simulated, self.limits)
+        });
         is_shown.then_some(run)
     }
 }

@@ -72,19 +72,23 @@ impl<'a> Tries<'a> {
         allowance: Allowance,
     ) -> Result<Self, Failure> {
         interrupts::listen(OnSecondInterrupt::Count);
+
         fs::create_dir_all(&options.out)?;
         let scratch = tempfile::tempdir_in(&options.out)?;
         let mut runner = Runner::new(Runs::unlimited(scratch.path()), &options.limits);
         runner.repeats_findings = false;
+
         // A busy machine disturbs runs in real time, so there each node gets a core.
         let cores_each = if best.plan().lab_kind().row().repeatable {
             1
         } else {
             best.plan().nodes as usize
         };
-        let jobs = options
-            .jobs
-            .map_or((limits::cores() / cores_each).max(1), usize::from);
+        let jobs = match options.jobs {
+            Some(jobs) => usize::from(jobs),
+            None => (limits::cores() / cores_each).max(1),
+        };
+
         Ok(Tries {
             options,
             original,
@@ -113,12 +117,6 @@ impl<'a> Tries<'a> {
     /// Runs each plan up to `times` times, and makes the first run that shows the finding the new
     /// best. Returns whether there was one.
     pub(super) fn first_of(&mut self, plans: &[(&str, Plan)], times: u64) -> Result<bool, Failure> {
-        let first = self.more_interleavings(times);
-        // Try the plan's own interleaving first, which repeats the run up to the first change.
-        let varied = |plan: &RunSpec, time| match time {
-            0 => plan.clone(),
-            _ => interleaved(plan, first + time),
-        };
         let mut names = Vec::new();
         let mut fitted = Vec::new();
         for (what, plan) in plans {
@@ -127,25 +125,37 @@ impl<'a> Tries<'a> {
                 fitted.push(plan);
             }
         }
-        let all = fitted
-            .iter()
-            .flat_map(|plan| (0..times).map(move |time| varied(plan, time)));
-        let hits = self.run(all, 1)?;
-        let mut hits = hits.into_iter();
+
+        // Try the plan's own interleaving first, which repeats the run up to the first change.
+        let first = self.more_interleavings(times);
+        let attempts = fitted.iter().flat_map(|plan| {
+            (0..times).map(move |time| match time {
+                0 => plan.clone(),
+                _ => interleaved(plan, first + time),
+            })
+        });
+        let mut hits = self.run(attempts, 1)?.into_iter();
         let Some(hit) = hits.next() else {
             return Ok(false);
         };
-        hits.try_for_each(|other| disk::remove(other.folder.path()))?;
+        for other in hits {
+            disk::remove(other.folder.path())?;
+        }
+
         let kept = hit.folder.move_into(&self.options.out)?;
         self.original.note_shrunk(kept.path());
         let better = JudgedRun::of(kept, &self.options.limits)?;
         let worse = std::mem::replace(&mut self.best, better);
+        // The run from which shrinking started is never removed.
         if std::mem::replace(&mut self.has_shrunk, true) {
             disk::remove(worse.folder())?;
         }
+
+        // Keep back the time that the best plan needs for its second run.
         if self.best.plan().lab_kind().row().repeatable {
             self.reserve = hit.seconds;
         }
+
         let what = names[hit.place / usize::try_from(times).unwrap_or(1)];
         console::progress(&format!("{what}: {}", size_of(&self.best)));
         self.silence = Stopwatch::start();
@@ -190,6 +200,7 @@ impl<'a> Tries<'a> {
                 StopRequest::None
             }
         };
+
         let workers = &self.workers;
         let symptom = &self.symptom;
         let state = Mutex::new(Batch {
@@ -199,42 +210,18 @@ impl<'a> Tries<'a> {
             failure: None,
         });
         let lock = || state.lock().unwrap_or_else(PoisonError::into_inner);
-        let next = || {
-            let mut batch = lock();
-            let next = batch.plans.next()?;
-            if batch.hits.len() >= enough || batch.failure.is_some() || is_late() {
-                return None;
-            }
-            batch.allowance.take().then_some(next)
-        };
-        let try_one = |place, plan: RunSpec| {
-            let watch = Stopwatch::start();
-            let run = workers.perform_until(RunId::default(), plan.clone(), &stop_request)?;
-            let Some(folder) = run.folder().map(Path::new) else {
-                return Ok(());
+
+        let work = || loop {
+            let Some((place, plan)) = lock().next_plan(enough, is_late) else {
+                break;
             };
-            let findings =
-                RunFolder::open(folder).map(|folder| folder.findings().unwrap_or_default());
-            let findings = findings.unwrap_or_default();
-            let is_shown = symptom.is_shown(run.signature.as_deref(), &findings, || run.harm);
-            if is_shown && fairness::could_pass(&plan, &run.proofs, &run.summary) {
-                lock().hits.push(Hit {
-                    place,
-                    folder: RunFolder::open(folder)?,
-                    seconds: watch.seconds(),
-                });
-            } else {
-                disk::remove(folder)?;
-            }
-            Ok::<(), Failure>(())
-        };
-        let work = || {
-            while let Some((place, plan)) = next() {
-                if let Err(failure) = try_one(place, plan) {
-                    lock().failure = Some(failure);
-                }
+            match try_plan(workers, symptom, place, &plan, &stop_request) {
+                Ok(Some(hit)) => lock().hits.push(hit),
+                Ok(None) => {}
+                Err(failure) => lock().failure = Some(failure),
             }
         };
+
         let silence = &mut self.silence;
         let best = size_of(&self.best);
         pool::run_on_threads(self.jobs, &work, &mut || {
@@ -247,16 +234,57 @@ impl<'a> Tries<'a> {
                 *silence = Stopwatch::start();
             }
         });
-        let Batch {
-            allowance,
-            mut hits,
-            failure,
-            ..
-        } = state.into_inner().unwrap_or_else(PoisonError::into_inner);
-        if failure.is_some() || is_late() {
-            allowance.give_up();
+
+        let mut batch = state.into_inner().unwrap_or_else(PoisonError::into_inner);
+        if batch.failure.is_some() || is_late() {
+            batch.allowance.give_up();
         }
-        hits.sort_by_key(|hit| hit.place);
-        failure.map_or(Ok(hits), Err)
+        if let Some(failure) = batch.failure {
+            return Err(failure);
+        }
+        batch.hits.sort_by_key(|hit| hit.place);
+        Ok(batch.hits)
     }
+}
+
+impl<P: Iterator> Batch<'_, P> {
+    /// Takes the next plan and one try of the allowance, unless the batch is over.
+    fn next_plan(&mut self, enough: usize, is_late: impl Fn() -> bool) -> Option<P::Item> {
+        let next = self.plans.next()?;
+        if self.hits.len() >= enough || self.failure.is_some() || is_late() {
+            return None;
+        }
+        self.allowance.take().then_some(next)
+    }
+}
+
+/// Runs one plan. Its folder is kept only if it shows the finding, and a fixed system could pass.
+fn try_plan(
+    workers: &Workers<'_>,
+    symptom: &Symptom,
+    place: usize,
+    plan: &RunSpec,
+    stop_request: &dyn Fn() -> StopRequest,
+) -> Result<Option<Hit>, Failure> {
+    let watch = Stopwatch::start();
+    let run = workers.perform_until(RunId::default(), plan.clone(), stop_request)?;
+    let Some(folder) = run.folder().map(Path::new) else {
+        return Ok(None);
+    };
+
+    let findings = match RunFolder::open(folder) {
+        Ok(folder) => folder.findings().unwrap_or_default(),
+        Err(_) => Vec::new(),
+    };
+    let is_shown = symptom.is_shown(run.signature.as_deref(), &findings, || run.harm);
+    if !is_shown || !fairness::could_pass(plan, &run.proofs, &run.summary) {
+        disk::remove(folder)?;
+        return Ok(None);
+    }
+
+    Ok(Some(Hit {
+        place,
+        folder: RunFolder::open(folder)?,
+        seconds: watch.seconds(),
+    }))
 }

@@ -52,10 +52,12 @@ fn look_for(
     if time.is_zero() || !can_move || LabSupport::find_out(LabKind::Virtual).obstacle().is_some() {
         return Ok(None);
     }
+
     let plan = for_the_virtual_lab(&earlier)?;
     let workers = Workers::apart(runner, Some(earlier), 1);
     let watch = Stopwatch::start();
     let stop_request = || StopRequest::at(watch, Some(time), plan.lab_kind());
+
     let mut tries = 0;
     while tries < INTERLEAVINGS && stop_request() == StopRequest::None && interrupts::count() == 0 {
         console::progress(&format!(
@@ -69,6 +71,7 @@ fn look_for(
         };
         let run = workers.perform_until(id, plan.interleaved(tries), &stop_request)?;
         tries += 1;
+
         if run.signatures.contains(signature)
             && !run.is_interrupted
             && let Some(folder) = run.folder()
@@ -80,6 +83,7 @@ fn look_for(
             break;
         }
     }
+
     console::tell(&format!(
         "the finding did not recur in {} of the virtual lab",
         counted(tries, "interleaving")
