@@ -43,7 +43,7 @@ use crate::shell::failure::stored::{self, StoredFailure};
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     let path = std::env::current_exe().ok();
-    let words = Vec::from_iter(std::env::args_os().skip(1));
+    let words: Vec<OsString> = std::env::args_os().skip(1).collect();
     let mut arguments = parse_or_exit(&words);
     program::install(Invocation {
         path,
@@ -52,10 +52,32 @@ pub fn main() -> ExitCode {
     });
     terminal::adopt(arguments.global_args);
     subscribe(&arguments.command);
+
+    let failure = match unpack_and_dispatch(&mut arguments) {
+        Ok(code) => return ExitCode::from(code),
+        Err(failure) => failure,
+    };
+
+    // A parent process takes the failure as data, and prints it itself.
+    let stored = StoredFailure::of(&failure);
+    let is_handed_over = failure_file(&arguments).is_some_and(|file| stored.write(&file).is_ok());
+    if !is_handed_over {
+        console::tell(&failure.to_string());
+        let typed = wrapped_words(&arguments.command).unwrap_or(&words);
+        error_object::print(typed, &failure.to_string(), failure.exit_code());
+    }
+    ExitCode::from(failure.exit_code())
+}
+
+/// Unpacks the packed runs that the command names, and runs it. With `--open`, a browser then shows
+/// its page.
+fn unpack_and_dispatch(arguments: &mut Arguments) -> Result<u8, Failure> {
     let (runs, out) = arguments.command.runs_mut();
-    let opened = runs.iter_mut().try_for_each(|run| pack::open(run, out));
-    let ended = match &arguments.command {
-        _ if opened.is_err() => opened.map(|()| 0),
+    for run in runs {
+        pack::open(run, out)?;
+    }
+
+    let page = match &arguments.command {
         Command::Run(RunArguments {
             shared: SharedArguments { storage, .. },
             ..
@@ -64,28 +86,14 @@ pub fn main() -> ExitCode {
         | Command::Maelstrom(MaelstromCommand::Test(MaelstromTest { storage, .. }))
             if storage.open && !arguments.inside =>
         {
-            browser::after(&storage.out.join("latest").join(PAGE), || {
-                dispatch(&arguments)
-            })
+            storage.out.join("latest").join(PAGE)
         }
         Command::Hunt(hunt) if hunt.storage.open && !arguments.inside => {
-            let page = ResultFiles::usual_page(&hunt.storage.out, hunt.shard);
-            browser::after(&page, || dispatch(&arguments))
+            ResultFiles::usual_page(&hunt.storage.out, hunt.shard)
         }
-        _ => dispatch(&arguments),
+        _ => return dispatch(arguments),
     };
-    match ended {
-        Ok(code) => ExitCode::from(code),
-        Err(failure) => {
-            let stored = StoredFailure::of(&failure);
-            if failure_file(&arguments).is_none_or(|file| stored.write(&file).is_err()) {
-                console::tell(&failure.to_string());
-                let typed = wrapped_words(&arguments.command).unwrap_or(&words);
-                error_object::print(typed, &failure.to_string(), failure.exit_code());
-            }
-            ExitCode::from(failure.exit_code())
-        }
-    }
+    browser::after(&page, || dispatch(arguments))
 }
 
 fn parse_or_exit(words: &[OsString]) -> Arguments {

@@ -68,11 +68,12 @@ pub(crate) fn run(format: FormatArgs) -> Result<RunOutcome, Failure> {
         examine(LabKind::Compose, Vec::new()),
         examine(LabKind::Sim, Vec::new()),
     ];
+
     let mut text = String::new();
     for lab in &labs {
         describe(&mut text, &format!("{} lab", lab.kind), &lab.needs);
-        let faults: Vec<&str> = lab.faults.iter().map(|kind| kind.name()).collect();
         if lab.works {
+            let faults: Vec<&str> = lab.faults.iter().map(|kind| kind.name()).collect();
             line(&mut text, &format!("  faults   {}", faults.join(", ")));
         }
     }
@@ -82,11 +83,14 @@ pub(crate) fn run(format: FormatArgs) -> Result<RunOutcome, Failure> {
         let verb = if lab.works { "works" } else { "does not work" };
         line(&mut text, &format!("The {} lab {verb} here.", lab.kind));
     }
-    let outcome = if labs[0].works {
+
+    let [process_lab, ..] = &labs;
+    let outcome = if process_lab.works {
         RunOutcome::Pass
     } else {
         RunOutcome::Broken
     };
+
     if format.json {
         let labs = labs.iter().map(|lab| LabJson {
             name: lab.kind.name(),

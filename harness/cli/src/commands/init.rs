@@ -108,23 +108,27 @@ fn from_compose_files(files: &[String], kind: InitKind) -> Result<(String, Strin
         name,
         ..
     } = compose::suggest(files)?;
-    let mut first = format!("the nodes are {}", nodes.join(", "));
+
+    let mut advice = format!("the nodes are {}", nodes.join(", "));
     if !others.is_empty() {
-        first += &format!(", and beside them run {}", others.join(", "));
+        advice += &format!(", and beside them run {}", others.join(", "));
     }
-    first += if ports.is_empty() {
+    advice += if ports.is_empty() {
         ". Nothing names their port, so correct `port`; a run says where they listen. Fill in"
     } else {
         ". Check that and `port`, and fill in"
     };
+    advice += " how to call your system; then ";
+
+    // The scenario lists a port for each node only if they differ.
     if ports.iter().all(|port| *port == ports[0]) {
         ports = vec![ports.first().copied().unwrap_or(SOME_PORT)];
     }
     let name: String = name.chars().take(NAME_MAX).collect();
-    let named = format!("{:28}", format!("name = {}", toml::Value::from(name)));
-    let text = containers(files, &nodes, &ports, &other_groups);
-    let text = text.replacen("# name = \"my-store\"         ", &named, 1) + calls;
-    Ok((text, first + " how to call your system; then "))
+    let name_line = format!("{:28}", format!("name = {}", toml::Value::from(name)));
+    let template = containers(files, &nodes, &ports, &other_groups);
+    let text = template.replacen("# name = \"my-store\"         ", &name_line, 1) + calls;
+    Ok((text, advice))
 }
 
 fn containers(files: &[String], nodes: &[String], ports: &[u16], others: &[Vec<String>]) -> String {

@@ -90,14 +90,17 @@ fn rate(arguments: &MaelstromTest) -> u32 {
 fn draft(arguments: &MaelstromTest) -> Result<Draft, Failure> {
     let numbers = node_numbers(arguments);
     let nodes = numbers.end - numbers.start;
-    let program = std::fs::canonicalize(&arguments.bin);
-    let program = program.with_context(|| format!("--bin {}", arguments.bin.display()));
-    let program = program.map_err(Failure::usage)?.display().to_string();
+    let program = std::fs::canonicalize(&arguments.bin)
+        .with_context(|| format!("--bin {}", arguments.bin.display()))
+        .map_err(Failure::usage)?
+        .display()
+        .to_string();
     let latency = Duration::from_millis(arguments.latency.into());
     let mut clients = arguments.concurrency.clients;
     if arguments.concurrency.is_per_node {
         clients = clients.saturating_mul(nodes);
     }
+
     let mut draft = Draft {
         lab: maelstrom::info().labs.pop(),
         program: Some([vec![program], arguments.arguments.clone()].concat()),
@@ -116,14 +119,16 @@ fn draft(arguments: &MaelstromTest) -> Result<Draft, Failure> {
         nemesis: Some(nemesis(arguments, nodes)),
         ..Draft::default()
     };
-    let changed = draft.change_keys(|keys| {
-        keys.require_availability = arguments.availability;
-        keys.max_txn_length = arguments
-            .workload
-            .is_transactional()
-            .then_some(arguments.max_txn_length);
-    });
-    changed.map_err(Failure::usage)?;
+
+    draft
+        .change_keys(|keys| {
+            keys.require_availability = arguments.availability;
+            keys.max_txn_length = arguments
+                .workload
+                .is_transactional()
+                .then_some(arguments.max_txn_length);
+        })
+        .map_err(Failure::usage)?;
     Ok(draft)
 }
 

@@ -107,14 +107,18 @@ impl Protocol {
     /// Parses the test's scenario, and describes the protocol as a target with that scenario's mode
     /// and settings.
     pub(super) fn target(self, options: &Options) -> Result<(Draft, TargetInfo), Failure> {
-        let draft = Draft::from_toml(&options.scenario).context("the scenario");
-        let mut draft = draft.map_err(Failure::usage)?;
+        let mut draft = Draft::from_toml(&options.scenario)
+            .context("the scenario")
+            .map_err(Failure::usage)?;
         if draft.target.is_some() || draft.system.is_some() {
             let why =
                 "the test names the protocol: remove `target` and `[system]` from its scenario";
             return Err(Failure::usage(anyhow!(why)));
         }
         let settings = own_settings(&draft, &options.scenario)?;
+
+        // Start one node, since its first role shows whether the protocol has leaders. That runs
+        // the user's code, so the watchdog follows it.
         let nodes = (1..=draft.nodes.unwrap_or(3).clamp(1, 99)).map(|number| NodeId(number.into()));
         let setup = Setup {
             mode: draft.mode.clone(),
@@ -124,9 +128,10 @@ impl Protocol {
         let watched = self.watchdog.follow(None);
         let leaderless = (self.first_role)(&setup) == Some(Role::Peer);
         drop(watched);
+
         let info = TargetInfo {
             name: Simulator::OWN_TARGET.to_owned(),
-            modes: Vec::from_iter(setup.mode),
+            modes: setup.mode.into_iter().collect(),
             labs: vec![LabKind::Sim.to_string()],
             leaderless,
             models: self.models(&mut draft, &options.name)?,

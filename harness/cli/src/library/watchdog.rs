@@ -95,6 +95,8 @@ pub(super) fn guard<T: Send + 'static>(
 ) -> Result<T, Failure> {
     // The watchdog is leaked, because stuck threads that are left behind go on using it.
     let watchdog: &'static Watchdog = Box::leak(Box::default());
+
+    // Nothing is sent on this channel. It disconnects when the worker ends, even by a panic.
     let (alive, ended) = channel::<()>();
     // The name of a test's thread shows in the message of a panic.
     let name = thread::current().name().unwrap_or("testimony").to_owned();
@@ -103,6 +105,7 @@ pub(super) fn guard<T: Send + 'static>(
         let _alive = alive;
         work(watchdog)
     })?;
+
     let mut has_warned = false;
     let mut has_ended = false;
     while !has_ended {
@@ -110,6 +113,7 @@ pub(super) fn guard<T: Send + 'static>(
         let Some(HaltedRun { pulse, halt }) = watchdog.look() else {
             continue;
         };
+
         if halt >= Halt::Stuck(patience) {
             watchdog.has_given_up.store(true, Relaxed);
             let halt = if let Halt::Stuck(_) = halt {
@@ -126,12 +130,14 @@ pub(super) fn guard<T: Send + 'static>(
             }
             return Err(failure);
         }
+
         if halt >= Halt::Stuck(WARNING_AFTER) && !has_warned {
             has_warned = true;
             let warning = pulse.describe(Halt::Stuck(WARNING_AFTER));
             console::tell_past_capture(&format!("warning: {warning}"));
         }
     }
+
     worker.join().unwrap_or_else(|panic| resume_unwind(panic))
 }
 

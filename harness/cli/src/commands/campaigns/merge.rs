@@ -35,8 +35,10 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
         };
         for file in files {
             let name = file.display().to_string();
-            let bytes = fs::read(&file).with_context(|| format!("{name} cannot be read"));
-            match read(&bytes.map_err(Failure::usage)?, &file)? {
+            let bytes = fs::read(&file)
+                .with_context(|| format!("{name} cannot be read"))
+                .map_err(Failure::usage)?;
+            match read(&bytes, &file)? {
                 Some(results) => merger.add(results).context(name).map_err(Failure::usage)?,
                 None => unreadable.push(format!(
                     "{name} is empty or cut short, or has only an error"
@@ -44,25 +46,30 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
             }
         }
     }
-    let whole = merger.finish().map_err(|error| match unreadable.first() {
+
+    let mut whole = merger.finish().map_err(|error| match unreadable.first() {
         Some(why) => Failure::usage(anyhow!("{error}: {why}")),
         None => Failure::usage_with_hint(error, Some(HINT)),
-    });
-    let mut whole = whole?;
+    })?;
+
     // Among shards, an unreadable file shows as a missing one. Among unsharded results it would go
     // unnoticed, so it prevents a pass.
     if whole.missing().is_empty() && whole.accounts.iter().any(|account| account.part.of == 1) {
-        let broken = |why| ForcedOutcome {
-            outcome: RunOutcome::Broken,
-            why,
-        };
-        whole.doubts = unreadable.into_iter().map(broken).collect();
+        whole.doubts = unreadable
+            .into_iter()
+            .map(|why| ForcedOutcome {
+                outcome: RunOutcome::Broken,
+                why,
+            })
+            .collect();
     } else {
         whole.notes = unreadable;
     }
+
     if let Some(earlier) = EarlierHunts::read(&arguments.earlier, &whole.subject) {
         earlier.add_to(&mut whole);
     }
+
     let outcome = present(&whole, &arguments.out, arguments.json);
     // Incomplete input is a usage error, unless there is a violation to report.
     match whole.missing().into_iter().next() {

@@ -12,7 +12,6 @@ use anyhow::anyhow;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, wait};
 use testimony_report::RunOutcome;
 
-use crate::campaign::account::Account;
 use crate::campaign::cluster::bundle::{self, Extent};
 use crate::campaign::cluster::job::{REGRESSIONS_TEXT, SCENARIO_TEXT};
 use crate::campaign::cluster::log::{self, Frame, ShardEnd};
@@ -72,6 +71,7 @@ pub(crate) fn run(arguments: &ShardArguments) -> Result<u8, Failure> {
     let scratch = tempfile::Builder::new().prefix("testimony-").tempdir()?;
     let output = scratch.path().join("output");
     let child = start(arguments, scratch.path(), File::create(&output)?)?;
+
     let mut relay = Relay {
         arguments,
         scratch: scratch.path().to_owned(),
@@ -90,6 +90,8 @@ pub(crate) fn run(arguments: &ShardArguments) -> Result<u8, Failure> {
     relay.relay_failure()?;
     let end = relay.end(code);
     relay.send(&Frame::End(end.clone()).to_line())?;
+
+    // A terminated pod is deleted with its log, so give the campaign time to read the finding.
     let is_pod = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
     if is_pod && interrupts::count() > 0 && end.code == RunOutcome::Violation.exit_code() {
         let clock = Stopwatch::start();
@@ -101,20 +103,24 @@ pub(crate) fn run(arguments: &ShardArguments) -> Result<u8, Failure> {
 }
 
 fn start(arguments: &ShardArguments, scratch: &Path, output: File) -> Result<Child, Failure> {
+    // The job carries the scenario and the regressions in variables, and the command needs files.
     let mut words = arguments.words.clone();
     if let Some(name) = &arguments.scenario {
-        let text = std::env::var(SCENARIO_TEXT);
-        let text = text.map_err(|_| Failure::usage(anyhow!("{SCENARIO_TEXT} is not set")))?;
+        let Ok(text) = std::env::var(SCENARIO_TEXT) else {
+            return Err(Failure::usage(anyhow!("{SCENARIO_TEXT} is not set")));
+        };
         fs::write(scenario_in(scratch), text)?;
         if let Some(word) = words.iter_mut().skip(1).find(|word| *word == name) {
             *word = scenario_in(scratch);
         }
     }
+
     let mut command = bound_to_this_thread()?;
     command
         .arg("--failure-file")
         .arg(scratch.join(stored::FILE));
     command.args([&words[0], "--shard", &arguments.shard.to_string()]);
+
     if let Ok(carried) = std::env::var(REGRESSIONS_TEXT) {
         let files: BTreeMap<PathBuf, String> =
             serde_json::from_str(&carried).map_err(std::io::Error::from)?;
@@ -126,6 +132,7 @@ fn start(arguments: &ShardArguments, scratch: &Path, output: File) -> Result<Chi
         command.env(regressions::CARRIED, folder);
         command.env_remove(REGRESSIONS_TEXT);
     }
+
     // With `--out`, `simulate` would keep every run. So it runs in the scratch folder instead,
     // since it needs no file of the user's.
     if words[0] == Method::Simulate.name() {
@@ -133,6 +140,7 @@ fn start(arguments: &ShardArguments, scratch: &Path, output: File) -> Result<Chi
     } else {
         command.arg("--out").arg(scratch.join("runs"));
     }
+
     command.args(&words[1..]).env_remove(SCENARIO_TEXT);
     // A job that is submitted from GitHub inherits this, and has no step to annotate.
     command.env_remove("GITHUB_ACTIONS");
@@ -174,27 +182,30 @@ impl Relay<'_> {
     /// there is a new finding or an update is due.
     fn relay(&mut self, is_last: bool) -> Result<(), Failure> {
         self.relay_text()?;
+
         let runs = self.scratch.join("runs");
         let file = fs::read(runs.join(self.arguments.shard.file_name())).unwrap_or_default();
         let mut has_news = is_last;
         if file != self.file
             && let Ok(results) = self.read(&file)
         {
-            let found = |results: &Results| (results.causes().len(), results.findings.len());
-            has_news |= self.results.as_ref().map(found) != Some(found(&results));
+            has_news |= self.results.as_ref().is_none_or(|known| {
+                known.causes().len() != results.causes().len()
+                    || known.findings.len() != results.findings.len()
+            });
             self.file = file;
             self.results = Some(results);
         }
+
         let now = self.clock.seconds();
         let is_due = (has_news || now >= self.due) && (is_last || self.bytes < PLANS_UP_TO);
         if is_due && let Some(mut results) = self.results.clone() {
             if !is_last {
                 // Only the final results include the counts of settings, faults and log lines,
                 // which would otherwise fill the log.
-                results
-                    .accounts
-                    .iter_mut()
-                    .for_each(Account::forget_circumstances);
+                for account in &mut results.accounts {
+                    account.forget_circumstances();
+                }
             }
             self.due = now + (now / 20.0).max(2.0);
             self.send(&Frame::Results(results.to_json().into_bytes()).to_line())?;
@@ -263,6 +274,8 @@ impl Relay<'_> {
 
     /// Sends each recording once, and as much of it as there is room for.
     fn relay_runs(&mut self, results: &Results, runs: &Path) -> Result<(), Failure> {
+        // The smallest run of each cause goes first, and that of a violation may fill more of the
+        // log than the others.
         let causes = results.causes();
         let smallest = causes.iter().flat_map(|cause| {
             let room = match cause.outcome {
@@ -276,6 +289,7 @@ impl Relay<'_> {
             .findings
             .values()
             .map(|found| (&found.folder, OTHER_RUNS_UP_TO));
+
         for (folder, room) in smallest.chain(others) {
             let Some(name) = Path::new(folder).file_name() else {
                 continue;
@@ -283,22 +297,26 @@ impl Relay<'_> {
             if !self.runs_sent.insert(folder.clone()) {
                 continue;
             }
-            let fitting = |extent| {
-                let room = if extent == Extent::Plan {
-                    PLANS_UP_TO
-                } else {
-                    room
-                };
-                let room = room.checked_sub(self.bytes)?.min(RUN_BYTES_MAX);
-                let line = Frame::Run(bundle::pack(&runs.join(name), extent)?).to_line();
-                (line.len() <= room).then_some(line)
-            };
-            let extents = [Extent::All, Extent::Evidence, Extent::Plan];
-            if let Some(line) = extents.into_iter().find_map(fitting) {
+            if let Some(line) = self.fitting_frame(&runs.join(name), room) {
                 self.send(&line)?;
             }
         }
         Ok(())
+    }
+
+    /// The log line with as much of a run as keeps the log within `room` bytes. A plan alone has a
+    /// limit of its own.
+    fn fitting_frame(&self, run: &Path, room: usize) -> Option<String> {
+        let extents = [
+            (Extent::All, room),
+            (Extent::Evidence, room),
+            (Extent::Plan, PLANS_UP_TO),
+        ];
+        extents.into_iter().find_map(|(extent, room)| {
+            let left = room.checked_sub(self.bytes)?.min(RUN_BYTES_MAX);
+            let line = Frame::Run(bundle::pack(run, extent)?).to_line();
+            (line.len() <= left).then_some(line)
+        })
     }
 
     /// The exit code and the error of this attempt. A shard with a finding never asks for a retry,

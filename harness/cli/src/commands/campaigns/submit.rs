@@ -36,6 +36,7 @@ pub(crate) fn run(arguments: &CampaignArguments) -> Result<RunOutcome, Failure> 
         interrupts::listen(OnSecondInterrupt::Exit);
         return attach(&job, &mut folder, arguments.json);
     }
+
     let (job, path) = request::job(arguments)?;
     let engine = engine_of(&job);
     if arguments.print {
@@ -44,16 +45,19 @@ pub(crate) fn run(arguments: &CampaignArguments) -> Result<RunOutcome, Failure> 
         console::progress(&format!("not submitted: {}", typed(&engine.submitter())));
         return Ok(RunOutcome::Pass);
     }
+
     let mut folder = CampaignFolder::make(path, &job)?;
     interrupts::listen(OnSecondInterrupt::Exit);
     if let Err(error) = engine.submit(None) {
         // Ctrl-C also ends `kubectl` or `sbatch`, perhaps after it has submitted the job.
-        match interrupts::count() {
-            0 => drop(fs::remove_dir_all(&folder.path)),
-            _ => say_how_to_go_on(&folder.path),
+        if interrupts::count() == 0 {
+            let _ = fs::remove_dir_all(&folder.path);
+        } else {
+            say_how_to_go_on(&folder.path);
         }
         return Err(Failure::Broken(error));
     }
+
     let shards = counted(job.shards, "shard");
     let path = folder.path.display();
     console::progress(&format!(
@@ -77,9 +81,12 @@ fn attach(job: &Job, folder: &mut CampaignFolder, json: bool) -> Result<RunOutco
     let path = folder.path.clone();
     let mut engine = engine_of(job);
     let mut watch = Watch::new(job, folder);
+
     let is_over = watch.follow(&mut *engine);
     if !matches!(is_over, Ok(true)) {
         say_how_to_go_on(&path);
+
+        // A campaign that is not over cannot pass, but a finding of it stands.
         let is_red = watch
             .results()
             .is_ok_and(|results| results.outcome() == RunOutcome::Violation);
@@ -88,11 +95,12 @@ fn attach(job: &Job, folder: &mut CampaignFolder, json: bool) -> Result<RunOutco
         } else {
             RunOutcome::Broken
         };
-        return is_over.map_or_else(
-            |failure| console::unless_violation(failure, outcome),
-            |_| Ok(outcome),
-        );
+        return match is_over {
+            Ok(_) => Ok(outcome),
+            Err(failure) => console::unless_violation(failure, outcome),
+        };
     }
+
     let outcome = conclude(&watch, &path, json);
     if engine.logs() == Logs::OutOfReach {
         let folder = quoted(&path.display().to_string());

@@ -45,6 +45,8 @@ pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
         Some(path) => scenario_file::over(Some(path), Draft::default())?,
         None => practice()?,
     };
+
+    // A program after `--` takes the place of the scenario's client.
     let mut system = draft.description().unwrap_or_default();
     match (&mut system.client, &arguments.program[..]) {
         (None, []) => {
@@ -57,6 +59,7 @@ pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
         (Some(client), words) => client.command = words.to_vec(),
         (None, words) => system.client = Some(ClientProgram::new(words.to_vec())),
     }
+
     console::tell(&match &path {
         Some(path) => format!(
             "checking the client against the cluster of {}",
@@ -66,6 +69,8 @@ pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
                  value`; name a scenario to use your own system"
             .to_owned(),
     });
+
+    // The check is the set-up of a run without faults.
     draft.describe(system);
     let draft = draft.overlay(Draft {
         seed: Some(0),
@@ -79,12 +84,14 @@ pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
     let folder = RunFolder::make(&arguments.out, &plan)?;
     let launch = labs::launch(&plan, |_| Ok(Arc::clone(&target) as _))?;
     let ended = launch.run_here(&plan, &folder, true);
+
     for node in plan.node_names() {
         // A database's files are large, and say nothing about its client.
         let _ = std::fs::remove_dir_all(folder.file(&format!("nodes/{node}/data")));
     }
     secrets::remove_from(folder.path(), &secrets);
     let ended = secrets::redact(ended, &secrets);
+
     match target.findings() {
         Some(findings) => show(findings, arguments, path.as_deref()),
         None => ended.map(|_| RunOutcome::Broken).map_err(unexamined),
@@ -127,6 +134,7 @@ fn show(
             "BROKEN  the client program could accuse a correct system",
         )
     };
+
     if arguments.format.json {
         let trials = findings.iter().map(|finding| TrialJson {
             claim: finding.claim,
@@ -135,17 +143,22 @@ fn show(
         let fields = ClientJson {
             trials: trials.collect(),
         };
-        let mut next = None;
-        if is_honest && arguments.program.is_empty() {
-            next = scenario.map(|path| NextStep::on("run", path));
-        }
+        let next = if is_honest && arguments.program.is_empty() {
+            scenario.map(|path| NextStep::on("run", path))
+        } else {
+            None
+        };
         terminal::answer(&Answer::new(outcome, fields, next).to_line())?;
         return Ok(outcome);
     }
-    let lines = findings.iter().map(|finding| match &finding.lie {
-        None => format!("  yes  {}\n", finding.claim),
-        Some(lie) => format!("  NO   {}\n       {lie}\n", finding.claim),
-    });
-    terminal::answer(&format!("{title}\n\n{}", String::from_iter(lines)))?;
+
+    let mut text = format!("{title}\n\n");
+    for finding in findings {
+        text += &match &finding.lie {
+            None => format!("  yes  {}\n", finding.claim),
+            Some(lie) => format!("  NO   {}\n       {lie}\n", finding.claim),
+        };
+    }
+    terminal::answer(&text)?;
     Ok(outcome)
 }

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 
 use testimony_engine::scenario::ServiceDescription;
-use testimony_engine::scenario::own_test::TestProgram;
 use testimony_engine::trigger::Strike;
 use testimony_engine::{
     Cluster, ClusterNode, NodeName, NodeSource, Program, RunSpec, Target, quoted, span,
@@ -56,79 +55,73 @@ pub(super) fn describe(mut plan: RunSpec) -> Result<RunOutcome, Failure> {
 fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
     let mut cluster = sample_cluster(plan);
     let service_places = cluster.nodes.split_off(plan.node_names().len());
-    let words = |words: &[String]| Vec::from_iter(words.iter().map(|word| quoted(word))).join(" ");
     let secrets = secrets::of(plan)?;
+    let variables = plan.variables_with(&secrets);
+
     let mut lines = inputs(plan);
-    lines.extend(
-        plan.program
-            .iter()
-            .map(|program| ("nodes".into(), words(program))),
-    );
+    if let Some(program) = &plan.program {
+        lines.push(("nodes".into(), as_typed(program)));
+    }
     if plan.keys().compose.is_some() {
         let notes = ResolvedFile::of(plan)?.notes();
         lines.push(("containers".into(), notes.join("\n")));
     }
+
     if let Some(system) = plan.description() {
         let target = own_target(plan)?;
-        let asked = target.preview(&cluster);
-        let variables = plan.variables_with(&secrets);
+        let requests = target.preview(&cluster);
         for (service, place) in system.services.values().zip(&service_places) {
             lines.extend(service_lines(service, place, &variables));
         }
         lines.extend(nodes(&target, &cluster));
-        lines.extend(system.client.as_ref().map(|client| {
-            (
-                "client".into(),
-                words(&client.command_with(&plan.variables_with(&secrets))),
-            )
-        }));
-        lines.extend(asked);
+        if let Some(client) = &system.client {
+            lines.push(("client".into(), as_typed(&client.command_with(&variables))));
+        }
+        lines.extend(requests);
     } else if plan.lab_kind().row().nodes == NodeSource::Started {
         lines.extend(nodes(&*target_of(plan)?, &cluster));
     }
+
     for (name, fault) in plan.declared_faults().iter() {
-        lines.push((
-            name.clone(),
-            fault
-                .steps()
-                .map(|(key, step)| format!("{key}: {step}\n"))
-                .collect(),
-        ));
+        let steps = fault.steps().map(|(key, step)| format!("{key}: {step}\n"));
+        lines.push((name.clone(), steps.collect()));
     }
-    let command =
-        |program: &TestProgram| words(&program.command_with(&plan.variables_with(&secrets)));
+
     let workload = match plan
         .workload_program()
         .and_then(|workload| workload.program())
     {
-        Some(program) => command(&program),
+        Some(program) => as_typed(&program.command_with(&variables)),
         None => format!("{}: {}", plan.workload.name, plan.operations().join(", ")),
     };
     lines.push(("workload".into(), workload));
-    lines.extend(
-        plan.model_program()
-            .map(|model| ("model".into(), model.to_owned())),
-    );
-    lines.extend(
-        plan.keys()
-            .own_test
-            .check
-            .iter()
-            .map(|check| ("check".into(), command(check))),
-    );
+    if let Some(model) = plan.model_program() {
+        lines.push(("model".into(), model.to_owned()));
+    }
+    if let Some(check) = &plan.keys().own_test.check {
+        lines.push(("check".into(), as_typed(&check.command_with(&variables))));
+    }
     lines.extend(faults(plan));
+
     let mut text = format!(
         "DRY RUN  nothing was started or tested; a run assigns its own ports and folders\n\n  {}\n\n",
         headline(plan)
     );
-    for (mut label, lines) in lines {
-        for line in lines.lines() {
-            text += &format!("  {:12} {}\n", std::mem::take(&mut label), line.trim_end());
+    for (mut label, content) in lines {
+        for line in content.lines() {
+            text += &format!("  {label:12} {}\n", line.trim_end());
+            label.clear();
         }
     }
     // Redacting restores a secret's placeholder `${NAME}` where a URL has percent-encoded it.
     terminal::answer(&secrets.redact(&text))?;
     Ok(RunOutcome::Pass)
+}
+
+/// The words as a command for a shell.
+fn as_typed(words: &[String]) -> String {
+    let words: Vec<String> = words.iter().map(|word| quoted(word)).collect();
+    words.join(" ")
 }
 
 fn faults(plan: &RunSpec) -> Lines {

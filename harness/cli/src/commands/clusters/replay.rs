@@ -38,28 +38,34 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
     }
     let plan = planning::overridden(plan, &arguments.overrides)?;
     if let Some(when) = &arguments.stop_at {
-        return stop(when, plan, &earlier, arguments).map(|()| RunOutcome::Pass);
+        stop(when, plan, &earlier, arguments)?;
+        return Ok(RunOutcome::Pass);
     }
-    let tries = arguments.interleavings.clone();
-    let tries = tries.unwrap_or(0..arguments.until_violation.into());
+
+    let tries = match &arguments.interleavings {
+        Some(range) => range.clone(),
+        None => 0..arguments.until_violation.into(),
+    };
     let mut runner = Runner {
         require_recovery: arguments.require_recovery,
         ..Runner::new(Runs::new(&arguments.storage), &arguments.limits)
     };
+
     let mut outcome = RunOutcome::Pass;
     let mut runs = 0;
     let mut worst = None;
     for number in tries {
-        let interleaved = arguments
-            .interleavings
-            .as_ref()
-            .map(|_| plan.interleaved(number));
-        let judged = runner.repeat(interleaved.as_ref().unwrap_or(&plan), &earlier)?;
+        let judged = if arguments.interleavings.is_some() {
+            runner.repeat(&plan.interleaved(number), &earlier)?
+        } else {
+            runner.repeat(&plan, &earlier)?
+        };
         runs += 1;
         outcome = outcome.worse(judged.outcome());
         if !arguments.format.json {
             terminal::verdict(&judged.text());
         }
+
         let is_last = outcome == RunOutcome::Violation || judged.is_interrupted();
         if judged.outcome() == outcome {
             worst = Some(judged);
@@ -68,6 +74,7 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
             break;
         }
     }
+
     let next = worst.as_ref().and_then(JudgedRun::next);
     let text = format!(
         "{} of {} found a violation\n{}",

@@ -217,18 +217,20 @@ fn conclude(
     output: &mut Output,
 ) -> Result<RunOutcome, Failure> {
     let results = sweep.results();
-    let left = sweep
-        .seeds()
-        .planned()
-        .unwrap_or(0)
-        .saturating_sub(results.runs());
+    let planned = sweep.seeds().planned().unwrap_or(0);
+    let left = planned.saturating_sub(results.runs());
     if results.is_interrupted() && left > 0 {
-        let what = arguments.interleavings.as_ref().map_or("seed", |_| "run");
+        let what = if arguments.interleavings.is_some() {
+            "run"
+        } else {
+            "seed"
+        };
         output.leave_out(&format!("{} left out", counted(left, what)));
     }
     if failure.is_none() || results.runs() > 0 {
         output.close();
     }
+
     // Point `latest` back at the failed run, since runs that began after it have moved the link.
     if sweep.jobs.count > 1
         && !arguments.keep_going
@@ -237,6 +239,7 @@ fn conclude(
     {
         folder.point_latest_here(&arguments.storage.out);
     }
+
     let review = Review::of(results);
     let is_shard = arguments.shard.is_some();
     if arguments.json && is_shard {
@@ -249,6 +252,7 @@ fn conclude(
         }
         terminal::verdict(&NextStep::line_of(review.next().as_ref()));
     }
+
     match failure {
         Some(failure) => console::unless_violation(failure, results.outcome()),
         None => Ok(results.outcome()),

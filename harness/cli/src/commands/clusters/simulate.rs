@@ -34,11 +34,13 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     if !is_named {
         console::tell(scenario_file::BUNDLED);
     }
+
     let info = simulated(&planning::targets::target_name(&draft))?;
     let scenario = arguments.choice().scenario();
     let plan = |seed| plan(&draft, &info, seed, scenario.as_deref());
     // Report the plan's mistakes once before the start, since they are the same for every seed.
     planning::warn_of_unused_keys(&plan(arguments.seeds.start)?, &draft);
+
     let out = arguments.out.as_deref().unwrap_or(Path::new("runs"));
     let seeds = Seeds::of(&arguments.seeds, arguments.shard);
     let jobs = Jobs::new(
@@ -51,6 +53,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     };
     let files = ResultFiles::of_shard(out, arguments.shard);
     let mut sweep = Sweep::new(subject(arguments, &draft), seeds, jobs, stop, files);
+
     let make = |id: RunId| {
         Ok(match plan(id.seed) {
             Ok(plan) => {
@@ -68,12 +71,19 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
                     console::tell(&cause.smallest.to_string());
                 }
             }
-            _ => others.extend(arguments.out.as_ref().map(|_| run.id.seed)),
+            _ => {
+                if arguments.out.is_some() {
+                    others.push(run.id.seed);
+                }
+            }
         }
         true
     })?;
+
+    // The runs were made in memory, so those that are to have a folder are simulated again.
     let kept = sweep.amend(|results| keep(arguments, out, &plan, &others, results));
     console::warn_on_error(kept);
+
     let results = sweep.results();
     terminal::verdict(&if arguments.json {
         results.to_json()
@@ -81,7 +91,9 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
         results.to_list()
     });
     if results.is_interrupted() {
-        results.missing().iter().for_each(|gap| console::tell(gap));
+        for gap in results.missing() {
+            console::tell(&gap);
+        }
     }
     if !is_named {
         console::tell(scenario_file::BUNDLED);
@@ -160,12 +172,21 @@ fn keep(
         announces: false,
         ..Runner::new(runs, &arguments.limits)
     };
+
     let mut causes = results.causes();
     causes.retain(|cause| cause.outcome == RunOutcome::Violation);
-    let mut red = Vec::from_iter(causes.iter().flat_map(|cause| cause.seeds.clone()));
-    let is_smallest = |seed: &u64| causes.iter().any(|cause| cause.smallest.seed == *seed);
-    red.sort_by_cached_key(|seed| (arguments.shard.is_some() && !is_smallest(seed), *seed));
-    let interrupts = interrupts::count();
+    let mut red: Vec<u64> = causes
+        .iter()
+        .flat_map(|cause| cause.seeds.clone())
+        .collect();
+    red.sort_by_cached_key(|&seed| {
+        let can_wait =
+            arguments.shard.is_some() && !causes.iter().any(|cause| cause.smallest.seed == seed);
+        (can_wait, seed)
+    });
+
+    // An interrupted campaign still writes its runs. Only a further Ctrl-C ends that.
+    let earlier_interrupts = interrupts::count();
     for &seed in red.iter().take(most).chain(others) {
         let judged = runner.perform(&plan(seed)?)?;
         if judged.outcome() == RunOutcome::Violation {
@@ -179,7 +200,7 @@ fn keep(
                 found.what = judged.report().in_a_sentence();
             });
         }
-        if interrupts::count() > interrupts {
+        if interrupts::count() > earlier_interrupts {
             break;
         }
     }

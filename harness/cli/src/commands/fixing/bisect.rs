@@ -62,15 +62,14 @@ pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
         red: &red,
         arguments,
     };
+
     let passes = rate.passes_needed().unwrap_or_default();
     console::progress(&format!(
         "the rate is {rate}, so a good commit needs {passes} passes"
     ));
     bisection.check_ends()?;
     let suspects = bisection.search()?;
-    let lines = suspects
-        .iter()
-        .map(|commit| format!("  {}\n", bisection.tree.describe(commit)));
+
     let (outcome, headline) = match suspects.len() {
         1 => (RunOutcome::Pass, "FOUND  the first bad commit is"),
         _ => (
@@ -79,7 +78,12 @@ pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
         ),
     };
     let next = NextStep::on("keep", red.folder.path());
-    let text = format!("{headline}\n{}{next}\n", String::from_iter(lines));
+    let mut text = format!("{headline}\n");
+    for commit in &suspects {
+        text += &format!("  {}\n", bisection.tree.describe(commit));
+    }
+    text += &format!("{next}\n");
+
     let fields = BisectJson {
         commits: &suspects,
         cause: &red.signature,

@@ -125,6 +125,7 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
     console::progress(&format!("measuring the rate of: {}", red.what));
     let repeated = repetition.until(Goal::Rate(red.measured(&plan).rate))?;
     red.store(&plan, repeated.rate, repeated.made)?;
+
     let rate = repeated.rate;
     let mut remarks = repeated.remarks();
     let run = red.word();
@@ -136,22 +137,23 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
     if let Some(other) = &repeated.red {
         remarks += &format!("  one of them is kept in {}\n", other.folder().display());
     }
+
     let signature = &red.signature;
     let in_full = rate.in_full();
     let Some(passes) = rate.passes_needed() else {
         // Another finding that does come back is a better start, and may hide this one.
-        let next = match &repeated.red {
-            Some(other) => NextStep::after_red_run(&plan, other.folder()),
-            None => None,
-        };
-        let longer = || NextStep::new(format!("confirm {as_measured} --for 1h"));
-        let next = next.unwrap_or_else(longer);
+        let next = repeated
+            .red
+            .as_ref()
+            .and_then(|other| NextStep::after_red_run(&plan, other.folder()))
+            .unwrap_or_else(|| NextStep::new(format!("confirm {as_measured} --for 1h")));
         let text = format!(
             "UNDECIDED  the finding did not come back: {signature}\n  {in_full}\n{remarks}{next}\n"
         );
         let fields = ConfirmJson::new(Confirmation::Undecided, &red, rate, &repeated);
         return Ok(fields.conclude(arguments, &text, Some(next)));
     };
+
     if !rate.is_known() {
         remarks += "  the same command measures further, and then fewer passes are needed\n";
     }
@@ -162,6 +164,7 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
         remarks +=
             "  this rate holds only with these options; `keep` writes the plan without them\n";
     }
+
     // Suggest `keep`, unless it would drop `--set` or `--program`. `bisect` is never the next
     // step, since only the user knows its commits.
     let next = if as_measured == run {
@@ -225,6 +228,7 @@ fn judge_fix(
         "was {was}; {} in {} now",
         repeated.rate.hits, repeated.rate.runs
     );
+
     match &repeated.red {
         Some(found) if found.report().signature().as_ref() == Some(&red.signature) => FixVerdict {
             result: Confirmation::NotFixed,

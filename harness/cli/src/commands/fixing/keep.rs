@@ -39,6 +39,7 @@ struct KeepJson {
 pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
     let red = smallest(RedRun::open(&arguments.run, &arguments.limits)?, arguments)?;
     let plan = &red.plan;
+
     let most = if plan.lab_kind().row().repeatable {
         RUNS_MAX
     } else {
@@ -51,28 +52,28 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
     } else {
         RACE_RUNS
     };
-    let runs = rate
-        .runs_to_reproduce()
-        .map_or(without_rate, |runs| runs.min(most));
+    let runs = match rate.runs_to_reproduce() {
+        Some(runs) => runs.min(most),
+        None => without_rate,
+    };
+
     let (path, text) = regressions::file_of(plan, &red.what, runs);
     fs::create_dir_all(regressions::FOLDER)?;
     write_to(&path, |out| out.write_all(text.as_bytes()))?;
+
     let path = path.display().to_string();
-    let is_measured = rate.hits > 0;
-    let next = if is_measured {
-        red.test_of_fix(plan).after("fix the bug")
+    let (rate_in_words, next) = if rate.hits > 0 {
+        (rate.to_string(), red.test_of_fix(plan).after("fix the bug"))
     } else {
-        NextStep::on("confirm", red.folder.path())
+        (
+            "unknown".to_owned(),
+            NextStep::on("confirm", red.folder.path()),
+        )
     };
     let text = format!(
         "KEPT  {path}\n  commit it: `run` and `hunt` now begin with {} of this plan, whose rate is \
-         {}\n{next}\n",
+         {rate_in_words}\n{next}\n",
         counted(runs, "run"),
-        if is_measured {
-            rate.to_string()
-        } else {
-            "unknown".to_owned()
-        },
     );
     let object = Answer::new(RunOutcome::Pass, KeepJson { path, runs, rate }, Some(next));
     Ok(terminal::conclude(arguments.format, &text, &object))

@@ -33,6 +33,7 @@ pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
     let mut name = run.file_name().unwrap_or_default().to_owned();
     name.push(pack::EXTENSION);
     let path = arguments.output.clone().unwrap_or_else(|| name.into());
+
     let mut contents = Contents::of(&run);
     // Leave out the output file itself, in case an earlier archive of that name lies in the run's
     // folder.
@@ -43,6 +44,7 @@ pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
         pack::archive(&run, &contents.files, &mut gzip)?;
         gzip.try_finish()
     })?;
+
     let files = counted(contents.files.len() as u64, "file");
     let bytes = fs::metadata(&path)?.len();
     let mut text = format!(
@@ -56,16 +58,17 @@ pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
             path.display()
         );
     }
-    if contents
+    let has_project = contents
         .files
         .iter()
-        .any(|file| file.starts_with("project"))
-    {
+        .any(|file| file.starts_with("project"));
+    if has_project {
         text +=
             "  it holds the files of your project that the run has read; `tar -tf` lists them\n";
     }
     let next = NextStep::on("replay", &path);
     text += &format!("{next}\n");
+
     let fields = PackJson {
         path: path.display().to_string(),
         files: contents.files.len(),

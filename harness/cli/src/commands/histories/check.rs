@@ -64,30 +64,30 @@ fn print_reading(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let [path] = &arguments.files[..] else {
         return Err(Failure::usage(anyhow!("--print-reading takes one file")));
     };
+
     let path = history_in(path);
     let reading = arguments.reading.with_its_file()?;
     let name = path.display().to_string();
-    let source = Source::of(&path).with_context(|| format!("{name} cannot be read"));
-    let source = source.map_err(Failure::usage)?;
+    let source = Source::of(&path)
+        .with_context(|| format!("{name} cannot be read"))
+        .map_err(Failure::usage)?;
     let settings = ReadSettings::of(&reading, false)?;
-    let read = read_account(|| source.open(), &settings.options, &settings.conventions);
-    let read = match read {
+
+    let read = match read_account(|| source.open(), &settings.options, &settings.conventions) {
         Ok(read) => read,
         Err(error) => {
             let Some(draft) = history_file::draft(&source, &settings) else {
                 return Err(history_file::unread(&name, error));
             };
-            let start = [1, 2].map(|line| written(&source, Place { line, column: 1 }));
-            let start: Vec<String> = start.into_iter().flatten().collect();
-            terminal::verdict(&toml_file::write_draft(
-                &name,
-                &error.to_string(),
-                &draft,
-                &start,
-            ));
+            let first_lines: Vec<String> = (1..=2)
+                .filter_map(|line| written(&source, Place { line, column: 1 }))
+                .collect();
+            let text = toml_file::write_draft(&name, &error.to_string(), &draft, &first_lines);
+            terminal::verdict(&text);
             return Ok(RunOutcome::Pass);
         }
     };
+
     let inferred = read.as_ref().map(|(account, model)| {
         // Do not judge the history if that needs a model program, since `--print-reading` must run
         // none.

@@ -47,6 +47,7 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
     let mut original = Unpaired::load(&arguments.input, &reading, arguments.sort_by_time)?;
     refuse_idle(&original.name, &original.account.idle)?;
     let doubts = converted::keep(&mut original, &reading, &Limits::for_doubts());
+
     let name = original.name;
     let mut recording = original.recording;
     for warning in &recording.warnings {
@@ -65,12 +66,15 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
         };
         console::tell(&format!("warning: {name}: {doubt}. {fate}"));
     }
-    let mut kept = doubts_in(&recording.header).iter().map(Beginning::of_doubt);
-    if matches!(output, ConvertOutput::Csv) && kept.any(|start| start == Some(Beginning::Any)) {
+    let has_unknown_start = doubts_in(&recording.header)
+        .iter()
+        .any(|doubt| Beginning::of_doubt(doubt) == Some(Beginning::Any));
+    if has_unknown_start && matches!(output, ConvertOutput::Csv) {
         console::tell(&format!(
             "warning: {name}: a table cannot keep --initial unknown, so give it to `check` too"
         ));
     }
+
     complete_header(&mut recording, &reading)?;
     let mut fields = ConvertJson {
         path: None,
@@ -100,6 +104,7 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
             next = Some(NextStep::on("check", &arguments.output));
         }
     }
+
     let object = Answer::new(RunOutcome::Pass, fields, next);
     Ok(terminal::conclude(arguments.format, "", &object))
 }

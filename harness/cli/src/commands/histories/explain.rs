@@ -25,25 +25,25 @@ pub(crate) fn run(arguments: &ExplainArguments) -> Result<RunOutcome, Failure> {
     let input = &arguments.input;
     let reading = &arguments.reading;
     let key = arguments.key.as_deref();
-    let is_run = key.is_none() && !reading.names_a_property() && input.join("plan.toml").exists();
     let layout = console::installed().layout().brief(false);
+
+    // With `--key` or another property, a run's history is judged without its run.
+    let is_run = key.is_none() && !reading.names_a_property() && input.join("plan.toml").exists();
     let (answer, outcome, mut checked) = if is_run {
         let folder = RunFolder::open(input)?;
         check_model_program(&folder)?;
         let run = JudgedRun::of(folder, &limits)?;
-        let object = to_json(&run.report_here(), &run.checked, arguments);
-        (
-            object.unwrap_or_else(|| run.text_in(layout)),
-            run.outcome(),
-            run.checked,
-        )
+        let answer = to_json(&run.report_here(), &run.checked, arguments)
+            .unwrap_or_else(|| run.text_in(layout));
+        (answer, run.outcome(), run.checked)
     } else {
         let checked = Checked::load(input, reading, key, &limits)?;
         let report = checked.report();
-        let object = to_json(&report, &checked, arguments);
-        let answer = object.unwrap_or_else(|| report.to_text(layout));
+        let answer =
+            to_json(&report, &checked, arguments).unwrap_or_else(|| report.to_text(layout));
         (answer, report.outcome(), checked)
     };
+
     let more = if arguments.json {
         "\n".to_owned()
     } else {

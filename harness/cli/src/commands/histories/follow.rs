@@ -49,10 +49,11 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
         return Err(Failure::usage(anyhow!("--follow takes one file")));
     };
     only_json_lines(arguments)?;
+
     let path = history_in(path);
     let mut input = Input::open(&path)?;
     let followed = Followed::to_its_end(path.display().to_string(), &mut input, arguments)?;
-    let mut answers = Answers::default();
+
     // The online check has to keep up with the writer, and keeps no evidence. So a full check
     // follows, unless it clearly passed and no files are wanted.
     let end = &followed.end;
@@ -61,13 +62,12 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
         end.verdict == StreamVerdict::Linearizable && is_tested && !followed.has_doubts;
     let wants_files = arguments.evidence.is_some() || arguments.html.is_some();
     let needs_full_check = !is_decided || wants_files;
+
+    let mut answers = Answers::default();
     if needs_full_check && let Some(source) = input.into_source() {
         let why = if is_decided { FOR_FILES } else { GAVE_UP };
-        answers.take(
-            None,
-            followed.check_fully(source, why, arguments)?,
-            arguments,
-        );
+        let checked = followed.check_fully(source, why, arguments)?;
+        answers.take(None, checked, arguments);
     } else {
         if wants_files {
             console::tell("without a copy of standard input, no report or evidence is written");
@@ -166,21 +166,27 @@ impl Followed {
         let mut silence = Duration::ZERO;
         let mut lines = 0;
         let mut is_last = false;
+
         loop {
-            let read = input.read(|bytes| {
-                let fed = live.feed(bytes);
-                if fed.is_err() {
+            let has_read = input.read(|bytes| {
+                if let Err(error) = live.feed(bytes) {
                     // The events before the error may already be illegal.
                     live.catch_up(true)?;
-                }
-                lines += memchr::memchr_iter(b'\n', bytes).count() as u64;
-                match (fed, live.violation()) {
-                    (Err(_), Some(violation)) => lines = violation.event.line.into(),
-                    (fed, _) => fed?,
+                    let Some(violation) = live.violation() else {
+                        return Err(error);
+                    };
+                    lines = violation.event.line.into();
+                } else {
+                    lines += memchr::memchr_iter(b'\n', bytes).count() as u64;
                 }
                 Ok(live.violation().is_some())
             })?;
-            silence = if read { Duration::ZERO } else { silence + POLL };
+
+            silence = if has_read {
+                Duration::ZERO
+            } else {
+                silence + POLL
+            };
             live.catch_up(silence >= QUIET)?;
             let is_quiet = arguments.until_quiet.is_some_and(|limit| silence >= limit);
             if live.violation().is_some() || is_last || is_quiet || input.is_over() {
@@ -189,12 +195,15 @@ impl Followed {
             // The writer of a pipe gets the same Ctrl-C, and may write a little more.
             is_last = interrupted(&interrupts, input.pause());
         }
+
         let has_doubts = live.has_named_calls
             || live.header().is_some_and(|header| {
                 converted::has_doubts(header) || misspelt::keys(header).next().is_some()
             });
         // Unless a violation came first, count a last line that lacks its newline.
-        lines += u64::from(live.violation().is_none());
+        if live.violation().is_none() {
+            lines += 1;
+        }
         let end = live.finish()?;
         Ok(Followed {
             name,
@@ -260,31 +269,37 @@ impl Followed {
             ..
         } = self.end;
         let advice = "keep the history in a file and check that";
-        let said = match &self.end.verdict {
+
+        let verdict = match &self.end.verdict {
             StreamVerdict::Illegal(found) => {
                 return format!("illegal: {}\nTo see why, {advice}.", described(found));
             }
             StreamVerdict::Undecided(why) => {
-                let key = String::from_iter(why.key.iter().map(|key| format!(" on key {key}")));
+                let key = match &why.key {
+                    Some(key) => format!(" on key {key}"),
+                    None => String::new(),
+                };
                 format!(
                     "undecided{key}: {}; a full check may decide it: {advice}",
                     why.reason
                 )
             }
-            _ if completed == 0 => {
-                format!("0 of {operations} operations completed: nothing to check")
+            StreamVerdict::Linearizable => {
+                if completed == 0 {
+                    format!("0 of {operations} operations completed: nothing to check")
+                } else if outcome == RunOutcome::Broken {
+                    format!("linearizable, but only {completed} of {operations} completed")
+                } else if model == Model::Txn {
+                    let what = format!("{operations} transactions followed");
+                    return format!("strict-serializable ({what}, no witness kept)");
+                } else {
+                    "linearizable".to_owned()
+                }
             }
-            _ if outcome == RunOutcome::Broken => {
-                format!("linearizable, but only {completed} of {operations} completed")
-            }
-            _ if model == Model::Txn => {
-                let what = format!("{operations} transactions followed");
-                return format!("strict-serializable ({what}, no witness kept)");
-            }
-            _ => "linearizable".to_owned(),
         };
         format!(
-            "{said} (followed as a {model}: operations {operations}, keys {keys}, no witness kept)"
+            "{verdict} (followed as a {model}: operations {operations}, keys {keys}, no witness \
+             kept)"
         )
     }
 

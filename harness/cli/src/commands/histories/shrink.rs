@@ -20,6 +20,7 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     if arguments.plan || (shrink_run::is_for(arguments) && !arguments.reading.names_a_property()) {
         return shrink_run::run(arguments);
     }
+
     let checked = Checked::load(
         &arguments.input,
         &arguments.reading,
@@ -31,17 +32,12 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
         what: report.in_a_sentence(),
         ..ShrinkJson::default()
     };
-    let conclude = |fields, next| {
-        terminal::conclude(
-            arguments.format,
-            "",
-            &Answer::new(report.outcome(), fields, next),
-        )
-    };
     let Some(found) = report.counterexample() else {
         console::tell(&report.to_text(Layout::new(false)));
-        return Ok(conclude(fields, None));
+        let answer = Answer::new(report.outcome(), fields, None);
+        return Ok(terminal::conclude(arguments.format, "", &answer));
     };
+
     let write = |out: &mut dyn Write| report.write_counterexample(out);
     let written = match &arguments.output {
         None if arguments.format.json => {
@@ -57,6 +53,7 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
         found.explanation.headline
     ));
     fields.operations = Some(operations as u64);
+
     let mut next = None;
     if console::warn_on_error(written)
         && let Some(path) = &arguments.output
@@ -67,5 +64,6 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     if arguments.input.join("plan.toml").exists() && !arguments.reading.names_a_property() {
         next = Some(NextStep::on("confirm", &arguments.input));
     }
-    Ok(conclude(fields, next))
+    let answer = Answer::new(report.outcome(), fields, next);
+    Ok(terminal::conclude(arguments.format, "", &answer))
 }

@@ -47,37 +47,39 @@ struct ShardCommand {
 
 /// Builds a campaign's job from the arguments, and chooses the path of the campaign's folder.
 pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failure> {
-    let needed = arguments.on.zip(arguments.shards);
-    let (engine, shards) = needed
-        .context("--on and --shards are needed")
-        .map_err(Failure::usage)?;
+    let (Some(engine), Some(shards)) = (arguments.on, arguments.shards) else {
+        return Err(Failure::usage(anyhow!("--on and --shards are needed")));
+    };
+
     let mut words = arguments.command.clone();
     if words.first().is_some_and(|word| word == "testimony") {
         words.remove(0);
     }
-    let asked = complete(&mut words)?;
-    let spec = asked.plan.clone();
-    check_fit(arguments, &spec, asked.runs, shards)?;
+    let command = complete(&mut words)?;
+    check_fit(arguments, &command.plan, command.runs, shards)?;
+
     let stamp = format!("{}-{}", utc_now().to_lowercase(), chance::seed());
     let path = arguments.out.join(format!("campaign-{stamp}"));
-    let text = |path: PathBuf| path.display().to_string();
+    let scenario = match &command.scenario {
+        Some(file) => Some(carried(file, &mut words)?),
+        None => None,
+    };
+    // A pod whose image lacked the regressions would pass without trying them.
+    let regressions = if engine == EngineKind::Kubernetes && command.tries_regressions {
+        carried_regressions()?
+    } else {
+        None
+    };
+
     let mut job = Job {
         name: format!("testimony-{stamp}"),
         engine,
         shards,
         parallel: arguments.parallel.unwrap_or(shards).min(shards),
         cpus: arguments.cpus,
-        scenario: asked
-            .scenario
-            .as_deref()
-            .map(|file| carried(file, &mut words))
-            .transpose()?,
+        scenario,
         words,
-        regressions: if engine == EngineKind::Kubernetes && asked.tries_regressions {
-            carried_regressions()?
-        } else {
-            None
-        },
+        regressions,
         variables: BTreeMap::new(),
         kubernetes: KubernetesOptions {
             image: arguments.image.clone(),
@@ -88,12 +90,13 @@ pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failu
         },
         slurm: SlurmOptions {
             sbatch: arguments.sbatch.clone(),
-            program: text(program::path()?),
-            directory: text(env::current_dir()?),
-            logs: text(std::path::absolute(path.join(LOGS))?),
+            program: program::path()?.display().to_string(),
+            directory: env::current_dir()?.display().to_string(),
+            logs: std::path::absolute(path.join(LOGS))?.display().to_string(),
         },
     };
-    settle_variables(&mut job, spec, &asked.pairs)?;
+
+    settle_variables(&mut job, command.plan, &command.pairs)?;
     if engine == EngineKind::Kubernetes && !arguments.print {
         job.kubernetes.pin();
     }
@@ -103,10 +106,11 @@ pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failu
 /// Validates the shards' command, and adds the options that all shards need: `--keep-going`, and a
 /// common first seed for a hunt.
 fn complete(words: &mut Vec<String>) -> Result<ShardCommand, Failure> {
-    let refuse = |why: &str| Err(Failure::usage(anyhow!("{why}")));
-    let options = words.iter().take_while(|word| *word != "--");
-    let options =
-        Vec::from_iter(options.filter_map(|word| word.split('=').next().map(str::to_owned)));
+    let options: Vec<String> = words
+        .iter()
+        .take_while(|word| *word != "--")
+        .filter_map(|word| word.split('=').next().map(str::to_owned))
+        .collect();
     if let Some(option) = options
         .iter()
         .find(|option| NOT_FOR_SHARDS.contains(&option.as_str()))
@@ -115,6 +119,7 @@ fn complete(words: &mut Vec<String>) -> Result<ShardCommand, Failure> {
             "the command of a campaign's shards cannot have {option}"
         ));
     }
+
     let wrong = "what follows `--` must begin with run, hunt or simulate";
     if !words
         .first()
@@ -122,11 +127,10 @@ fn complete(words: &mut Vec<String>) -> Result<ShardCommand, Failure> {
     {
         return refuse(wrong);
     }
-    let parsed = Arguments::try_parse_from(["testimony".to_owned()].iter().chain(&*words));
-    let described =
-        |error: clap::Error| anyhow!("{}", error.to_string().trim_start_matches("error: ").trim());
-    let length = |range: &std::ops::Range<u64>| range.end - range.start;
-    let asked = match parsed.map_err(described).map_err(Failure::usage)?.command {
+
+    let parsed = Arguments::try_parse_from(["testimony".to_owned()].iter().chain(&*words))
+        .or_else(|error| refuse(error.to_string().trim_start_matches("error: ").trim()))?;
+    let command = match parsed.command {
         Command::Run(arguments)
             if arguments.seeds.is_none() && arguments.interleavings.is_none() =>
         {
@@ -139,7 +143,7 @@ fn complete(words: &mut Vec<String>) -> Result<ShardCommand, Failure> {
                 .seeds
                 .iter()
                 .chain(&arguments.interleavings)
-                .map(length)
+                .map(|range| range.end - range.start)
                 .reduce(u64::saturating_mul),
             pairs: arguments.overrides.variables.clone(),
             tries_regressions: !arguments.no_regressions,
@@ -160,20 +164,26 @@ fn complete(words: &mut Vec<String>) -> Result<ShardCommand, Failure> {
         }
         Command::Simulate(arguments) => ShardCommand {
             plan: simulate::sample(&arguments)?,
-            runs: Some(length(&arguments.seeds)),
+            runs: Some(arguments.seeds.end - arguments.seeds.start),
             scenario: arguments.choice().scenario(),
             pairs: Vec::new(),
             tries_regressions: false,
         },
         _ => return refuse(wrong),
     };
+
     // A shard that stopped at its first finding would leave seeds that no other shard has.
     if !options.iter().any(|option| option == "--keep-going") {
         words.insert(1, "--keep-going".to_owned());
     }
-    Ok(asked)
+    Ok(command)
 }
 
+fn refuse<T>(why: &str) -> Result<T, Failure> {
+    Err(Failure::usage(anyhow!("{why}")))
+}
+
+/// Refuses a number of shards that does not suit the command, and the options of another engine.
 fn check_fit(
     arguments: &CampaignArguments,
     plan: &RunSpec,
@@ -181,30 +191,40 @@ fn check_fit(
     shards: u64,
 ) -> Result<(), Failure> {
     let lab = plan.lab_kind();
+    if let Some(runs) = runs
+        && runs < shards
+    {
+        let runs = counted(runs, "run");
+        return refuse(&format!("{runs} are too few for {shards} shards"));
+    }
+    if lab.row().nodes == NodeSource::Running && shards > 1 {
+        return refuse(&format!(
+            "the {lab} lab has one cluster, which shards side by side would disturb"
+        ));
+    }
+
     let is_on_kubernetes = arguments.on == Some(EngineKind::Kubernetes);
     let has_pod_options = arguments.privileged
         || !arguments.secrets.is_empty()
         || arguments.namespace.is_some()
         || arguments.context.is_some();
-    let why = if let Some(runs) = runs.filter(|runs| *runs < shards) {
-        format!("{} are too few for {shards} shards", counted(runs, "run"))
-    } else if lab.row().nodes == NodeSource::Running && shards > 1 {
-        format!("the {lab} lab has one cluster, which shards side by side would disturb")
-    } else if is_on_kubernetes && !arguments.sbatch.is_empty() {
-        "--sbatch is an option for Slurm".to_owned()
-    } else if !is_on_kubernetes && has_pod_options {
-        "--namespace, --context, --privileged and --secret are options for Kubernetes".to_owned()
-    } else {
-        let needs_namespaces = lab.row().has_addresses || lab.row().has_interleavings;
-        if is_on_kubernetes && needs_namespaces && !arguments.privileged {
-            console::tell(&format!(
-                "warning: without --privileged, pods cannot use the {lab} lab; a hunt that names \
-                 no lab takes a weaker one"
-            ));
-        }
-        return Ok(());
-    };
-    Err(Failure::usage(anyhow!(why)))
+    if is_on_kubernetes && !arguments.sbatch.is_empty() {
+        return refuse("--sbatch is an option for Slurm");
+    }
+    if !is_on_kubernetes && has_pod_options {
+        return refuse(
+            "--namespace, --context, --privileged and --secret are options for Kubernetes",
+        );
+    }
+
+    let needs_namespaces = lab.row().has_addresses || lab.row().has_interleavings;
+    if is_on_kubernetes && needs_namespaces && !arguments.privileged {
+        console::tell(&format!(
+            "warning: without --privileged, pods cannot use the {lab} lab; a hunt that names \
+             no lab takes a weaker one"
+        ));
+    }
+    Ok(())
 }
 
 /// Returns the scenario's name and text for the job, and adds the name to the command if it is
@@ -256,40 +276,43 @@ fn settle_variables(job: &mut Job, mut plan: RunSpec, pairs: &[String]) -> Resul
     let names = plan.secret_names();
     // A secret that is not set here cannot be in the job, so it gets a value that occurs in no
     // text.
-    let known = |name: &str| {
-        env::var(name)
-            .ok()
-            .filter(|value| !value.is_empty())
-            .or(Some("\0".repeat(8)))
-    };
-    let secrets: Secrets = plan.secrets(&known).map_err(Failure::usage)?;
-    let variables = plan.without_secrets().variables().into_iter();
-    job.variables = variables
+    let secrets: Secrets = plan
+        .secrets(&|name| match env::var(name) {
+            Ok(value) if !value.is_empty() => Some(value),
+            _ => Some("\0".repeat(8)),
+        })
+        .map_err(Failure::usage)?;
+
+    job.variables = plan
+        .without_secrets()
+        .variables()
+        .into_iter()
         .filter(|(name, _)| env::var_os(name).is_some())
         .collect();
-    let is_secret = |pair: &String| {
-        pair.split('=')
-            .next()
-            .is_some_and(|name| names.contains(name))
-    };
+
+    let sets_secret = pairs
+        .iter()
+        .filter_map(|pair| pair.split('=').next())
+        .any(|name| names.contains(name));
     let environment = job.environment();
     let mut texts = job
         .words
         .iter()
         .chain(&job.slurm.sbatch)
         .chain(environment.values());
-    if pairs.iter().any(is_secret) || texts.any(|text| secrets.occur_in(text)) {
+    if sets_secret || texts.any(|text| secrets.occur_in(text)) {
         let why = anyhow!(
             "the command, the scenario or a variable holds a secret, and a job is not secret"
         );
         let hint = "Slurm passes on what you export; on Kubernetes, name a Secret with --secret";
         return Err(Failure::usage_with_hint(why, Some(hint)));
     }
+
     if job.engine == EngineKind::Kubernetes
         && !names.is_empty()
         && job.kubernetes.secrets.is_empty()
     {
-        let names = Vec::from_iter(names).join(", ");
+        let names = names.into_iter().collect::<Vec<_>>().join(", ");
         console::tell(&format!(
             "warning: the pods need {names}; --secret names a Secret that has them"
         ));

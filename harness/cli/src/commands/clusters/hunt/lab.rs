@@ -39,10 +39,16 @@ impl<'a> LabChoice<'a> {
             ..arguments.draft()?
         };
         let mut draft = scenario_file::over(scenario.as_deref(), typed)?;
-        if let (None, None, Some(bug)) = (&draft.target, &draft.system, &draft.bug) {
+
+        // A planted bug belongs to one target, so it names that target.
+        if draft.target.is_none()
+            && draft.system.is_none()
+            && let Some(bug) = &draft.bug
+        {
             let owner = targets().into_iter().find(|info| info.bug(bug).is_some());
             draft.target = owner.map(|info| info.name);
         }
+
         let options = HuntOptions {
             variety: Variety::Drawn,
             duration: arguments.duration,
@@ -66,6 +72,7 @@ impl<'a> LabChoice<'a> {
             limits: &arguments.limits,
             simulator: Simulator::BUNDLED,
         };
+
         Ok(LabChoice {
             options,
             scenario,

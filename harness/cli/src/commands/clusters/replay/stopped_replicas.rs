@@ -60,21 +60,21 @@ fn stop(
         testimony_sim::run_to(breakpoint, plan).map_err(|error| Failure::Broken(error.into()))
     };
     let at = |time| run_to(Breakpoint::Time(time))?.ok_or_else(|| stopping::beyond(time, length));
+
     Ok(match occasion {
         Occasion::Time(time, words) => (at(time)?, words),
         Occasion::Answer(answer) => {
+            let process = ProcessId(answer.operation.process);
             let span = [Nanos(answer.operation.called), answer.returned];
-            match run_to(Breakpoint::Answer(
-                ProcessId(answer.operation.process),
-                span,
-            ))? {
+            match run_to(Breakpoint::Answer(process, span))? {
                 Some(standstill) => (standstill, answer.before_sending()),
                 None => (at(answer.returned)?, answer.at_return()),
             }
         }
         Occasion::Log(node, text) => {
-            let found = run_to(Breakpoint::Log(node.clone(), text.clone()))?;
-            let found = found.ok_or_else(|| stopping::never_logged(node.as_ref(), &text))?;
+            let Some(found) = run_to(Breakpoint::Log(node.clone(), text.clone()))? else {
+                return Err(stopping::never_logged(node.as_ref(), &text));
+            };
             let node = found.node.as_ref().map_or("a node", |node| node.as_str());
             let words = format!("before {node} logs {text:?}");
             (found, words)
@@ -102,6 +102,7 @@ fn print(replica: &StoppedReplica) -> Result<(), Failure> {
     let view = replica
         .view
         .and_then(|view| serde_json::to_string(&view).ok());
+
     // Always print the disk of a live replica without a state machine, such as a register's, since
     // only the disk shows its values.
     let has_store = replica.store.is_some() || replica.view.is_none();
@@ -109,17 +110,20 @@ fn print(replica: &StoppedReplica) -> Result<(), Failure> {
         .disk
         .as_ref()
         .filter(|disk| has_store && disk.len() > DISK_BYTES);
-    let size = long_disk.map(|disk| format!("{} bytes, which --verbose shows", disk.len()));
-    let disk = size.or_else(|| replica.disk.clone());
-    let rows = [("view", &view), ("store", &replica.store), ("disk", &disk)];
-    let rows = rows
-        .iter()
-        .filter_map(|(word, text)| Some(format!("  {word:<6} {}\n", text.as_ref()?)));
-    terminal::answer(&format!(
-        "\n{}{state}\n{}",
-        replica.node,
-        String::from_iter(rows)
-    ))?;
-    long_disk.inspect(|disk| console::detail(disk));
+    let disk = match long_disk {
+        Some(disk) => Some(format!("{} bytes, which --verbose shows", disk.len())),
+        None => replica.disk.clone(),
+    };
+
+    let mut text = format!("\n{}{state}\n", replica.node);
+    for (label, content) in [("view", &view), ("store", &replica.store), ("disk", &disk)] {
+        if let Some(content) = content {
+            text += &format!("  {label:<6} {content}\n");
+        }
+    }
+    terminal::answer(&text)?;
+    if let Some(disk) = long_disk {
+        console::detail(disk);
+    }
     Ok(())
 }

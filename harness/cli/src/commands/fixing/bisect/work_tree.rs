@@ -28,22 +28,15 @@ impl WorkTree {
         let ends = range.split_once("..").filter(|(good, _)| !good.is_empty());
         let (good, bad) = ends.context("give the commits as GOOD..BAD, such as v1.2..HEAD")?;
         let prefix = git(&here, &["rev-parse", "--show-prefix"])?;
-        let commit = |name: &str| {
-            let name = if name.is_empty() { "HEAD" } else { name };
-            let commit = format!("{name}^{{commit}}");
-            git(
-                &here,
-                &["rev-parse", "--verify", "--end-of-options", &commit],
-            )
-            .with_context(|| format!("{name} is not a commit"))
-        };
-        let good = commit(good)?;
-        let bad = commit(bad)?;
+
+        let good = resolve(&here, good)?;
+        let bad = resolve(&here, bad)?;
         let is_ancestor = git(&here, &["merge-base", "--is-ancestor", &good, &bad]).is_ok();
         ensure!(
             is_ancestor && good != bad,
             "in {range}, the good commit has to be an ancestor of the bad one"
         );
+
         let top = tempfile::Builder::new()
             .prefix("testimony-bisect-")
             .tempdir()?;
@@ -156,4 +149,15 @@ fn run(program: &str, folder: &Path, words: &[&str]) -> Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout)
         .trim_end()
         .to_owned())
+}
+
+/// The hash of the commit with this name. An empty name means `HEAD`, as at the end of a range.
+fn resolve(folder: &Path, name: &str) -> Result<String> {
+    let name = if name.is_empty() { "HEAD" } else { name };
+    let commit = format!("{name}^{{commit}}");
+    git(
+        folder,
+        &["rev-parse", "--verify", "--end-of-options", &commit],
+    )
+    .with_context(|| format!("{name} is not a commit"))
 }
