@@ -7,7 +7,7 @@ pub(crate) mod labs;
 #[cfg(feature = "cli")]
 pub(crate) mod machine;
 pub(crate) mod planning;
-pub(crate) mod rendered;
+pub(crate) mod rendered_run;
 pub(crate) mod runner;
 pub(crate) mod scenario_file;
 pub(crate) mod secrets;

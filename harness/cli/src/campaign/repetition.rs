@@ -32,7 +32,7 @@ use crate::campaign::workers::{self, StopRequest, Workers};
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::judge::rate::Rate;
 use crate::running::runner::Runner;
 use crate::shell::console;
@@ -95,7 +95,7 @@ pub(crate) struct Repeated {
     pub(crate) other_finding: Option<String>,
     /// The first run with a violation that is not merely counted. It has ended the repetition,
     /// unless that measures a rate: then it is a run with another finding.
-    pub(crate) red: Option<JudgedRun>,
+    pub(crate) red: Option<DecidedRun>,
     pub(crate) is_interrupted: bool,
     /// Whether a run had a symptom that nothing explains. No number of passes outweighs that.
     pub(crate) has_open_run: bool,
@@ -149,7 +149,7 @@ impl Repetition<'_> {
 
         let mut red = None;
         let ends_at_red = !matches!(goal, Goal::Rate(_));
-        let has_ended = |red: &Option<JudgedRun>| ends_at_red && red.is_some();
+        let has_ended = |red: &Option<DecidedRun>| ends_at_red && red.is_some();
         let mut repeated = self.read(sweep.results(), goal);
         // Runs that test nothing are made up for in a further round.
         while !has_ended(&red) && !repeated.is_over(goal) && !sweep.is_late() {
@@ -260,7 +260,7 @@ impl Repetition<'_> {
         &self,
         run: &RunResult,
         goal: Goal,
-        red: &mut Option<JudgedRun>,
+        red: &mut Option<DecidedRun>,
     ) -> Result<(), Failure> {
         let Some(folder) = run.folder().map(Path::new) else {
             return Ok(());
@@ -275,7 +275,7 @@ impl Repetition<'_> {
             return disk::remove(folder);
         }
         let kept = RunFolder::open(folder)?.move_into(self.out)?;
-        red.insert(JudgedRun::of(kept, self.limits)?).write();
+        red.insert(DecidedRun::of(kept, self.limits)?).write();
         Ok(())
     }
 

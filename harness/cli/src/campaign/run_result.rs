@@ -20,10 +20,10 @@ use crate::campaign::account::kinds::RunKind;
 use crate::campaign::decision::repeats::Settlement;
 use crate::campaign::schedule::RunId;
 use crate::files::run_folder::RunFolder;
-use crate::judge::judged_run::JudgedRun;
-use crate::judge::judged_run::proofs::Proofs;
+use crate::judge::decided_run::DecidedRun;
+use crate::judge::decided_run::proofs::Proofs;
 use crate::judge::own_coverage::OwnCoverage;
-use crate::running::rendered::Rendered;
+use crate::running::rendered_run::RenderedRun;
 use crate::running::simulation;
 use crate::shell::limits::Limits;
 
@@ -78,7 +78,7 @@ pub(crate) struct RunResult {
     /// What the run has learnt by single-stepping its nodes, if it did that.
     pub(crate) sample: Option<CodeSample>,
     /// The run's folder and reports. A run in memory has none, nor one that broke off.
-    pub(crate) rendered: Option<Rendered>,
+    pub(crate) rendered: Option<RenderedRun>,
     /// The run's plan. `None` if no valid plan could be drawn from the seed.
     #[serde(skip)]
     pub(crate) plan: Option<RunSpec>,
@@ -283,8 +283,8 @@ impl RunResult {
     }
 
     /// The result of a run that was recorded in a folder.
-    pub(crate) fn recorded(id: RunId, judged: &JudgedRun) -> Self {
-        let report = judged.report();
+    pub(crate) fn recorded(id: RunId, decided: &DecidedRun) -> Self {
+        let report = decided.report();
         let run = report.run.as_ref();
         let panics = run
             .iter()
@@ -295,33 +295,33 @@ impl RunResult {
 
         // A run that did not come to its end has no log of strikes, so they are counted from its
         // injections.
-        let strikes = RunFolder::open(judged.folder())
+        let strikes = RunFolder::open(decided.folder())
             .ok()
             .and_then(|folder| folder.strikes());
         let unlogged_strikes = match strikes {
             Some(_) => 0,
-            None => judged.strikes() as u64,
+            None => decided.strikes() as u64,
         };
 
         RunResult {
             harm: report.harm(),
-            coverage: judged.coverage.clone(),
+            coverage: decided.coverage.clone(),
             panics,
-            outcome: judged.outcome(),
-            proofs: Proofs::of(&judged.decision),
-            has_excused_finding: judged.decision.has_excused_finding(),
+            outcome: decided.outcome(),
+            proofs: Proofs::of(&decided.decision),
+            has_excused_finding: decided.decision.has_excused_finding(),
             cause: report.cause().map(|(kind, what)| (kind.to_owned(), what)),
             signature: report.signature(),
             signatures: report.signatures(),
             violations: report.separate_violations(),
-            served: judged.served,
+            served: decided.served,
             summary: run.map(|run| run.summary.clone()).unwrap_or_default(),
             unlogged_strikes,
             strikes: strikes.unwrap_or_default(),
             failover: run.and_then(|run| failover_in(run.injections, run.status)),
-            is_interrupted: judged.is_interrupted(),
-            sample: judged.sample(),
-            rendered: Some(Rendered::of(judged)),
+            is_interrupted: decided.is_interrupted(),
+            sample: decided.sample(),
+            rendered: Some(RenderedRun::of(decided)),
             ..RunResult::lost(id, String::new())
         }
     }

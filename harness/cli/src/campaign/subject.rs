@@ -10,7 +10,7 @@ use testimony_engine::{LabKind, RunSpec, quoted};
 use xxhash_rust::xxh64::xxh64;
 
 use crate::campaign::account::cause::Found;
-use crate::judge::judged_run::REPLAY;
+use crate::judge::decided_run::REPLAY;
 use crate::shell::program;
 use caller::{Caller, SEED};
 

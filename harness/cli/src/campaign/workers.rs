@@ -283,11 +283,11 @@ fn perform_here(
     plan: &RunSpec,
     earlier: Option<&RunFolder>,
 ) -> Result<RunResult, Failure> {
-    let judged = match earlier {
+    let decided = match earlier {
         Some(earlier) => runner.repeat(plan, earlier),
         None => runner.perform(plan),
     };
-    Ok(RunResult::recorded(id, &judged?))
+    Ok(RunResult::recorded(id, &decided?))
 }
 
 /// The entry point of a worker process. Returns its exit code. `inside` says that it is in its

@@ -25,7 +25,7 @@ use testimony_history::{Contents, Property};
 use crate::files::history_file::HistoryFile;
 use crate::files::keys;
 use crate::files::reading::Beginning;
-use crate::judge::judged::Judged;
+use crate::judge::detailed_judgement::DetailedJudgement;
 use crate::judge::properties;
 use crate::judge::properties::isolation::Isolation;
 use crate::judge::properties::linearizable::Linearizability;
@@ -44,13 +44,13 @@ use trial::{Closest, Trial};
 /// # Errors
 /// Refuses the file if a flaw in the recording may explain the violation, such as an update by a
 /// process without a number.
-pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Failure> {
+pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<DetailedJudgement, Failure> {
     let mut first = AsRead::of(file, limits)?;
     let watch = Stopwatch::start();
 
     let subject = first.subject(file, limits);
     let mut alternatives = trial::all(&subject);
-    if let Verdict::Undecided(why) = &first.judged.judgement.verdict {
+    if let Verdict::Undecided(why) = &first.detailed.judgement.verdict {
         // For an undecided verdict, try only other units of time, and only if nothing was tested. A
         // wrong unit can hide the quiet period before the final reads.
         let lacks_reads = matches!(why.reason, Reason::Untested(_));
@@ -59,7 +59,7 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, F
 
     let finds_closest = subject.standing == Standing::Broken
         && alternatives.iter().any(|other| other.shown_as.is_some())
-        && contradictions_of(&first.judged, file) > 1;
+        && contradictions_of(&first.detailed, file) > 1;
     let mut trial = Trial {
         combines: true,
         finds_closest,
@@ -67,38 +67,38 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, F
     };
     if let Some(changed) = trial.run(&subject, alternatives) {
         let why = advice::reason(&subject, changed)?;
-        first.judged.withdraw(why);
-        return Ok(first.judged);
+        first.detailed.withdraw(why);
+        return Ok(first.detailed);
     }
 
-    let explain_seconds = first.judged.explain_seconds;
-    let mut judged = first.into_proof(file, limits);
+    let explain_seconds = first.detailed.explain_seconds;
+    let mut detailed = first.into_proof(file, limits);
 
     // The verdict holds under every reading. Show it under the one with the fewest contradictions,
     // or the counterexample might blame an answer that was only misread.
     if let Some(closest) = trial.closest
-        && contradictions_of(&judged, file) > closest.contradictions.max(1)
+        && contradictions_of(&detailed, file) > closest.contradictions.max(1)
     {
-        judged = judge_closest(file, closest, limits).unwrap_or(judged);
+        detailed = judge_closest(file, closest, limits).unwrap_or(detailed);
     }
 
-    if let Verdict::Illegal(found) = &mut judged.judgement.verdict {
+    if let Verdict::Illegal(found) = &mut detailed.judgement.verdict {
         let is_of_one_key =
-            file.property() == Property::Linearizable && !judged.keys.is_across_keys;
-        if is_of_one_key && clocks::may_excuse(judged.detail.examination.as_ref()) {
+            file.property() == Property::Linearizable && !detailed.keys.is_across_keys;
+        if is_of_one_key && clocks::may_excuse(detailed.detail.examination.as_ref()) {
             found
                 .explanation
                 .sentences
                 .extend(clocks::explain(file, limits));
         }
-        judged.explain_seconds = explain_seconds + watch.seconds();
+        detailed.explain_seconds = explain_seconds + watch.seconds();
     }
-    Ok(judged)
+    Ok(detailed)
 }
 
 /// The judgement of a file as it was first read, before other interpretations are tried.
 struct AsRead {
-    judged: Judged,
+    detailed: DetailedJudgement,
     from_any: Option<AnyBeginning>,
 }
 
@@ -106,37 +106,37 @@ impl AsRead {
     /// Judges the file as it was read. After a violation, it also searches for initial values that
     /// would explain it, if those are unknown.
     fn of(file: &mut HistoryFile, limits: &Limits) -> Result<Self, Failure> {
-        let mut judged = properties::judge(file, limits, certainty)?;
+        let mut detailed = properties::judge(file, limits, certainty)?;
         if file.is_too_large {
-            judged.withdraw(Exhausted::because(Reason::Bytes));
+            detailed.withdraw(Exhausted::because(Reason::Bytes));
         }
         let mut from_any = None;
-        let is_settled = judged.keys.is_certain || judged.keys.is_across_keys;
-        if judged.judgement.verdict.standing() == Standing::Broken && !is_settled {
+        let is_settled = detailed.keys.is_certain || detailed.keys.is_across_keys;
+        if detailed.judgement.verdict.standing() == Standing::Broken && !is_settled {
             from_any = beginning::search(file, limits);
         }
         if file.beginning == Beginning::Any
             && let Some(any) = from_any.take_if(|any| any.judgement.verdict.holds())
         {
-            judged = Judged {
-                explain_seconds: judged.explain_seconds,
-                ..Judged::new(any.judgement, judged.check_seconds)
+            detailed = DetailedJudgement {
+                explain_seconds: detailed.explain_seconds,
+                ..DetailedJudgement::new(any.judgement, detailed.check_seconds)
             };
         }
-        Ok(AsRead { judged, from_any })
+        Ok(AsRead { detailed, from_any })
     }
 
     /// Bundles the file and its verdict as the baseline with which other interpretations are
     /// compared.
     fn subject<'a>(&'a self, file: &'a HistoryFile, limits: &'a Limits) -> Doubted<'a> {
-        let verdict = &self.judged.judgement.verdict;
+        let verdict = &self.detailed.judgement.verdict;
         let from_any = self.from_any.as_ref();
         let found = from_any.and_then(|any| any.judgement.verdict.counterexample());
         Doubted {
             file,
             limits,
             standing: verdict.standing(),
-            judged: Some(&self.judged),
+            detailed: Some(&self.detailed),
             found: found.or(verdict.counterexample()),
             from_any,
         }
@@ -145,37 +145,36 @@ impl AsRead {
     /// Returns the judgement to report. If the initial values are unknown, it judges the key that
     /// is illegal from every initial value, starting from the value that explains most. Otherwise
     /// the counterexample might blame a read of the initial value.
-    fn into_proof(self, file: &mut HistoryFile, limits: &Limits) -> Judged {
-        let AsRead { judged, from_any } = self;
-        if let Some(seeded) = Seeded::of(file, &judged) {
+    fn into_proof(self, file: &mut HistoryFile, limits: &Limits) -> DetailedJudgement {
+        let AsRead { detailed, from_any } = self;
+        if let Some(seeded) = Seeded::of(file, &detailed) {
             file.database = Some(seeded.database);
             return properties::judge_by(&Isolation, file, limits);
         }
 
-        let Some(any) = from_any else { return judged };
+        let Some(any) = from_any else { return detailed };
         let Verdict::Illegal(found) = &any.judgement.verdict else {
-            return judged;
+            return detailed;
         };
         let beginning = any.beginnings.iter().find(|(key, _)| *key == found.key);
-        let is_same =
-            matches!(&judged.judgement.verdict, Verdict::Illegal(first) if first.key == found.key);
+        let is_same = matches!(&detailed.judgement.verdict, Verdict::Illegal(first) if first.key == found.key);
         if beginning.is_none() && is_same {
-            return judged;
+            return detailed;
         }
 
         file.history = keys::only(&file.history, found.key.as_ref());
         file.initial = beginning.map(|(_, value)| value.clone());
         let mut again = properties::judge_by(&Linearizability(certainty), file, limits);
         if let Verdict::Illegal(shown) = &mut again.judgement.verdict {
-            judged.keys.name_others(shown);
+            detailed.keys.name_others(shown);
         }
 
         // Only one key was judged again, but the report describes the whole history.
-        let whole = &judged.judgement;
+        let whole = &detailed.judgement;
         again.judgement.operations = whole.operations;
         again.judgement.partitions = whole.partitions;
-        Judged {
-            check_seconds: judged.check_seconds,
+        DetailedJudgement {
+            check_seconds: detailed.check_seconds,
             ..again
         }
     }
@@ -184,16 +183,20 @@ impl AsRead {
 /// Judges the violation again under the interpretation with the fewest contradictions, and replaces
 /// `file` by it. Under the first interpretation, the counterexample might blame an answer that was
 /// only misread.
-fn judge_closest(file: &mut HistoryFile, closest: Closest, limits: &Limits) -> Option<Judged> {
+fn judge_closest(
+    file: &mut HistoryFile,
+    closest: Closest,
+    limits: &Limits,
+) -> Option<DetailedJudgement> {
     let mut other = closest.file;
-    let mut judged = limits.after_verdict(|limits| {
+    let mut detailed = limits.after_verdict(|limits| {
         let first = AsRead::of(&mut other, limits).ok()?;
-        let judged = first.into_proof(&mut other, limits);
+        let detailed = first.into_proof(&mut other, limits);
         // Discard the result if time ran out, since a half-shrunk counterexample is worse than the
         // first one.
-        (!limits.time().is_zero()).then_some(judged)
+        (!limits.time().is_zero()).then_some(detailed)
     })?;
-    let Verdict::Illegal(found) = &mut judged.judgement.verdict else {
+    let Verdict::Illegal(found) = &mut detailed.judgement.verdict else {
         return None;
     };
     found.explanation.sentences.push(format!(
@@ -204,7 +207,7 @@ fn judge_closest(file: &mut HistoryFile, closest: Closest, limits: &Limits) -> O
     other.typed = std::mem::take(&mut file.typed);
     other.key = file.key.take();
     *file = other;
-    Some(judged)
+    Some(detailed)
 }
 
 /// Whether the file has a verdict that holds under all other interpretations of its operations,
@@ -249,7 +252,7 @@ fn certainty(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Cer
         file,
         limits,
         standing: Standing::Broken,
-        judged: None,
+        detailed: None,
         found: Some(found),
         from_any: None,
     };

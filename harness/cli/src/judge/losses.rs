@@ -11,13 +11,13 @@ use testimony_history::Process;
 
 use crate::files::history_file::HistoryFile;
 use crate::files::run_folder::{RunArtifacts, RunFolder};
-use crate::judge::checked::Checked;
+use crate::judge::judged_history::JudgedHistory;
 
 /// Counts the losses of a file. If it is the history in a run's folder, it is counted as that run.
-pub(super) fn count_in_file(checked: &mut Checked) {
-    match run_of(Path::new(&checked.file.name)) {
-        Some(run) => count(checked, &run.run_end.summary, &run.injections),
-        None => count(checked, &RunSummary::default(), &[]),
+pub(super) fn count_in_file(judged: &mut JudgedHistory) {
+    match run_of(Path::new(&judged.file.name)) {
+        Some(run) => count(judged, &run.run_end.summary, &run.injections),
+        None => count(judged, &RunSummary::default(), &[]),
     }
 }
 
@@ -30,13 +30,13 @@ fn run_of(history: &Path) -> Option<RunArtifacts> {
 
 /// Counts the updates that are lost at the end of the run. The recording must hold the events of
 /// the nemesis.
-pub(super) fn count(checked: &mut Checked, summary: &RunSummary, faults: &[InjectionRecord]) {
+pub(super) fn count(judged: &mut JudgedHistory, summary: &RunSummary, faults: &[InjectionRecord]) {
     // The report already says that losses were excused, and a count of none would contradict that.
-    if checked.excused.is_some() {
+    if judged.excused.is_some() {
         return;
     }
     // A one-pass check has already counted the losses by the rules of its promise.
-    let Checked { file, judged, .. } = checked;
+    let JudgedHistory { file, detailed, .. } = judged;
     if file.promise().is_some_and(one_pass::covers) {
         return;
     }
@@ -47,17 +47,17 @@ pub(super) fn count(checked: &mut Checked, summary: &RunSummary, faults: &[Injec
     setting.has_final_reads = summary.final_reads.completed > 0;
     setting.last_fault_event = last_fault_event(file);
     if setting.has_final_reads || last_call(file) > setting.last_fault_event {
-        judged.detail.losses = losses(&file.history, setting);
+        detailed.detail.losses = losses(&file.history, setting);
     }
 
-    let found = judged.judgement.verdict.counterexample();
+    let found = detailed.judgement.verdict.counterexample();
     let operations = found.iter().flat_map(|found| found.operations.operations());
     let answered = operations.filter_map(|operation| operation.end?.time).max();
     if let Some(calm) = answered.and_then(|time| calm_after_a_kill(faults, time))
         && file.promise().is_none()
     {
         let missing = lost_in_restart(&file.history, setting, &calm);
-        judged.detail.misses_writes_after_restart = missing.is_some();
+        detailed.detail.misses_writes_after_restart = missing.is_some();
     }
 }
 

@@ -16,7 +16,7 @@ use testimony_history::{Answer, Call, Operation, Property, ReadOptions, Recordin
 use testimony_report::{Detail, evidence};
 
 use crate::files::history_file::HistoryFile;
-use crate::judge::judged::Judged;
+use crate::judge::detailed_judgement::DetailedJudgement;
 use crate::judge::simplest_key::Scrutiny;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
@@ -25,7 +25,7 @@ use crate::shell::stopwatch::Stopwatch;
 /// How a property is judged.
 pub(super) trait Check {
     /// Judges a history, and loads the events that its evidence needs.
-    fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged;
+    fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> DetailedJudgement;
 
     /// Judges a counterexample that was read back; `None` if it is found illegal again.
     fn recheck(&self, written: &Recording, budget: &Budget) -> Result<Option<Judgement>, String>;
@@ -43,7 +43,7 @@ pub(super) fn judge(
     file: &mut HistoryFile,
     limits: &Limits,
     scrutiny: Scrutiny,
-) -> Result<Judged, Failure> {
+) -> Result<DetailedJudgement, Failure> {
     let check: &dyn Check = match file.property() {
         Property::Linearizable => &linearizable::Linearizability(scrutiny),
         Property::Promise(promise) if covers(promise) => &one_pass::OnePass(promise),
@@ -54,30 +54,34 @@ pub(super) fn judge(
         }
         Property::ModelProgram => &model_program::CustomModel::start(file)?,
     };
-    let judged = judge_by(check, file, limits);
-    check.failure().map_or(Ok(judged), Err)
+    let detailed = judge_by(check, file, limits);
+    check.failure().map_or(Ok(detailed), Err)
 }
 
 /// Judges a history with `check`. A counterexample that fails its recheck makes the verdict
 /// undecided.
-pub(super) fn judge_by(check: &dyn Check, file: &mut HistoryFile, limits: &Limits) -> Judged {
+pub(super) fn judge_by(
+    check: &dyn Check,
+    file: &mut HistoryFile,
+    limits: &Limits,
+) -> DetailedJudgement {
     let watch = Stopwatch::start();
-    let mut judged = check.judge(file, limits);
-    let found = judged.judgement.verdict.counterexample();
+    let mut detailed = check.judge(file, limits);
+    let found = detailed.judgement.verdict.counterexample();
     if let Some(found) = found
         && !limits.verdict_only
     {
-        let (budget, _deadline) = limits.judge_again(watch.seconds(), judged.check_seconds);
-        if let Err(reason) = recheck(check, found, &judged.detail, file, &budget) {
-            judged.withdraw(Exhausted {
+        let (budget, _deadline) = limits.judge_again(watch.seconds(), detailed.check_seconds);
+        if let Err(reason) = recheck(check, found, &detailed.detail, file, &budget) {
+            detailed.withdraw(Exhausted {
                 key: found.key.clone(),
-                steps: judged.judgement.steps,
+                steps: detailed.judgement.steps,
                 ..Exhausted::because(reason)
             });
         }
     }
-    judged.explain_seconds = watch.seconds() - judged.check_seconds;
-    judged
+    detailed.explain_seconds = watch.seconds() - detailed.check_seconds;
+    detailed
 }
 
 fn recheck(

@@ -4,7 +4,7 @@ use testimony_engine::{Nanos, RunSpec};
 use testimony_report::{Decision, Evidence, RunFacts, counted};
 use testimony_sim::Costs;
 
-use super::checked::Checked;
+use super::judged_history::JudgedHistory;
 use crate::files::run_folder::RunEnd;
 
 /// Collects the inputs for deciding a run's outcome that exist both for runs in memory and for runs
@@ -12,10 +12,10 @@ use crate::files::run_folder::RunEnd;
 pub(super) fn evidence<'a>(
     plan: &'a RunSpec,
     end: &'a RunEnd,
-    checked: &'a Checked,
+    judged: &'a JudgedHistory,
 ) -> Evidence<'a> {
-    let file = &checked.file;
-    let history = checked.judged.judgement.verdict.standing();
+    let file = &judged.file;
+    let history = judged.detailed.judgement.verdict.standing();
     let mut evidence = Evidence::new(plan, history, &end.summary);
     evidence.findings = &end.findings;
     evidence.ending = end.ending.as_ref();
@@ -26,7 +26,7 @@ pub(super) fn evidence<'a>(
     evidence.completed = Some(file.completed);
     evidence.warnings = &file.recording.warnings;
     evidence.has_transactions = file.database.is_some();
-    evidence.excused = checked.excused.as_ref();
+    evidence.excused = judged.excused.as_ref();
     evidence
 }
 

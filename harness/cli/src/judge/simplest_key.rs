@@ -7,7 +7,7 @@ use testimony_report::counted;
 
 use crate::files::history_file::HistoryFile;
 use crate::files::keys::{KEYS_MAX, listed};
-use crate::judge::judged::Judged;
+use crate::judge::detailed_judgement::DetailedJudgement;
 
 /// The most operations of other keys that are checked. The verdict is known already, so the
 /// comparison is bounded even without a time limit.
@@ -125,12 +125,12 @@ impl Comparison {
             operations_left -= numbers.len();
             let part = CompactHistory::of(file.model(), &file.history.select(&numbers));
             let decision = decide_compact(file.initial.as_ref(), &part, budget);
-            let judged = Judged::conclude(decision, logs, 0.0);
-            match judged.judgement.verdict {
+            let detailed = DetailedJudgement::conclude(decision, logs, 0.0);
+            match detailed.judgement.verdict {
                 Verdict::Illegal(rival) => rivals.push(Rival {
                     found: *rival,
-                    has_preface: judged.has_preface,
-                    log: judged.shrinking,
+                    has_preface: detailed.has_preface,
+                    log: detailed.shrinking,
                 }),
                 Verdict::Undecided(_) => self.unchecked += 1,
                 Verdict::Linearizable(_) => {}

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::judged_run::proofs::Proofs;
+use super::decided_run::proofs::Proofs;
 use testimony_engine::InjectionRecord;
 use testimony_engine::RunSpec;
 use testimony_history::{Event, Property};
@@ -14,8 +14,8 @@ use testimony_sim::Simulated;
 use crate::files::history_file::HistoryFile;
 use crate::files::run_folder::RunEnd;
 use crate::files::source::Source;
-use crate::judge::checked::Checked;
-use crate::judge::judged_run::as_recorded;
+use crate::judge::decided_run::as_recorded;
+use crate::judge::judged_history::JudgedHistory;
 use crate::judge::{losses, run_facts};
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
@@ -71,13 +71,13 @@ fn history_of(plan: &RunSpec, run: &Simulated) -> Option<HistoryFile> {
 pub(crate) fn harm(plan: &RunSpec, run: &Simulated, limits: &Limits) -> Option<HarmKind> {
     let limits = limits.for_fixed_bytes();
     let injections = injections(run);
-    let checked = Checked::of_run(history_of(plan, run)?, &limits).ok()?;
-    let mut checked = checked
+    let judged = JudgedHistory::of_run(history_of(plan, run)?, &limits).ok()?;
+    let mut judged = judged
         .without_excused(plan, &injections, None, &limits)
         .ok()?;
-    checked.file.recall_all().ok()?;
-    losses::count(&mut checked, &run.summary, &injections);
-    checked.report().harm()
+    judged.file.recall_all().ok()?;
+    losses::count(&mut judged, &run.summary, &injections);
+    judged.report().harm()
 }
 
 /// The faults that the run injected.
@@ -98,19 +98,19 @@ pub(crate) fn judge(
     let source = Source::of_bytes(history);
     let result = HistoryFile::of_lines(name, source, &as_recorded(plan))
         .and_then(|file| check(file, limits))
-        .and_then(|checked| {
-            checked.without_excused(plan, injections, end.ending.as_ref(), &as_asked(limits))
+        .and_then(|judged| {
+            judged.without_excused(plan, injections, end.ending.as_ref(), &as_asked(limits))
         });
-    let checked = match result {
-        Ok(checked) => checked,
+    let judged = match result {
+        Ok(judged) => judged,
         Err(failure) => return Assessed::broken(&failure),
     };
 
-    let mut evidence = run_facts::evidence(plan, end, &checked);
+    let mut evidence = run_facts::evidence(plan, end, &judged);
     evidence.injections = injections;
     let decision = decide(&evidence);
 
-    let mut report = checked.report();
+    let mut report = judged.report();
     report.run = Some(run_facts::of(plan, end, &decision));
     Assessed {
         outcome: decision.outcome,
@@ -126,18 +126,18 @@ pub(crate) fn judge(
 
 /// Explains a violation as the run's report will, unless the limits ask for the verdict only. A
 /// history that passes costs no more than its verdict.
-fn check(file: HistoryFile, limits: &Limits) -> Result<Checked, Failure> {
+fn check(file: HistoryFile, limits: &Limits) -> Result<JudgedHistory, Failure> {
     let as_asked = as_asked(limits);
     if limits.verdict_only || file.property() == Property::Linearizable {
-        return Checked::of_run(file, &as_asked);
+        return JudgedHistory::of_run(file, &as_asked);
     }
     // Get only the verdict first. A full check would try further isolation levels and promises even
     // after a pass.
-    let checked = Checked::of_run(file, &limits.for_verdict())?;
-    if checked.judged.judgement.verdict.counterexample().is_none() {
-        return Ok(checked);
+    let judged = JudgedHistory::of_run(file, &limits.for_verdict())?;
+    if judged.detailed.judgement.verdict.counterexample().is_none() {
+        return Ok(judged);
     }
-    Checked::of_run(checked.file, &as_asked)
+    JudgedHistory::of_run(judged.file, &as_asked)
 }
 
 fn as_asked(limits: &Limits) -> Limits {

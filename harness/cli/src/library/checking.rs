@@ -7,8 +7,8 @@ use anyhow::anyhow;
 
 use super::report::{Error, Report, passed};
 use crate::files::reading::options::Reading;
-use crate::judge::checked::Checked;
-use crate::judge::judged_run::check_answer::CheckAnswer;
+use crate::judge::decided_run::check_answer::CheckAnswer;
+use crate::judge::judged_history::JudgedHistory;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
@@ -72,8 +72,8 @@ fn judge(path: &Path, options: &CheckOptions) -> Result<Report, Failure> {
         promised: promised.map_err(|why| Failure::usage(anyhow!("{why}")))?,
         ..options.reading.clone()
     };
-    let checked = Checked::load(path, &reading, None, &options.limits)?;
-    let answer = CheckAnswer::of_input(path, checked);
+    let judged = JudgedHistory::load(path, &reading, None, &options.limits)?;
+    let answer = CheckAnswer::of_input(path, judged);
     Ok(Report {
         outcome: answer.outcome(),
         text: answer.whole_text(),

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use testimony_report::RunOutcome;
 
 use crate::campaign::results::Results;
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::shell::escaping::{Destination, escaped};
 use crate::shell::failure::Failure;
 
@@ -74,7 +74,7 @@ impl Report {
         self.counts.as_deref()
     }
 
-    pub(super) fn of_run(run: &JudgedRun) -> Self {
+    pub(super) fn of_run(run: &DecidedRun) -> Self {
         Report {
             outcome: run.outcome(),
             text: run.text(),

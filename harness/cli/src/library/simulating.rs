@@ -26,7 +26,7 @@ use crate::campaign::subject::Variety;
 use crate::campaign::subject::caller::SEED;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::{Runs, Storage};
-use crate::judge::judged_run::{JudgedRun, REPLAY};
+use crate::judge::decided_run::{DecidedRun, REPLAY};
 use crate::running::planning::Overrides;
 use crate::running::runner::Runner;
 use crate::running::simulation;
@@ -256,7 +256,7 @@ fn report_of_hunt(
         Some(run) => run,
         None => {
             let folder = RunFolder::open(first.run.folder.as_ref())?;
-            report_of(protocol, &JudgedRun::of(folder, &protocol.limits())?)
+            report_of(protocol, &DecidedRun::of(folder, &protocol.limits())?)
         }
     };
     report.text += &format!("\n{}", run.text);
@@ -338,7 +338,7 @@ fn replay(protocol: Protocol, plan: &RunSpec, out: &Path) -> Result<Report, Fail
 
 /// The report of a run, with the input on which a node has panicked, and the way to switch off a
 /// rule that it has broken.
-fn report_of(protocol: Protocol, run: &JudgedRun) -> Report {
+fn report_of(protocol: Protocol, run: &DecidedRun) -> Report {
     let mut report = Report::of_run(run);
     let facts = run.report().run;
     let mut findings = facts.iter().flat_map(|facts| &facts.findings);
@@ -364,7 +364,7 @@ fn report_of(protocol: Protocol, run: &JudgedRun) -> Report {
 /// The report of the smallest plan, with the commands that replay it and keep it as a regression.
 fn report_of_shrunk(protocol: Protocol, shrunk: Shrunk) -> Result<Report, Failure> {
     let folder = RunFolder::open(&shrunk.folder)?;
-    let run = JudgedRun::of(folder.clone(), &protocol.limits())?;
+    let run = DecidedRun::of(folder.clone(), &protocol.limits())?;
     let explanation = report_of(protocol, &run).text;
     let finding = run.report().in_a_sentence();
     let (kept, plan) = regressions::file_of(run.plan(), &finding, REGRESSION_RUNS);

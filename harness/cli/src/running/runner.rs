@@ -12,7 +12,7 @@ use testimony_sim::Simulator;
 
 use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::files::runs::{Hold, Runs};
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::running::{planning, secrets, simulation};
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -47,7 +47,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Runs a plan, judges it, and writes its report.
-    pub(crate) fn perform(&mut self, plan: &RunSpec) -> Result<JudgedRun, Failure> {
+    pub(crate) fn perform(&mut self, plan: &RunSpec) -> Result<DecidedRun, Failure> {
         self.perform_after(plan, None)
     }
 
@@ -56,7 +56,7 @@ impl<'a> Runner<'a> {
         &mut self,
         plan: &RunSpec,
         earlier: &RunFolder,
-    ) -> Result<JudgedRun, Failure> {
+    ) -> Result<DecidedRun, Failure> {
         let _hold = Hold::on(earlier.path());
         self.perform_after(plan, Some(earlier))
             .map_err(|failure| earlier.excuse(failure))
@@ -66,7 +66,7 @@ impl<'a> Runner<'a> {
         &mut self,
         plan: &RunSpec,
         earlier: Option<&RunFolder>,
-    ) -> Result<JudgedRun, Failure> {
+    ) -> Result<DecidedRun, Failure> {
         let mut spec = plan.clone();
         if let Some(limit) = self.require_recovery {
             spec.change_keys(|keys| keys.require_recovery = Some(limit));
@@ -88,25 +88,25 @@ impl<'a> Runner<'a> {
     fn record(
         &mut self,
         spec: &RunSpec,
-        perform: impl FnOnce(&Self, &RunFolder) -> Result<JudgedRun, Failure>,
-    ) -> Result<JudgedRun, Failure> {
+        perform: impl FnOnce(&Self, &RunFolder) -> Result<DecidedRun, Failure>,
+    ) -> Result<DecidedRun, Failure> {
         let (folder, _hold) = self.runs.begin(spec)?;
         if self.announces {
             announce(spec, &folder);
         }
-        let mut judged = perform(self, &folder);
-        let outcome = judged.as_mut().map_or(RunOutcome::Broken, |judged| {
-            judged.write();
-            judged.outcome()
+        let mut decided = perform(self, &folder);
+        let outcome = decided.as_mut().map_or(RunOutcome::Broken, |decided| {
+            decided.write();
+            decided.outcome()
         });
         self.runs.end(&folder, outcome);
-        judged
+        decided
     }
 
-    fn judge(&self, folder: &RunFolder, run_end: RunEnd) -> Result<JudgedRun, Failure> {
+    fn judge(&self, folder: &RunFolder, run_end: RunEnd) -> Result<DecidedRun, Failure> {
         console::warn_on_error(folder.close(&run_end));
         let artifacts = folder.artifacts_with(Some(run_end))?;
-        JudgedRun::of_artifacts(folder.clone(), artifacts, self.limits)
+        DecidedRun::of_artifacts(folder.clone(), artifacts, self.limits)
     }
 }
 

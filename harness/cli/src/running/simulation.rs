@@ -9,7 +9,7 @@ use testimony_engine::trigger::StrikeLog;
 use testimony_sim::{SimError, SimOptions, SimRun, Simulator};
 
 use crate::files::run_folder::{RunEnd, RunFolder};
-use crate::judge::judged_run::REPLAY;
+use crate::judge::decided_run::REPLAY;
 use crate::judge::simulated::{self, Assessed};
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -94,9 +94,9 @@ mod tests {
     use testimony_report::{Report, RunOutcome};
 
     use super::*;
-    use crate::judge::judged_run::JudgedRun;
+    use crate::judge::decided_run::DecidedRun;
 
-    fn judged(out: &std::path::Path, bug: Option<&str>) -> JudgedRun {
+    fn judged(out: &std::path::Path, bug: Option<&str>) -> DecidedRun {
         let draft = Draft {
             seed: Some(1),
             lab: Some("sim".to_owned()),
@@ -109,7 +109,7 @@ mod tests {
         let folder = RunFolder::make(out, &plan).unwrap();
         let end = perform(Simulator::BUNDLED, &plan, &folder).unwrap();
         folder.close(&end).unwrap();
-        JudgedRun::of(folder, &Limits::default()).unwrap()
+        DecidedRun::of(folder, &Limits::default()).unwrap()
     }
 
     fn files(report: &Report<'_>) -> [String; 2] {

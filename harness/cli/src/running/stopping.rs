@@ -12,7 +12,7 @@ use testimony_history::{Event, Kind};
 use testimony_report::{NumberedOperation, Report, counted};
 
 use crate::files::run_folder::{RunEnd, RunFolder};
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
@@ -97,9 +97,9 @@ impl When {
         end: Result<RunEnd, Failure>,
         limits: &Limits,
     ) -> Result<Occasion, Failure> {
-        let judge = |end: RunEnd| -> Result<JudgedRun, Failure> {
+        let judge = |end: RunEnd| -> Result<DecidedRun, Failure> {
             let artifacts = folder.artifacts_with(Some(end))?;
-            let mut run = JudgedRun::of_artifacts(folder.clone(), artifacts, limits)?;
+            let mut run = DecidedRun::of_artifacts(folder.clone(), artifacts, limits)?;
             run.recall_all()?;
             Ok(run)
         };

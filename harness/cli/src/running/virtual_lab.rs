@@ -29,7 +29,7 @@ use testimony_report::RunOutcome;
 use crate::files::disk;
 use crate::files::run_folder::project::CARRIED;
 use crate::files::run_folder::{RunEnd, RunFolder};
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::running::secrets;
 use crate::shell::failure::Failure;
 use crate::shell::failure::stored::{self, StoredFailure};
@@ -100,8 +100,8 @@ impl VirtualRun {
         &self,
         folder: &RunFolder,
         repeats_findings: bool,
-        judge: impl FnOnce(RunEnd) -> Result<JudgedRun, Failure>,
-    ) -> Result<JudgedRun, Failure> {
+        judge: impl FnOnce(RunEnd) -> Result<DecidedRun, Failure>,
+    ) -> Result<DecidedRun, Failure> {
         let account = self.run_in_box(folder, &self.first_order(folder)?, true)?;
         if let Ending::FoundLoop(instruction) = &account.ending {
             // The run is repeatable only if the box knows this waiting loop from the start.
@@ -128,21 +128,21 @@ impl VirtualRun {
 
         let run_end = secrets::redact(run_end(folder, &account, failure), &self.secrets)?;
         self.pass_on_carried_model(folder)?;
-        let mut judged = judge(run_end)?;
+        let mut decided = judge(run_end)?;
 
-        if judged.outcome() == RunOutcome::Violation && !self.was_interrupted() {
+        if decided.outcome() == RunOutcome::Violation && !self.was_interrupted() {
             if repeats_findings {
                 fingerprint.repeated = self.repeats(folder, &fingerprint);
             }
             console::warn_on_error(self.carry(&fingerprint, folder));
         }
-        judged.complete(self.write_plan(folder, &fingerprint))?;
+        decided.complete(self.write_plan(folder, &fingerprint))?;
 
-        if repeats_findings && judged.outcome() == RunOutcome::Violation && !self.was_interrupted()
+        if repeats_findings && decided.outcome() == RunOutcome::Violation && !self.was_interrupted()
         {
-            self.add_frames_of_hold(&mut judged, &account);
+            self.add_frames_of_hold(&mut decided, &account);
         }
-        Ok(judged)
+        Ok(decided)
     }
 
     /// The same run, in which the box knows one more loop from the start.

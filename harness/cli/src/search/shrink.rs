@@ -27,7 +27,7 @@ use testimony_sim::Simulator;
 use crate::campaign::subject::caller::Caller;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::running::runner::Runner;
 use crate::shell::failure::Failure;
 use crate::shell::interrupts;
@@ -118,7 +118,7 @@ fn conclude(
 
 /// Builds the result of shrinking: `text`, followed by the folder, the timeline and the finding of
 /// the shrunk run.
-fn with_story(mut text: String, again: &JudgedRun) -> Shrunk {
+fn with_story(mut text: String, again: &DecidedRun) -> Shrunk {
     let _ = writeln!(text, "  recorded in {}\n", again.folder().display());
     let report = again.report();
     let finding = report

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use testimony_engine::proof::{Blame, Proof};
 use testimony_report::RunOutcome;
 
-use crate::judge::judged_run::proofs::{OpenProof, Proofs};
+use crate::judge::decided_run::proofs::{OpenProof, Proofs};
 
 /// The most runs of one plan. One repeat may be needed because the machine caused the symptom, and
 /// another to see the symptom recur.

@@ -5,7 +5,7 @@ use testimony_engine::proof::Proof;
 
 use super::repeats::{Next, next};
 use super::*;
-use crate::judge::judged_run::proofs::{OpenProof, Proofs};
+use crate::judge::decided_run::proofs::{OpenProof, Proofs};
 
 fn named<T: DeserializeOwned>(name: &str) -> T {
     serde_json::from_value(name.into()).unwrap()

@@ -9,7 +9,7 @@ use testimony_report::junit::{Case, SkippedCase};
 
 use crate::campaign::review::trend::Mark;
 use crate::campaign::review::{EarlierFinding, Group, Review};
-use crate::running::rendered::Rendered;
+use crate::running::rendered_run::RenderedRun;
 
 pub(crate) struct HuntCases {
     /// The hunt's own outcome, which may be undecided or broken without any finding.
@@ -21,7 +21,7 @@ pub(crate) struct HuntCases {
 
 impl Review<'_> {
     /// `first` is the run of the first finding, whose report the hunt shows.
-    pub(crate) fn to_junit(&self, first: Option<&Rendered>) -> HuntCases {
+    pub(crate) fn to_junit(&self, first: Option<&RenderedRun>) -> HuntCases {
         let mut cases = HuntCases {
             whole: self.whole_case(first),
             failed: Vec::new(),
@@ -39,7 +39,7 @@ impl Review<'_> {
         cases
     }
 
-    fn whole_case(&self, first: Option<&Rendered>) -> Case {
+    fn whole_case(&self, first: Option<&RenderedRun>) -> Case {
         let results = self.results;
         let mut message = self.headline();
         let mut text = self.to_summary();

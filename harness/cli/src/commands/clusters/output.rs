@@ -15,7 +15,7 @@ use crate::campaign::views::junit::HuntCases;
 use crate::commands::args::SharedArguments;
 use crate::commands::terminal;
 use crate::files::disk::write_to;
-use crate::running::rendered::Rendered;
+use crate::running::rendered_run::RenderedRun;
 use crate::shell::console;
 use crate::shell::escaping::Destination;
 use crate::shell::failure::Failure;
@@ -76,7 +76,7 @@ impl Output {
     }
 
     /// Shows one run as soon as it is judged.
-    pub(crate) fn show(&mut self, seed: u64, interleaving: Option<u64>, run: Rendered) {
+    pub(crate) fn show(&mut self, seed: u64, interleaving: Option<u64>, run: RenderedRun) {
         self.annotate(seed, &run);
         if !self.json {
             terminal::verdict(&run.text);
@@ -95,7 +95,7 @@ impl Output {
     }
 
     /// Shows a run in the step of a job on GitHub.
-    pub(crate) fn annotate(&mut self, seed: u64, run: &Rendered) {
+    pub(crate) fn annotate(&mut self, seed: u64, run: &RenderedRun) {
         if let Some(step) = &mut self.step {
             command(
                 &step

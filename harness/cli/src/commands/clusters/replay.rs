@@ -14,7 +14,7 @@ use crate::commands::args::ReplayArguments;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::{Hold, Runs};
-use crate::judge::judged_run::{JudgedRun, RunJson};
+use crate::judge::decided_run::{DecidedRun, RunJson};
 use crate::running::planning;
 use crate::running::planning::targets::for_the_virtual_lab;
 use crate::running::runner::Runner;
@@ -55,34 +55,34 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
     let mut runs = 0;
     let mut worst = None;
     for number in tries {
-        let judged = if arguments.interleavings.is_some() {
+        let decided = if arguments.interleavings.is_some() {
             runner.repeat(&plan.interleaved(number), &earlier)?
         } else {
             runner.repeat(&plan, &earlier)?
         };
         runs += 1;
-        outcome = outcome.worse(judged.outcome());
+        outcome = outcome.worse(decided.outcome());
         if !arguments.format.json {
-            terminal::verdict(&judged.text());
+            terminal::verdict(&decided.text());
         }
 
-        let is_last = outcome == RunOutcome::Violation || judged.is_interrupted();
-        if judged.outcome() == outcome {
-            worst = Some(judged);
+        let is_last = outcome == RunOutcome::Violation || decided.is_interrupted();
+        if decided.outcome() == outcome {
+            worst = Some(decided);
         }
         if is_last {
             break;
         }
     }
 
-    let next = worst.as_ref().and_then(JudgedRun::next);
+    let next = worst.as_ref().and_then(DecidedRun::next);
     let text = format!(
         "{} of {} found a violation\n{}",
         u8::from(outcome == RunOutcome::Violation),
         counted(runs, "run"),
         NextStep::line_of(next.as_ref())
     );
-    let run = worst.as_ref().map(JudgedRun::json);
+    let run = worst.as_ref().map(DecidedRun::json);
     let object = Answer::new(outcome, ReplayJson { runs, run }, next);
     Ok(terminal::conclude(arguments.format, &text, &object))
 }

@@ -6,7 +6,7 @@ use crate::commands::args::ReportArguments;
 use crate::commands::terminal;
 use crate::files::browser;
 use crate::files::run_folder::RunFolder;
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::running::scenario_file::check_model_program;
 use crate::shell::failure::Failure;
 
@@ -14,13 +14,13 @@ use crate::shell::failure::Failure;
 pub(crate) fn run(arguments: &ReportArguments) -> Result<RunOutcome, Failure> {
     let folder = RunFolder::open(&arguments.run)?;
     check_model_program(&folder)?;
-    let mut judged = JudgedRun::of(folder, &arguments.limits)?;
-    judged.write();
-    terminal::verdict(&judged.text());
-    if let Some(page) = judged.page()
+    let mut decided = DecidedRun::of(folder, &arguments.limits)?;
+    decided.write();
+    terminal::verdict(&decided.text());
+    if let Some(page) = decided.page()
         && arguments.open
     {
         browser::open(page.as_ref());
     }
-    Ok(judged.outcome())
+    Ok(decided.outcome())
 }

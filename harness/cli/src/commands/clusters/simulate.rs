@@ -188,16 +188,16 @@ fn keep(
     // An interrupted campaign still writes its runs. Only a further Ctrl-C ends that.
     let earlier_interrupts = interrupts::count();
     for &seed in red.iter().take(most).chain(others) {
-        let judged = runner.perform(&plan(seed)?)?;
-        if judged.outcome() == RunOutcome::Violation {
-            let folder = judged.folder().display().to_string();
+        let decided = runner.perform(&plan(seed)?)?;
+        if decided.outcome() == RunOutcome::Violation {
+            let folder = decided.folder().display().to_string();
             let id = RunId {
                 seed,
                 ..RunId::default()
             };
             results.change_run(id, &|found| {
                 found.folder = folder.clone();
-                found.what = judged.report().in_a_sentence();
+                found.what = decided.report().in_a_sentence();
             });
         }
         if interrupts::count() > earlier_interrupts {

@@ -14,7 +14,7 @@ use crate::campaign::repetition::Repetition;
 use crate::campaign::workers::GRACE;
 use crate::commands::args::Repeating;
 use crate::files::run_folder::RunFolder;
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::judge::rate::Rate;
 use crate::search::shrink::symptom::time_to_show;
 use crate::shell::failure::Failure;
@@ -34,22 +34,22 @@ pub(super) struct RedRun {
 impl RedRun {
     pub(super) fn open(path: &Path, limits: &Limits) -> Result<Self, Failure> {
         let folder = RunFolder::open(path)?;
-        let judged = JudgedRun::of(folder.clone(), limits)?;
-        let report = judged.report();
+        let decided = DecidedRun::of(folder.clone(), limits)?;
+        let report = decided.report();
         let found = report.signature().zip(report.cause());
-        let (RunOutcome::Violation, Some((signature, (_, what)))) = (judged.outcome(), found)
+        let (RunOutcome::Violation, Some((signature, (_, what)))) = (decided.outcome(), found)
         else {
             let path = folder.path().display();
-            let outcome = judged.outcome().name();
+            let outcome = decided.outcome().name();
             let why = anyhow!("{path} has no finding: its outcome is {outcome}");
             return Err(Failure::usage_with_hint(why, Some("name a red run")));
         };
         let mut rates = Rates::of(&folder).map_err(Failure::usage)?;
         if rates.is_empty() {
-            rates.early_end = early_end(&judged, &signature);
+            rates.early_end = early_end(&decided, &signature);
         }
         Ok(RedRun {
-            plan: judged.plan().clone(),
+            plan: decided.plan().clone(),
             rates,
             signature,
             what,
@@ -132,7 +132,7 @@ impl RedRun {
 
 /// After how many seconds a repetition of the run may end. `None` if that saves little, or if the
 /// plan's verdict depends on its length.
-fn early_end(run: &JudgedRun, signature: &str) -> Option<u64> {
+fn early_end(run: &DecidedRun, signature: &str) -> Option<u64> {
     let plan = run.plan();
     let keys = plan.keys();
     let needs_its_length = keys.shrunk

@@ -22,8 +22,8 @@ use crate::files::reading::toml_file::Inferred;
 use crate::files::reading::{ReadSettings, toml_file};
 use crate::files::source::Source;
 use crate::judge::ambiguity;
-use crate::judge::checked::Checked;
-use crate::judge::judged_run::check_answer::CheckAnswer;
+use crate::judge::decided_run::check_answer::CheckAnswer;
+use crate::judge::judged_history::JudgedHistory;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
@@ -40,13 +40,13 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let mut reading = arguments.reading.clone();
     reading.files = arguments.files.as_slice().into();
     for path in &arguments.files {
-        match Checked::load(path, &reading, arguments.key.as_deref(), &arguments.limits) {
-            Ok(mut checked) => {
-                checked.least_completed = arguments.min_completed;
+        match JudgedHistory::load(path, &reading, arguments.key.as_deref(), &arguments.limits) {
+            Ok(mut judged) => {
+                judged.least_completed = arguments.min_completed;
                 if arguments.html.is_some() {
-                    checked.recall_key_history();
+                    judged.recall_key_history();
                 }
-                answers.take(Some(path), checked, arguments);
+                answers.take(Some(path), judged, arguments);
             }
             Err(failure) if unread.is_none() => unread = Some(failure),
             Err(failure) => console::tell(&failure.to_string()),
@@ -141,13 +141,13 @@ impl Answers {
     pub(crate) fn take(
         &mut self,
         input: Option<&Path>,
-        checked: Checked,
+        judged: JudgedHistory,
         arguments: &CheckArguments,
     ) {
-        leave_evidence(&checked, arguments);
+        leave_evidence(&judged, arguments);
         let answer = match input {
-            Some(path) => CheckAnswer::of_input(path, checked),
-            None => CheckAnswer::of_history(checked),
+            Some(path) => CheckAnswer::of_input(path, judged),
+            None => CheckAnswer::of_history(judged),
         };
         if let Some(objection) = answer.objection_in_words() {
             console::tell(&objection);
@@ -209,21 +209,21 @@ fn to_json(answer: &CheckAnswer, next: Option<NextStep>, arguments: &CheckArgume
     }
 }
 
-fn leave_evidence(checked: &Checked, arguments: &CheckArguments) {
-    let report = &checked.report();
+fn leave_evidence(judged: &JudgedHistory, arguments: &CheckArguments) {
+    let report = &judged.report();
     let many = arguments.files.len() > 1;
     if let Some(folder) = &arguments.evidence {
         let folder = if many {
-            folder.join(folder_name(&checked.file.name))
+            folder.join(folder_name(&judged.file.name))
         } else {
             folder.clone()
         };
-        if console::warn_on_error(write_folder(checked, report, &folder)) {
+        if console::warn_on_error(write_folder(judged, report, &folder)) {
             console::progress(&format!("  evidence   {}", folder.display()));
         }
     }
     if let Some(path) = &arguments.html {
-        let path = page_path(path, checked, many);
+        let path = page_path(path, judged, many);
         let page = report.to_html();
         if console::warn_on_error(write_to(&path, |out| out.write_all(page.as_bytes()))) {
             console::progress(&format!("  report     {}", path.display()));
@@ -235,11 +235,11 @@ fn leave_evidence(checked: &Checked, arguments: &CheckArguments) {
 }
 
 /// The path of a history's HTML report. With several histories, each gets its own beside `path`.
-fn page_path(path: &Path, checked: &Checked, many: bool) -> std::path::PathBuf {
+fn page_path(path: &Path, judged: &JudgedHistory, many: bool) -> std::path::PathBuf {
     if !many {
         return path.to_path_buf();
     }
-    path.with_file_name(format!("{}.html", folder_name(&checked.file.name)))
+    path.with_file_name(format!("{}.html", folder_name(&judged.file.name)))
 }
 
 fn folder_name(name: &str) -> String {
@@ -256,11 +256,11 @@ fn folder_name(name: &str) -> String {
 
 /// Writes `verdict.json` into `folder`, with the witness or the counterexample that a simpler
 /// program can check.
-fn write_folder(checked: &Checked, report: &Report<'_>, folder: &Path) -> Result<(), Failure> {
+fn write_folder(judged: &JudgedHistory, report: &Report<'_>, folder: &Path) -> Result<(), Failure> {
     fs::create_dir_all(folder)
         .with_context(|| format!("{} cannot be made", folder.display()))
         .map_err(Failure::Broken)?;
-    checked.write_evidence(folder)?;
+    judged.write_evidence(folder)?;
     write_to(&folder.join("verdict.json"), |out| {
         writeln!(out, "{}", report.to_json())
     })

@@ -8,8 +8,8 @@ use testimony_report::{Report, RunOutcome, json, text};
 use crate::commands::args::ExplainArguments;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
-use crate::judge::checked::Checked;
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
+use crate::judge::judged_history::JudgedHistory;
 use crate::running::scenario_file::check_model_program;
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -29,32 +29,35 @@ pub(crate) fn run(arguments: &ExplainArguments) -> Result<RunOutcome, Failure> {
 
     // With `--key` or another property, a run's history is judged without its run.
     let is_run = key.is_none() && !reading.names_a_property() && input.join("plan.toml").exists();
-    let (answer, outcome, mut checked) = if is_run {
+    let (answer, outcome, mut judged) = if is_run {
         let folder = RunFolder::open(input)?;
         check_model_program(&folder)?;
-        let run = JudgedRun::of(folder, &limits)?;
-        let answer = to_json(&run.report_here(), &run.checked, arguments)
+        let run = DecidedRun::of(folder, &limits)?;
+        let answer = to_json(&run.report_here(), &run.judged, arguments)
             .unwrap_or_else(|| run.text_in(layout));
-        (answer, run.outcome(), run.checked)
+        (answer, run.outcome(), run.judged)
     } else {
-        let checked = Checked::load(input, reading, key, &limits)?;
-        let report = checked.report();
-        let answer =
-            to_json(&report, &checked, arguments).unwrap_or_else(|| report.to_text(layout));
-        (answer, report.outcome(), checked)
+        let judged = JudgedHistory::load(input, reading, key, &limits)?;
+        let report = judged.report();
+        let answer = to_json(&report, &judged, arguments).unwrap_or_else(|| report.to_text(layout));
+        (answer, report.outcome(), judged)
     };
 
     let more = if arguments.json {
         "\n".to_owned()
     } else {
-        order(&mut checked).unwrap_or_default() + &shrinking(&checked, arguments)
+        order(&mut judged).unwrap_or_default() + &shrinking(&judged, arguments)
     };
     terminal::verdict(&(answer + &more));
     Ok(outcome)
 }
 
 /// The report as JSON, if the user asked for that.
-fn to_json(report: &Report<'_>, checked: &Checked, arguments: &ExplainArguments) -> Option<String> {
+fn to_json(
+    report: &Report<'_>,
+    judged: &JudgedHistory,
+    arguments: &ExplainArguments,
+) -> Option<String> {
     #[derive(Serialize)]
     struct Explained<'a> {
         #[serde(flatten)]
@@ -64,21 +67,21 @@ fn to_json(report: &Report<'_>, checked: &Checked, arguments: &ExplainArguments)
     }
     let shrinking = arguments
         .shrinking
-        .then(|| log(checked).map(json::shrinking).into());
+        .then(|| log(judged).map(json::shrinking).into());
     let object = arguments.json.then_some(Explained { report, shrinking })?;
     Some(serde_json::to_string(&object).expect("a report is JSON"))
 }
 
-fn log(checked: &Checked) -> Option<&ShrinkLog> {
-    checked.judged.judgement.verdict.counterexample()?;
-    checked.judged.shrinking.as_ref()
+fn log(judged: &JudgedHistory) -> Option<&ShrinkLog> {
+    judged.detailed.judgement.verdict.counterexample()?;
+    judged.detailed.shrinking.as_ref()
 }
 
 /// The shrinker's log, if the user asked for it.
-fn shrinking(checked: &Checked, arguments: &ExplainArguments) -> String {
+fn shrinking(judged: &JudgedHistory, arguments: &ExplainArguments) -> String {
     match (
-        checked.judged.judgement.verdict.counterexample(),
-        log(checked),
+        judged.detailed.judgement.verdict.counterexample(),
+        log(judged),
     ) {
         _ if !arguments.shrinking => String::new(),
         (Some(_), None) => "\n  This counterexample was shrunk without a log.\n".to_owned(),
@@ -87,11 +90,11 @@ fn shrinking(checked: &Checked, arguments: &ExplainArguments) -> String {
 }
 
 /// The order of the operations or commits that explains a history, if there is one.
-fn order(Checked { file, judged, .. }: &mut Checked) -> Option<String> {
-    let Verdict::Linearizable(witness) = &judged.judgement.verdict else {
+fn order(JudgedHistory { file, detailed, .. }: &mut JudgedHistory) -> Option<String> {
+    let Verdict::Linearizable(witness) = &detailed.judgement.verdict else {
         return None;
     };
-    if let Some((levels, database)) = judged.detail.levels.as_ref().zip(file.database.as_ref()) {
+    if let Some((levels, database)) = detailed.detail.levels.as_ref().zip(file.database.as_ref()) {
         return Some(console::installed().layout().commits(
             witness,
             levels.witnessed?,

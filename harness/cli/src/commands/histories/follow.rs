@@ -24,7 +24,7 @@ use crate::files::reading::{ReadSettings, format_named};
 use crate::files::source::Source;
 use crate::files::tail::Tail;
 use crate::judge::ambiguity::converted;
-use crate::judge::checked::Checked;
+use crate::judge::judged_history::JudgedHistory;
 use crate::judge::live::{Live, LiveEnd, described, key_of, not_followed};
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -66,8 +66,8 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let mut answers = Answers::default();
     if needs_full_check && let Some(source) = input.into_source() {
         let why = if is_decided { FOR_FILES } else { GAVE_UP };
-        let checked = followed.check_fully(source, why, arguments)?;
-        answers.take(None, checked, arguments);
+        let judged = followed.check_fully(source, why, arguments)?;
+        answers.take(None, judged, arguments);
     } else {
         if wants_files {
             console::tell("without a copy of standard input, no report or evidence is written");
@@ -220,7 +220,7 @@ impl Followed {
         source: Source,
         why: &str,
         arguments: &CheckArguments,
-    ) -> Result<Checked, Failure> {
+    ) -> Result<JudgedHistory, Failure> {
         let found = match &self.end.verdict {
             StreamVerdict::Illegal(violation) => Some(described(violation)),
             StreamVerdict::Linearizable | StreamVerdict::Undecided(_) => None,
@@ -233,10 +233,10 @@ impl Followed {
         let source = Source::Start(Box::new(source), self.lines);
         let file = HistoryFile::of_lines(self.name, source, &arguments.reading)?;
         file.warn();
-        let mut checked = Checked::of(file, &arguments.limits)?;
-        found.inspect(|found| checked.judged.compare_with_online(found));
-        checked.least_completed = arguments.min_completed;
-        Ok(checked)
+        let mut judged = JudgedHistory::of(file, &arguments.limits)?;
+        found.inspect(|found| judged.detailed.compare_with_online(found));
+        judged.least_completed = arguments.min_completed;
+        Ok(judged)
     }
 
     /// Prints the online check's verdict, which has no evidence, and returns it as a JUnit case.

@@ -10,7 +10,7 @@ use crate::commands::args::ShrinkArguments;
 use crate::commands::clusters::shrink_run::{self, ShrinkJson};
 use crate::commands::terminal;
 use crate::files::disk::write_to;
-use crate::judge::checked::Checked;
+use crate::judge::judged_history::JudgedHistory;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
@@ -21,13 +21,13 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
         return shrink_run::run(arguments);
     }
 
-    let checked = Checked::load(
+    let judged = JudgedHistory::load(
         &arguments.input,
         &arguments.reading,
         arguments.key.as_deref(),
         &arguments.limits,
     )?;
-    let report = checked.report();
+    let report = judged.report();
     let mut fields = ShrinkJson {
         what: report.in_a_sentence(),
         ..ShrinkJson::default()

@@ -11,7 +11,7 @@ use testimony_history::{Level, Model, Precedence, Promise};
 
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::options::Reading;
-use crate::judge::judged::Judged;
+use crate::judge::detailed_judgement::DetailedJudgement;
 use crate::shell::limits::Limits;
 
 /// Another plausible reading of a file.
@@ -106,7 +106,7 @@ pub(super) struct Doubted<'a> {
     pub(super) limits: &'a Limits,
     pub(super) standing: Standing,
     /// The whole judgement, unless the verdict was found without evidence.
-    pub(super) judged: Option<&'a Judged>,
+    pub(super) detailed: Option<&'a DetailedJudgement>,
     pub(super) found: Option<&'a Counterexample>,
     /// The result of searching for initial values that explain the violation, if they are unknown.
     pub(super) from_any: Option<&'a AnyBeginning>,
@@ -114,12 +114,12 @@ pub(super) struct Doubted<'a> {
 
 impl Doubted<'_> {
     pub(super) fn level(&self) -> Option<Level> {
-        self.judged?.detail.levels.as_ref()?.asked
+        self.detailed?.detail.levels.as_ref()?.asked
     }
 
     /// The counts, such as of values never sent, that a single-pass check of a promise produced.
     pub(super) fn census(&self) -> Option<&Census> {
-        self.judged?.detail.census.as_ref()
+        self.detailed?.detail.census.as_ref()
     }
 
     /// The [`Concern`] that matches the current verdict, for an alternative that may overturn a

@@ -92,7 +92,7 @@ pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
 /// only from an empty start. The violation stands if all of its answers are empty, because no other
 /// start would explain them.
 pub(super) fn across_keys(subject: &Doubted<'_>) -> Option<Alternative> {
-    if subject.file.beginning != Beginning::Any || !subject.judged?.keys.is_across_keys {
+    if subject.file.beginning != Beginning::Any || !subject.detailed?.keys.is_across_keys {
         return None;
     }
     let shows_something = |answer: &Answer| {

@@ -8,12 +8,12 @@ use testimony_history::compact::{Action, Fate, ValueId};
 use testimony_history::{Contents, Value};
 
 use crate::files::history_file::HistoryFile;
-use crate::judge::judged::Judged;
+use crate::judge::detailed_judgement::DetailedJudgement;
 
 /// Counts the wrong answers like [`contradictions`], but reuses the analysis of staleness in
-/// `judged` if there is one.
-pub(super) fn contradictions_of(judged: &Judged, file: &HistoryFile) -> u64 {
-    match &judged.detail.examination {
+/// `detailed` if there is one.
+pub(super) fn contradictions_of(detailed: &DetailedJudgement, file: &HistoryFile) -> u64 {
+    match &detailed.detail.examination {
         Some(Ok(examination)) => wrong_answers(examination),
         _ => contradictions(file),
     }

@@ -65,7 +65,7 @@ fn with_runs_apart(file: &HistoryFile) -> Result<HistoryFile, NoRewrite> {
 /// counterexample.
 pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
     let file = subject.file;
-    let verdict = &subject.judged?.judgement.verdict;
+    let verdict = &subject.detailed?.judgement.verdict;
     let accused = verdict.counterexample()?.operations.operations();
     // Only timestamps can show that two files cover the same period.
     accused.first()?.call.time?;

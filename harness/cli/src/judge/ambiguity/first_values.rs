@@ -10,7 +10,7 @@ use super::alternative::{Advice, Alternative, Change, Doubted};
 use super::values::parts;
 use crate::files::history_file::{Database, HistoryFile};
 use crate::files::reading::Beginning;
-use crate::judge::judged::Judged;
+use crate::judge::detailed_judgement::DetailedJudgement;
 
 /// A history of transactions in which values that were read but never written count as initial
 /// values. `key` and `value` are one example, for the message.
@@ -23,10 +23,10 @@ pub(super) struct Seeded {
 impl Seeded {
     /// Assumes initial values for a violation that they may explain. `None` if a list would need
     /// one, since tests rarely start with filled lists.
-    pub(super) fn of(file: &HistoryFile, judged: &Judged) -> Option<Self> {
+    pub(super) fn of(file: &HistoryFile, detailed: &DetailedJudgement) -> Option<Self> {
         let original = file.database.as_ref()?;
-        judged.judgement.verdict.counterexample()?;
-        let levels = judged.detail.levels.as_ref();
+        detailed.judgement.verdict.counterexample()?;
+        let levels = detailed.detail.levels.as_ref();
         let may_have_seeds =
             levels.is_none_or(|levels| levels.anomalies.iter().any(|name| name == "garbage-read"));
         if file.beginning != Beginning::Unstated || !may_have_seeds {
@@ -56,7 +56,7 @@ pub(super) fn unwritten(subject: &Doubted<'_>) -> Option<Alternative> {
         database,
         key,
         value,
-    } = Seeded::of(subject.file, subject.judged?)?;
+    } = Seeded::of(subject.file, subject.detailed?)?;
     let change = Change::to(move |file| {
         let mut other = file.with_history(&file.history.expand());
         other.database = Some(database.clone());

@@ -40,7 +40,7 @@ pub(super) fn of_operations(subject: &Doubted<'_>) -> Vec<Alternative> {
     }
     let mut all = Vec::from_iter(outsiders::named_update(subject));
     all.extend(beginning::across_keys(subject));
-    let keys = subject.judged.map(|judged| &judged.keys);
+    let keys = subject.detailed.map(|detailed| &detailed.keys);
     if !keys.is_some_and(|keys| keys.is_certain || keys.is_across_keys) {
         all.extend(values::earlier_balances(subject));
         all.extend(beginning::filled(subject));
@@ -153,7 +153,7 @@ impl Trial {
             verdict_only: true,
             ..subject.limits.clone()
         };
-        let mut judged = None;
+        let mut detailed = None;
         let mut standing = if file.is_too_large {
             Standing::Undecided
         } else if file.property() == Property::Linearizable {
@@ -163,7 +163,7 @@ impl Trial {
             else {
                 return Some(untried(advice));
             };
-            judged.insert(whole).judgement.verdict.standing()
+            detailed.insert(whole).judgement.verdict.standing()
         };
         let mut from_any = None;
         if standing == Standing::Broken
@@ -184,10 +184,10 @@ impl Trial {
         // The verdict is the same, but the rewritten operations may have alternatives of their own.
         let other = Doubted {
             file: &file,
-            judged: judged.as_ref(),
-            found: judged
+            detailed: detailed.as_ref(),
+            found: detailed
                 .as_ref()
-                .and_then(|judged| judged.judgement.verdict.counterexample()),
+                .and_then(|detailed| detailed.judgement.verdict.counterexample()),
             from_any: from_any.as_ref(),
             ..*subject
         };

@@ -14,7 +14,7 @@ use testimony_report::{behind, evidence, neighbours};
 
 use super::{Check, as_recorded, promise};
 use crate::files::history_file::HistoryFile;
-use crate::judge::judged::Judged;
+use crate::judge::detailed_judgement::DetailedJudgement;
 use crate::judge::simplest_key::{Comparison, Scrutiny};
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
@@ -26,15 +26,15 @@ const ACROSS_KEYS_MAX: usize = 20_000;
 pub(in crate::judge) struct Linearizability(pub(in crate::judge) Scrutiny);
 
 impl Check for Linearizability {
-    fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged {
-        let mut judged = each_key(file, limits);
-        match &mut judged.judgement.verdict {
-            Verdict::Linearizable(_) => across_keys(&mut judged, file, limits),
+    fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> DetailedJudgement {
+        let mut detailed = each_key(file, limits);
+        match &mut detailed.judgement.verdict {
+            Verdict::Linearizable(_) => across_keys(&mut detailed, file, limits),
             Verdict::Illegal(found) if !limits.verdict_only => {
-                if judged.judgement.partitions > 1 && found.key.is_some() {
-                    let log = &mut judged.shrinking;
-                    judged.keys = limits.search_after_verdict(|budget| {
-                        Comparison::of(found, judged.has_preface, log, file, self.0, budget)
+                if detailed.judgement.partitions > 1 && found.key.is_some() {
+                    let log = &mut detailed.shrinking;
+                    detailed.keys = limits.search_after_verdict(|budget| {
+                        Comparison::of(found, detailed.has_preface, log, file, self.0, budget)
                     });
                 }
                 let denied = Denied::of(found, &file.history, file.initial.as_ref());
@@ -45,11 +45,11 @@ impl Check for Linearizability {
                 if let Some(denied) = denied {
                     denied.blame(found, &file.recording.events);
                 }
-                judged.keys.name_others(found);
+                detailed.keys.name_others(found);
             }
-            _ => judged.detail.examination = None,
+            _ => detailed.detail.examination = None,
         }
-        judged
+        detailed
     }
 
     fn recheck(&self, written: &Recording, budget: &Budget) -> Result<Option<Judgement>, String> {
@@ -65,7 +65,7 @@ impl Check for Linearizability {
 
 /// Judges each key by itself. Examining an illegal history takes as long as shrinking it, so both
 /// run at once.
-fn each_key(file: &HistoryFile, limits: &Limits) -> Judged {
+fn each_key(file: &HistoryFile, limits: &Limits) -> DetailedJudgement {
     let watch = Stopwatch::start();
     let (budget, deadline) = limits.start();
     let decision = decide_compact(file.initial.as_ref(), &file.history, &budget);
@@ -75,19 +75,19 @@ fn each_key(file: &HistoryFile, limits: &Limits) -> Judged {
         deadline.flag().store(true, Ordering::Relaxed);
     }
     if limits.verdict_only || limits.skips_examination || !decision.is_illegal() {
-        return Judged::conclude(decision, false, seconds);
+        return DetailedJudgement::conclude(decision, false, seconds);
     }
     deadline.restart(limits.time_to_explain(seconds, file.history.len()));
     thread::scope(|scope| {
         let examining = scope.spawn(|| examined(file, limits));
-        let mut judged = Judged::conclude(decision, limits.logs_shrinking, seconds);
+        let mut detailed = DetailedJudgement::conclude(decision, limits.logs_shrinking, seconds);
         let examination = examining
             .join()
             .unwrap_or_else(|panic| resume_unwind(panic));
-        judged.detail.has_other_answers =
+        detailed.detail.has_other_answers =
             examination.is_ok() && file.history.rows().iter().any(is_other_answer);
-        judged.detail.examination = Some(examination);
-        judged
+        detailed.detail.examination = Some(examination);
+        detailed
     })
 }
 
@@ -123,7 +123,7 @@ fn examined(file: &HistoryFile, limits: &Limits) -> Result<Examination, String> 
 
 /// Checks the order across keys. Where the clock cannot order a client's calls, their order may
 /// close a cycle through several keys that are each linearizable.
-fn across_keys(judged: &mut Judged, file: &mut HistoryFile, limits: &Limits) {
+fn across_keys(detailed: &mut DetailedJudgement, file: &mut HistoryFile, limits: &Limits) {
     let key = |op: u32| file.history.rows()[op as usize].key;
     let links = file.history.links();
     if links
@@ -140,11 +140,11 @@ fn across_keys(judged: &mut Judged, file: &mut HistoryFile, limits: &Limits) {
     match across {
         Some(across) if across.verdict.counterexample().is_some() => {
             promise::recall(&across, file);
-            judged.judgement = across;
-            judged.keys.is_across_keys = true;
+            detailed.judgement = across;
+            detailed.keys.is_across_keys = true;
         }
         across => {
-            judged.detail.is_open_across_keys =
+            detailed.detail.is_open_across_keys =
                 !across.is_some_and(|across| across.verdict.holds());
         }
     }

@@ -14,7 +14,7 @@ use super::{Check, as_recorded};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
 use crate::files::run_folder::{RunFolder, model};
-use crate::judge::judged::Judged;
+use crate::judge::detailed_judgement::DetailedJudgement;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
@@ -54,16 +54,17 @@ impl CustomModel {
 }
 
 impl Check for CustomModel {
-    fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged {
+    fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> DetailedJudgement {
         let watch = Stopwatch::start();
         let (budget, _deadline) = limits.start();
         let history = file.history.expand();
         let decision = self.model.decide(&history, &budget);
-        let judged = Judged::conclude(decision, limits.logs_shrinking, watch.seconds());
-        if let Some(found) = judged.judgement.verdict.counterexample() {
+        let detailed =
+            DetailedJudgement::conclude(decision, limits.logs_shrinking, watch.seconds());
+        if let Some(found) = detailed.judgement.verdict.counterexample() {
             file.recall(&as_recorded(found, file));
         }
-        judged
+        detailed
     }
 
     fn recheck(&self, written: &Recording, budget: &Budget) -> Result<Option<Judgement>, String> {

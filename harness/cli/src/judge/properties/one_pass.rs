@@ -8,7 +8,7 @@ use testimony_report::healed_at;
 
 use super::{Check, promise};
 use crate::files::history_file::HistoryFile;
-use crate::judge::judged::Judged;
+use crate::judge::detailed_judgement::DetailedJudgement;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
@@ -20,7 +20,7 @@ pub(super) struct OnePass(pub(super) Promise);
 impl Check for OnePass {
     /// Judges the history, and notes in the header where the final reads begin, since a
     /// counterexample alone cannot show that.
-    fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged {
+    fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> DetailedJudgement {
         let watch = Stopwatch::start();
         let (budget, _deadline) = limits.start();
         let judge_with = |file: &HistoryFile, marked: &[u64]| {
@@ -48,12 +48,12 @@ impl Check for OnePass {
             file.recording.header.set_final_from(index);
         }
 
-        let mut judged = Judged::new(judgement, watch.seconds());
-        judged.detail.census = Some(census);
+        let mut detailed = DetailedJudgement::new(judgement, watch.seconds());
+        detailed.detail.census = Some(census);
         if !limits.verdict_only {
-            promise::recall(&judged.judgement, file);
+            promise::recall(&detailed.judgement, file);
         }
-        judged
+        detailed
     }
 
     fn recheck(&self, written: &Recording, budget: &Budget) -> Result<Option<Judgement>, String> {

@@ -8,7 +8,7 @@ use testimony_report::neighbours;
 
 use super::Check;
 use crate::files::history_file::HistoryFile;
-use crate::judge::judged::Judged;
+use crate::judge::detailed_judgement::DetailedJudgement;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
@@ -22,7 +22,7 @@ const INQUIRY_BYTES: u64 = 700;
 pub(super) struct WeakerPromise(pub(super) Promise);
 
 impl Check for WeakerPromise {
-    fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged {
+    fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> DetailedJudgement {
         let watch = Stopwatch::start();
         let (budget, _deadline) = limits.start();
         let mut circumstances = Circumstances::of(&file.recording.header);
@@ -31,11 +31,11 @@ impl Check for WeakerPromise {
         if file.history.len() >= LARGE
             && let Some(found) = shortcut(&file.history, self.0, circumstances, &budget)
         {
-            let mut judged = Judged::new(found.judgement, watch.seconds());
-            judged.detail.other_promises = found.other_promises;
-            judged.detail.undelivered = found.undelivered;
-            recall(&judged.judgement, file);
-            return judged;
+            let mut detailed = DetailedJudgement::new(found.judgement, watch.seconds());
+            detailed.detail.other_promises = found.other_promises;
+            detailed.detail.undelivered = found.undelivered;
+            recall(&detailed.judgement, file);
+            return detailed;
         }
 
         // An inquiry needs this memory before its search begins.
@@ -54,19 +54,19 @@ impl Check for WeakerPromise {
                 stored: 0,
                 algorithms: Vec::new(),
             };
-            return Judged::new(judgement, watch.seconds());
+            return DetailedJudgement::new(judgement, watch.seconds());
         }
 
         let model = file.model();
         let initial = file.initial.as_ref();
         let clock_error = file.recording.header.clock_error();
         let mut inquiry = Inquiry::of_columns(initial, &file.history, &budget, clock_error);
-        let mut judged = Judged::new(inquiry.judge(self.0), watch.seconds());
+        let mut detailed = DetailedJudgement::new(inquiry.judge(self.0), watch.seconds());
         if limits.verdict_only {
-            return judged;
+            return detailed;
         }
 
-        judged.detail.other_promises = limits.search_after_verdict(|budget| {
+        detailed.detail.other_promises = limits.search_after_verdict(|budget| {
             inquiry.stop_with(budget);
             inquiry.others(self.0)
         });
@@ -74,10 +74,10 @@ impl Check for WeakerPromise {
 
         if Promise::AtLeastOnce.fitting(model).is_ok() {
             let history = file.history.expand();
-            judged.detail.undelivered = undelivered(model, initial, &history, self.0);
+            detailed.detail.undelivered = undelivered(model, initial, &history, self.0);
         }
-        recall(&judged.judgement, file);
-        judged
+        recall(&detailed.judgement, file);
+        detailed
     }
 
     fn recheck(&self, written: &Recording, budget: &Budget) -> Result<Option<Judgement>, String> {

@@ -8,7 +8,7 @@ use testimony_history::{Model, Recording};
 
 use super::{Check, as_recorded};
 use crate::files::history_file::HistoryFile;
-use crate::judge::judged::Judged;
+use crate::judge::detailed_judgement::DetailedJudgement;
 use crate::shell::failure::Failure;
 use crate::shell::limits::{Limits, TestModel};
 use crate::shell::stopwatch::Stopwatch;
@@ -28,22 +28,24 @@ impl ModelOfTest {
 }
 
 impl Check for ModelOfTest {
-    fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged {
+    fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> DetailedJudgement {
         let watch = Stopwatch::start();
         let (budget, _deadline) = limits.start();
         let history = file.history.expand();
         // Start with an undecided verdict, which the test's model replaces unless it fails.
-        let mut judged = Judged::new(check_recorded(Model::Own, None, &history, &budget), 0.0);
+        let mut detailed =
+            DetailedJudgement::new(check_recorded(Model::Own, None, &history, &budget), 0.0);
         let decided = (self.decide)(&history, &budget, &mut |decision| {
-            judged = Judged::conclude(decision, limits.logs_shrinking, watch.seconds());
+            detailed =
+                DetailedJudgement::conclude(decision, limits.logs_shrinking, watch.seconds());
         });
         if let Err(why) = decided {
             self.failure.get_or_init(|| why);
         }
-        if let Some(found) = judged.judgement.verdict.counterexample() {
+        if let Some(found) = detailed.judgement.verdict.counterexample() {
             file.recall(&as_recorded(found, file));
         }
-        judged
+        detailed
     }
 
     fn recheck(&self, written: &Recording, budget: &Budget) -> Result<Option<Judgement>, String> {

@@ -16,7 +16,7 @@ use testimony_sim::Simulator;
 use super::overflow::MemoryFault;
 use super::thread_time::ObservedThread;
 use crate::files::run_folder::RunFolder;
-use crate::judge::judged_run::REPLAY;
+use crate::judge::decided_run::REPLAY;
 use crate::library::tracing;
 use crate::shell::failure::Failure;
 

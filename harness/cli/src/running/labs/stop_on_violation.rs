@@ -15,7 +15,7 @@ use testimony_report::StoppedEarly;
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::files::tail::Tail;
-use crate::judge::judged_run::as_recorded;
+use crate::judge::decided_run::as_recorded;
 use crate::judge::live::{Live, described, key_of};
 use crate::shell::console;
 use crate::shell::failure::Failure;

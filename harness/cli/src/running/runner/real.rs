@@ -5,7 +5,7 @@ use testimony_engine::scenario::secrets::Secrets;
 
 use super::Runner;
 use crate::files::run_folder::RunFolder;
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::running::labs::{self, Launch};
 use crate::running::virtual_lab::VirtualRun;
 use crate::running::{buffering, machine, planning, secrets};
@@ -18,7 +18,7 @@ pub(super) fn perform(
     mut spec: RunSpec,
     secrets: &Secrets,
     earlier: Option<&RunFolder>,
-) -> Result<JudgedRun, Failure> {
+) -> Result<DecidedRun, Failure> {
     machine::check(&spec)?;
     planning::targets::find_server(&mut spec)?;
     let launch = labs::launch(&spec, labs::target_of)?;

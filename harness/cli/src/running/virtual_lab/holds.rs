@@ -7,7 +7,7 @@ use testimony_engine::{CodeSample, Nanos, ThreadHold};
 use super::breakpoints::node_on;
 use super::{VirtualRun, backtrace};
 use crate::files::run_folder::RunFolder;
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
@@ -52,8 +52,8 @@ pub(super) fn record(account: &Account, folder: &RunFolder) -> Result<(), Failur
 
 impl VirtualRun {
     /// Has gdb look at the hold that the report names, in a replay that stops there.
-    pub(super) fn add_frames_of_hold(&self, judged: &mut JudgedRun, account: &Account) {
-        let Some(index) = judged.report().named_hold() else {
+    pub(super) fn add_frames_of_hold(&self, decided: &mut DecidedRun, account: &Account) {
+        let Some(index) = decided.report().named_hold() else {
             return;
         };
         let Some(hold) = account.holds.get(index) else {
@@ -67,7 +67,7 @@ impl VirtualRun {
             .stopped_at(hold.point, account)
             .and_then(|run| self.native_frames(&run));
         match frames {
-            Ok(frames) => judged.add_frames(index, own_frames(&frames)),
+            Ok(frames) => decided.add_frames(index, own_frames(&frames)),
             Err(failure) => {
                 console::tell(&format!(
                     "warning: the held thread has no backtrace: {failure}"

@@ -18,7 +18,7 @@ use crate::campaign::account::circumstances::Circumstances;
 use crate::campaign::account::kinds::RunKind;
 use crate::campaign::run_result::{Drawn, RunResult};
 use crate::files::run_folder::RunFolder;
-use crate::judge::judged_run::node_logs;
+use crate::judge::decided_run::node_logs;
 use crate::shell::failure::Failure;
 
 /// A longer line of a log is read in pieces.

@@ -15,7 +15,7 @@ use super::setup::{HuntOptions, Shrinking};
 use crate::campaign::account::cause::Found;
 use crate::campaign::review::Review;
 use crate::files::run_folder::RunFolder;
-use crate::running::rendered::Rendered;
+use crate::running::rendered_run::RenderedRun;
 use crate::running::runner::Runner;
 use crate::running::simulation;
 use crate::search::shrink::{self, ShrinkOptions, Shrunk};
@@ -28,7 +28,7 @@ const CAUSES_KEPT: usize = 10;
 /// The run whose report a hunt shows.
 pub(crate) struct FirstFinding {
     pub(crate) found: Found,
-    pub(crate) run: Rendered,
+    pub(crate) run: RenderedRun,
     /// Whether a stored regression plan has failed again.
     pub(crate) is_regression: bool,
     /// Whether a user's protocol gave another run for the same plan. The finding can then be
@@ -80,15 +80,15 @@ impl Hunter {
 
     /// The rendered report of a failed run. A simulated run has no folder yet, and is run again to
     /// write one.
-    fn record(&mut self, found: &Found, runner: &mut Runner<'_>) -> Option<Rendered> {
+    fn record(&mut self, found: &Found, runner: &mut Runner<'_>) -> Option<RenderedRun> {
         let run = self.examples.take(found.id(), &found.folder)?;
         if run.rendered.is_some() {
             return run.rendered;
         }
         let plan = run.plan.filter(|plan| plan.lab_kind().is_simulated())?;
-        let judged = runner.perform(&plan);
-        let judged = judged.inspect_err(|failure| console::tell(&failure.to_string()));
-        let rendered = Rendered::of(&judged.ok()?);
+        let decided = runner.perform(&plan);
+        let decided = decided.inspect_err(|failure| console::tell(&failure.to_string()));
+        let rendered = RenderedRun::of(&decided.ok()?);
         self.sweep.amend(|results| {
             results.change_run(found.id(), &|kept| {
                 if kept.folder.is_empty() {
@@ -174,7 +174,11 @@ impl Hunter {
 
 /// Whether the recorded run is of a user's protocol that is not deterministic. Our tests show that
 /// the bundled ones are.
-fn is_erratic(simulator: Simulator, recorded: &RunFolder, run: &Rendered) -> Result<bool, Failure> {
+fn is_erratic(
+    simulator: Simulator,
+    recorded: &RunFolder,
+    run: &RenderedRun,
+) -> Result<bool, Failure> {
     let plan = match recorded.plan() {
         Ok(plan) if plan.target == Simulator::OWN_TARGET => plan,
         _ => return Ok(false),

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use testimony_engine::hunt::Hunt;
 
 use super::setup::HuntSetup;
-use crate::judge::judged_run::proofs::Proofs;
+use crate::judge::decided_run::proofs::Proofs;
 
 /// One seed in this many is run in real time, which takes several times as long as virtual time.
 const SEEDS_APART: u64 = 10;

@@ -13,7 +13,7 @@ use crate::campaign::account::trials::TrialKind;
 use crate::campaign::decision::repeats::{self, Next, Repeat, Settlement};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{FirstRun, RunId};
-use crate::judge::judged_run::proofs::Proofs;
+use crate::judge::decided_run::proofs::Proofs;
 use crate::shell::failure::Failure;
 use crate::shell::{console, interrupts};
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::real_time::{FindLabs, RealTimeLabs};
 use crate::campaign::decision::repeats::Settlement;
 use crate::campaign::subject::Variety;
-use crate::judge::judged_run::proofs::Proofs;
+use crate::judge::decided_run::proofs::Proofs;
 use crate::shell::interrupts;
 use anyhow::anyhow;
 use testimony_engine::{Draft, FaultKind, RunSpec};

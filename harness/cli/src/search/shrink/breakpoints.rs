@@ -7,7 +7,7 @@ use testimony_engine::plan::virtual_lab::CodeAddress;
 use testimony_engine::{Plan, ThreadHold};
 
 use crate::campaign::races::with_breakpoints;
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 
 /// Up to this many breakpoints are also tried without each single one.
 const FEW: usize = 4;
@@ -19,7 +19,7 @@ const HITS_MAX: u64 = 40;
 
 /// The candidate plan without any breakpoint, if the run has some. A hunt gives them to all its
 /// runs, and most findings need none.
-pub(super) fn without_any(run: &JudgedRun) -> Option<(&'static str, Plan)> {
+pub(super) fn without_any(run: &DecidedRun) -> Option<(&'static str, Plan)> {
     if run.plan().virtual_lab().breakpoints().is_empty() {
         return None;
     }
@@ -28,7 +28,7 @@ pub(super) fn without_any(run: &JudgedRun) -> Option<(&'static str, Plan)> {
 
 /// Candidate plans without any breakpoint, with one that was hit shortly before the finding, and
 /// with a part of them.
-pub(super) fn cuts(run: &JudgedRun) -> Vec<(&'static str, Plan)> {
+pub(super) fn cuts(run: &DecidedRun) -> Vec<(&'static str, Plan)> {
     let all = run.plan().virtual_lab().breakpoints();
     let report = run.report();
     let holds = report.holds_before_finding();
@@ -56,7 +56,7 @@ pub(super) fn cuts(run: &JudgedRun) -> Vec<(&'static str, Plan)> {
     cuts
 }
 
-fn with_only(run: &JudgedRun, breakpoints: Vec<CodeAddress>) -> (&'static str, Plan) {
+fn with_only(run: &DecidedRun, breakpoints: Vec<CodeAddress>) -> (&'static str, Plan) {
     let plan = with_breakpoints(run.plan(), breakpoints);
     ("breakpoints", plan.into_plan())
 }
@@ -76,7 +76,7 @@ fn last_breakpoints(holds: &[ThreadHold]) -> Vec<CodeAddress> {
 ///
 /// A breakpoint inside a lock is hit wherever the lock is taken, and most of those holds only delay
 /// a call. If one hold alone shows the finding, it is inside the race's window.
-pub(super) fn single_holds(run: &JudgedRun) -> Vec<(&'static str, Plan)> {
+pub(super) fn single_holds(run: &DecidedRun) -> Vec<(&'static str, Plan)> {
     let holds = run.report().holds_before_finding().len() as u64;
     if holds < 2 || run.plan().virtual_lab().hit.is_some() {
         return Vec::new();

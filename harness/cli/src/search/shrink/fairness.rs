@@ -7,7 +7,7 @@ use testimony_engine::finding::{Finding, FindingKind, Symptom};
 use testimony_engine::plan::Until;
 use testimony_engine::{Plan, Recovery, RunSpec, RunSummary};
 
-use crate::judge::judged_run::proofs::Proofs;
+use crate::judge::decided_run::proofs::Proofs;
 
 /// A scenario's demand for availability, progress or recovery. It only makes sense under the
 /// scenario's own load: if the only call meets a dead node, no system is available.

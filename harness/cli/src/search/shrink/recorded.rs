@@ -18,7 +18,7 @@ use super::{
 };
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::judge::rate::Rate;
 use crate::shell::failure::Failure;
 use crate::shell::{console, interrupts};
@@ -39,11 +39,11 @@ const EXPECTED_HITS: u64 = 2;
 
 pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
     let allowance = Allowance::new(options, &earlier.plan().map_err(Failure::usage)?, WITHIN);
-    let judged = JudgedRun::of(earlier.clone(), &options.limits)?;
-    let symptom = Symptom::of(&judged)?;
-    let before = size_of(&judged);
-    let is_virtual = judged.plan().lab_kind().row().repeatable;
-    let start = resumed(earlier, &symptom, options).unwrap_or(judged);
+    let decided = DecidedRun::of(earlier.clone(), &options.limits)?;
+    let symptom = Symptom::of(&decided)?;
+    let before = size_of(&decided);
+    let is_virtual = decided.plan().lab_kind().row().repeatable;
+    let start = resumed(earlier, &symptom, options).unwrap_or(decided);
     let mut tries = Tries::new(options, earlier, symptom, start, allowance)?;
 
     let mut remark = String::new();
@@ -84,16 +84,16 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
 }
 
 /// The smallest run of an earlier `shrink`, from which this one can go on.
-fn resumed(earlier: &RunFolder, symptom: &Symptom, options: &ShrinkOptions) -> Option<JudgedRun> {
+fn resumed(earlier: &RunFolder, symptom: &Symptom, options: &ShrinkOptions) -> Option<DecidedRun> {
     let path = earlier.shrunk()?;
-    let run = JudgedRun::of(RunFolder::open(&path).ok()?, &options.limits).ok()?;
+    let run = DecidedRun::of(RunFolder::open(&path).ok()?, &options.limits).ok()?;
     symptom.is_shown_by(&run).then(|| {
         console::progress(&format!("going on from {}", path.display()));
         run
     })
 }
 
-pub(super) fn size_of(run: &JudgedRun) -> Size {
+pub(super) fn size_of(run: &DecidedRun) -> Size {
     let mut size = Size::of(run.plan());
     size.injections += run.strikes();
     size
@@ -139,7 +139,7 @@ fn single_out_hold(tries: &mut Tries<'_>) -> Result<(), Failure> {
 
 /// The plan without the faults that took no effect in its run, if there are any. They can block all
 /// other shrinking, since even a fixed system would not pass with them.
-fn without_failed_faults(plan: &Plan, run: &JudgedRun) -> Option<Plan> {
+fn without_failed_faults(plan: &Plan, run: &DecidedRun) -> Option<Plan> {
     let records = run.report().run?.injections;
     let has_failed = |id| {
         let mut tries = records.iter();

@@ -19,7 +19,7 @@ use super::{
     Allowance, ShrinkOptions, Shrunk, Size, TryResult, conclude, guesses, smallest, with_strikes,
 };
 use crate::files::run_folder::RunFolder;
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::judge::simulated;
 use crate::running::simulation;
 use crate::shell::console;
@@ -41,10 +41,10 @@ const MISSES_MAX: u32 = 1_500;
 const WITHIN: Duration = Duration::from_secs(120);
 
 pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
-    let mut judged = JudgedRun::of(earlier.clone(), &options.limits)?;
-    judged.recall_all()?;
-    let plan = judged.plan();
-    let report = judged.report();
+    let mut decided = DecidedRun::of(earlier.clone(), &options.limits)?;
+    decided.recall_all()?;
+    let plan = decided.plan();
+    let report = decided.report();
     let events = report.recording.events.as_slice();
     let pinned = with_strikes(plan, earlier.strikes().as_ref());
     let before = Size::of(&pinned.scripted(events));
@@ -52,7 +52,7 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
     let mut trials = SimulatedTrials {
         limits: &options.limits,
         simulator: options.simulator,
-        symptom: Symptom::of(&judged)?,
+        symptom: Symptom::of(&decided)?,
         calls: 0,
         size: before.to_string(),
         allowance: Allowance::new(options, plan, WITHIN),
@@ -60,7 +60,7 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
     };
 
     // Begin with a short excerpt that shows the finding, or else with the run's own operations.
-    let end = trials.symptom.end_in(&judged).unwrap_or(plan.time);
+    let end = trials.symptom.end_in(&decided).unwrap_or(plan.time);
     let (start, guesses) = match trials.briefest(plan, pinned.until(end)) {
         Some(start) => (start, Vec::new()),
         None => {

@@ -12,7 +12,7 @@ use testimony_history::Event;
 use testimony_report::{HarmKind, Report};
 
 use super::fairness::Original;
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::shell::failure::Failure;
 
 #[derive(Clone)]
@@ -26,7 +26,7 @@ pub(super) struct Symptom {
 }
 
 impl Symptom {
-    pub(super) fn of(run: &JudgedRun) -> Result<Self, Failure> {
+    pub(super) fn of(run: &DecidedRun) -> Result<Self, Failure> {
         let report = run.report();
         let finding = earliest_finding(&report);
         let signature = finding
@@ -71,20 +71,20 @@ impl Symptom {
         listed
     }
 
-    pub(super) fn is_shown_by(&self, run: &JudgedRun) -> bool {
+    pub(super) fn is_shown_by(&self, run: &DecidedRun) -> bool {
         let report = run.report();
         let findings = report.run.as_ref().map_or(&[][..], |run| &run.findings);
         self.is_shown(report.signature().as_deref(), findings, || report.harm())
     }
 
     /// How long after the first call the run has shown the symptom.
-    pub(super) fn end_in(&self, run: &JudgedRun) -> Option<Duration> {
+    pub(super) fn end_in(&self, run: &DecidedRun) -> Option<Duration> {
         time_to_show(run, &self.signature)
     }
 }
 
 /// How long after its first call a run has shown the finding with this signature.
-pub(crate) fn time_to_show(run: &JudgedRun, signature: &str) -> Option<Duration> {
+pub(crate) fn time_to_show(run: &DecidedRun, signature: &str) -> Option<Duration> {
     let report = run.report();
     let mut findings = report.run.iter().flat_map(|run| &run.findings);
     let found = findings.find(|finding| finding.cause == signature);

@@ -17,7 +17,7 @@ use crate::campaign::workers::{StopRequest, Workers};
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::{Hold, Runs};
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::judge::rate::Rate;
 use crate::running::runner::Runner;
 use crate::shell::console::PROGRESS_SECONDS;
@@ -32,7 +32,7 @@ pub(super) struct Tries<'a> {
     /// can resume.
     original: &'a RunFolder,
     pub(super) symptom: Symptom,
-    pub(super) best: JudgedRun,
+    pub(super) best: DecidedRun,
     /// Whether a smaller plan has been found, so that `best` is no longer the starting run.
     pub(super) has_shrunk: bool,
     pub(super) allowance: Allowance,
@@ -68,7 +68,7 @@ impl<'a> Tries<'a> {
         options: &'a ShrinkOptions,
         original: &'a RunFolder,
         symptom: Symptom,
-        best: JudgedRun,
+        best: DecidedRun,
         allowance: Allowance,
     ) -> Result<Self, Failure> {
         interrupts::listen(OnSecondInterrupt::Count);
@@ -144,7 +144,7 @@ impl<'a> Tries<'a> {
 
         let kept = hit.folder.move_into(&self.options.out)?;
         self.original.note_shrunk(kept.path());
-        let better = JudgedRun::of(kept, &self.options.limits)?;
+        let better = DecidedRun::of(kept, &self.options.limits)?;
         let worse = std::mem::replace(&mut self.best, better);
         // The run from which shrinking started is never removed.
         if std::mem::replace(&mut self.has_shrunk, true) {

@@ -7,7 +7,7 @@ use testimony_report::Detail;
 use crate::judge::simplest_key::Comparison;
 
 /// A judgement, with further details for the report and the time that it took.
-pub(crate) struct Judged {
+pub(crate) struct DetailedJudgement {
     pub(crate) judgement: Judgement,
     pub(crate) detail: Detail,
     /// How the counterexample was shrunk, if the user asked.
@@ -21,9 +21,9 @@ pub(crate) struct Judged {
     pub(super) explain_seconds: f64,
 }
 
-impl Judged {
+impl DetailedJudgement {
     pub(super) fn new(judgement: Judgement, check_seconds: f64) -> Self {
-        Judged {
+        DetailedJudgement {
             judgement,
             detail: Detail::default(),
             shrinking: None,
@@ -41,10 +41,10 @@ impl Judged {
         } else {
             decision.conclude_with_brief_log()
         };
-        Judged {
+        DetailedJudgement {
             has_preface: log.has_preface,
             shrinking: logs.then_some(log),
-            ..Judged::new(judgement, check_seconds)
+            ..DetailedJudgement::new(judgement, check_seconds)
         }
     }
 

@@ -1,4 +1,4 @@
-//! Judges a run from its folder, and writes its evidence and its report there.
+//! Decides a run from its folder, and writes its evidence and its report there.
 
 pub(crate) mod check_answer;
 pub(crate) mod node_logs;
@@ -26,7 +26,7 @@ use crate::answer::{NextStep, WithNext};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::options::Reading;
 use crate::files::run_folder::{PAGE, RunArtifacts, RunFolder, model};
-use crate::judge::checked::Checked;
+use crate::judge::judged_history::JudgedHistory;
 use crate::judge::own_coverage::OwnCoverage;
 use crate::judge::{losses, run_facts};
 use crate::shell::console;
@@ -38,10 +38,10 @@ use restarts::Restarts;
 /// such a run, because the protocol is part of the test.
 pub(crate) const REPLAY: &str = "TESTIMONY_REPLAY";
 
-/// A run that has been judged. Its recording has only the events that its report needs, unless
-/// [`recall_all`](JudgedRun::recall_all) was called.
-pub(crate) struct JudgedRun {
-    pub(crate) checked: Checked,
+/// A run that has been decided. Its recording has only the events that its report needs, unless
+/// [`recall_all`](DecidedRun::recall_all) was called.
+pub(crate) struct DecidedRun {
+    pub(crate) judged: JudgedHistory,
     pub(crate) decision: Decision,
     pub(crate) coverage: OwnCoverage,
     pub(crate) served: Served,
@@ -76,8 +76,8 @@ struct Survey {
 }
 
 impl Survey {
-    /// Reads the history once more. Afterwards `checked` has only the events that a report shows.
-    fn take(artifacts: &mut RunArtifacts, checked: &mut Checked) -> Result<Self, Failure> {
+    /// Reads the history once more. Afterwards `judged` has only the events that a report shows.
+    fn take(artifacts: &mut RunArtifacts, judged: &mut JudgedHistory) -> Result<Self, Failure> {
         let end = &mut artifacts.run_end;
         // A harness that was killed wrote no summary, so recount it from the history. Only
         // `interrupted` may have been set, by the virtual lab's supervisor.
@@ -87,15 +87,15 @@ impl Survey {
             ..RunSummary::default()
         };
         if end.summary == unwritten {
-            checked.file.recall_all()?;
-            let events = &checked.file.recording.events;
+            judged.file.recall_all()?;
+            let events = &judged.file.recording.events;
             end.summary = RunSummary::recounted(&artifacts.plan, events, &artifacts.injections);
             end.summary.interrupted = interrupted;
         }
 
         let mut survey = Survey::default();
         let mut restarts = Restarts::among(&mut artifacts.injections);
-        checked.abridge(&mut |event| {
+        judged.abridge(&mut |event| {
             survey.figures.add(event);
             survey.served.add(event);
             restarts.add(event);
@@ -104,11 +104,11 @@ impl Survey {
     }
 }
 
-impl JudgedRun {
+impl DecidedRun {
     /// Reads the recording back from the disk and judges it: what counts is what was written down.
     pub(crate) fn of(folder: RunFolder, limits: &Limits) -> Result<Self, Failure> {
         let artifacts = folder.artifacts()?;
-        JudgedRun::of_artifacts(folder, artifacts, limits)
+        DecidedRun::of_artifacts(folder, artifacts, limits)
     }
 
     /// Judges a run whose files, except for the history, have been read already.
@@ -128,43 +128,43 @@ impl JudgedRun {
         } else {
             limits
         };
-        let checked = Checked::of_run(file, limits)?;
-        let mut checked = checked.without_excused(
+        let judged = JudgedHistory::of_run(file, limits)?;
+        let mut judged = judged.without_excused(
             &artifacts.plan,
             &artifacts.injections,
             artifacts.run_end.ending.as_ref(),
             limits,
         )?;
-        let survey = Survey::take(&mut artifacts, &mut checked)?;
-        Ok(JudgedRun::decide(folder, artifacts, checked, survey))
+        let survey = Survey::take(&mut artifacts, &mut judged)?;
+        Ok(DecidedRun::decide(folder, artifacts, judged, survey))
     }
 
     /// Decides a run whose history has been judged already.
     fn decide(
         folder: RunFolder,
         artifacts: RunArtifacts,
-        mut checked: Checked,
+        mut judged: JudgedHistory,
         survey: Survey,
     ) -> Self {
         let end = &artifacts.run_end;
-        let Checked { file, judged, .. } = &mut checked;
+        let JudgedHistory { file, detailed, .. } = &mut judged;
         if let Some(stopped) = end.stopped_early.as_ref()
             && file.promise().is_none()
         {
-            judged.compare_with_online(&stopped.to_string());
+            detailed.compare_with_online(&stopped.to_string());
         }
-        if let Verdict::Illegal(found) = &mut judged.judgement.verdict {
+        if let Verdict::Illegal(found) = &mut detailed.judgement.verdict {
             let events = &file.recording.events;
             power::explain(found, &file.history, events, &artifacts.outages);
         }
-        losses::count(&mut checked, &end.summary, &artifacts.injections);
+        losses::count(&mut judged, &end.summary, &artifacts.injections);
 
-        let mut evidence = run_facts::evidence(&artifacts.plan, end, &checked);
+        let mut evidence = run_facts::evidence(&artifacts.plan, end, &judged);
         evidence.injections = &artifacts.injections;
         evidence.outages = &artifacts.outages;
         evidence.failed_restarts = &artifacts.failed_restarts;
         let decision = decide(&evidence);
-        let mut run = JudgedRun {
+        let mut run = DecidedRun {
             #[cfg(feature = "cli")]
             traffic: json_in(&folder, testimony_lab::maelstrom::MessageCounts::FILE),
             coverage: OwnCoverage::of(
@@ -181,7 +181,7 @@ impl JudgedRun {
             linked_files: linked_files(&folder),
             stretch: json_in(&folder, Stretch::FILE),
             strike_log: folder.strikes(),
-            checked,
+            judged,
             folder,
             artifacts,
         };
@@ -213,7 +213,7 @@ impl JudgedRun {
 
     /// Loads every event of the history, and not only those that the report shows.
     pub(crate) fn recall_all(&mut self) -> Result<(), Failure> {
-        self.checked.file.recall_all()
+        self.judged.file.recall_all()
     }
 
     pub(crate) fn outcome(&self) -> RunOutcome {
@@ -289,7 +289,7 @@ impl JudgedRun {
         run.outages = &artifacts.outages;
         run.rule_effects = artifacts.rule_effects.as_deref();
 
-        let mut report = self.checked.report();
+        let mut report = self.judged.report();
         report.run = Some(run);
         report.figures = Some(&self.figures);
 
@@ -333,7 +333,7 @@ impl JudgedRun {
     pub(crate) fn complete(&mut self, plan: RunSpec) -> Result<(), Failure> {
         self.recall_all()?;
         let artifacts = &mut self.artifacts;
-        let events = &self.checked.file.recording.events;
+        let events = &self.judged.file.recording.events;
         let mut messages = std::mem::take(&mut artifacts.story);
         if self.decision.outcome == RunOutcome::Violation {
             messages.extend(node_logs::remarks(self.folder.path(), &self.logs, &plan));
@@ -432,7 +432,7 @@ impl JudgedRun {
     }
 
     fn with_limits(&self, command: String) -> String {
-        [&[command], &self.checked.limits[..]].concat().join(" ")
+        [&[command], &self.judged.limits[..]].concat().join(" ")
     }
 
     /// Writes the evidence, the verdict and the HTML report. The most important comes first, in
@@ -440,7 +440,7 @@ impl JudgedRun {
     pub(crate) fn write(&mut self) {
         let report = self.report();
         let folder = &self.folder;
-        console::warn_on_error(self.checked.write_evidence(folder.path()));
+        console::warn_on_error(self.judged.write_evidence(folder.path()));
         let path = if has_fixed_bytes(self.plan()) {
             Path::new(".")
         } else {

@@ -16,7 +16,7 @@ use crate::files::disk::write_to;
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
 use crate::files::reading::options::Reading;
-use crate::judge::judged::Judged;
+use crate::judge::detailed_judgement::DetailedJudgement;
 use crate::judge::simplest_key::Certainty;
 use crate::judge::{ambiguity, losses, properties};
 use crate::shell::console::waiting;
@@ -25,9 +25,9 @@ use crate::shell::limits::Limits;
 use crate::shell::memory;
 
 /// One history that has been judged.
-pub(crate) struct Checked {
+pub(crate) struct JudgedHistory {
     pub(crate) file: HistoryFile,
-    pub(crate) judged: Judged,
+    pub(crate) detailed: DetailedJudgement,
     /// The share of the operations that has to complete, in millionths, from `--min-completed`.
     pub(crate) least_completed: Option<u32>,
     tally: Option<Tally>,
@@ -37,7 +37,7 @@ pub(crate) struct Checked {
     pub(super) limits: Vec<String>,
 }
 
-impl Checked {
+impl JudgedHistory {
     /// Reads a file and judges it, or one key of it.
     pub(crate) fn load(
         path: &Path,
@@ -56,7 +56,7 @@ impl Checked {
         {
             file.keep_key(key)?;
         }
-        Checked::of(file, limits)
+        JudgedHistory::of(file, limits)
     }
 
     /// Judges a file.
@@ -73,48 +73,53 @@ impl Checked {
             None => tally.with_left_out(&file.recording),
             Some(_) => tally,
         };
-        let judged = with_progress(&mut file, limits, ambiguity::judge)?;
-        if let Verdict::Undecided(_) = judged.judgement.verdict {
+        let detailed = with_progress(&mut file, limits, ambiguity::judge)?;
+        if let Verdict::Undecided(_) = detailed.judgement.verdict {
             file.show_examples();
         }
-        let is_illegal = judged.judgement.verdict.counterexample().is_some();
-        let mut checked = Checked::new(file, judged, Some(tally), limits);
-        if is_illegal && evidence::is_counterexample(&checked.file.recording.header) {
-            checked.explain_as_quoted()?;
-        } else if is_illegal && checked.file.beginning != Beginning::Any {
-            losses::count_in_file(&mut checked);
+        let is_illegal = detailed.judgement.verdict.counterexample().is_some();
+        let mut judged = JudgedHistory::new(file, detailed, Some(tally), limits);
+        if is_illegal && evidence::is_counterexample(&judged.file.recording.header) {
+            judged.explain_as_quoted()?;
+        } else if is_illegal && judged.file.beginning != Beginning::Any {
+            losses::count_in_file(&mut judged);
         }
-        Ok(checked)
+        Ok(judged)
     }
 
     /// Restores the explanation that a counterexample's file quotes from its original history. It
     /// does not apply if options change how the file is read.
     fn explain_as_quoted(&mut self) -> Result<(), Failure> {
-        let Checked { file, judged, .. } = self;
+        let JudgedHistory { file, detailed, .. } = self;
         let is_as_written =
             file.typed.words.is_empty() && file.key.is_none() && file.database.is_none();
-        if let Verdict::Illegal(found) = &mut judged.judgement.verdict
+        if let Verdict::Illegal(found) = &mut detailed.judgement.verdict
             && is_as_written
         {
             file.recall_all()?;
             let operations = file.history.expand();
-            quotation::restore(found, &mut judged.detail, &mut file.recording, operations);
+            quotation::restore(found, &mut detailed.detail, &mut file.recording, operations);
         }
         Ok(())
     }
 
     /// Judges what a run recorded, which can be read in one way only.
     pub(super) fn of_run(mut file: HistoryFile, limits: &Limits) -> Result<Self, Failure> {
-        let judged = with_progress(&mut file, limits, |file, limits| {
+        let detailed = with_progress(&mut file, limits, |file, limits| {
             properties::judge(file, limits, |_, _, _| Certainty::Certain)
         })?;
-        Ok(Checked::new(file, judged, None, limits))
+        Ok(JudgedHistory::new(file, detailed, None, limits))
     }
 
-    fn new(file: HistoryFile, judged: Judged, tally: Option<Tally>, limits: &Limits) -> Self {
-        Checked {
+    fn new(
+        file: HistoryFile,
+        detailed: DetailedJudgement,
+        tally: Option<Tally>,
+        limits: &Limits,
+    ) -> Self {
+        JudgedHistory {
             file,
-            judged,
+            detailed,
             least_completed: None,
             tally,
             excused: None,
@@ -137,8 +142,8 @@ impl Checked {
 
     /// Also loads the other events on the counterexample's key, which only the HTML report shows.
     pub(crate) fn recall_key_history(&mut self) {
-        let Checked { file, judged, .. } = self;
-        let Some(found) = judged.judgement.verdict.counterexample() else {
+        let JudgedHistory { file, detailed, .. } = self;
+        let Some(found) = detailed.judgement.verdict.counterexample() else {
             return;
         };
         let mut operations = key_history(found, &file.history);
@@ -153,14 +158,14 @@ impl Checked {
     }
 
     pub(crate) fn report(&self) -> Report<'_> {
-        let Checked { file, judged, .. } = self;
-        let mut report = Report::new(&file.recording, file.model(), Some(&judged.judgement));
+        let JudgedHistory { file, detailed, .. } = self;
+        let mut report = Report::new(&file.recording, file.model(), Some(&detailed.judgement));
         report.name = match &file.key {
             Some(key) => format!("key {key} of {}", file.name),
             None => file.name.clone(),
         };
         report.initial = file.initial.as_ref();
-        report.detail = Cow::Borrowed(&judged.detail);
+        report.detail = Cow::Borrowed(&detailed.detail);
         report.completed = file.completed;
         report.least_completed = self.least_completed;
         report.tally = self.tally;
@@ -168,8 +173,8 @@ impl Checked {
         report.is_initial_unknown = file.beginning == Beginning::Any;
         report.timings = Some(Timings {
             parse: file.seconds,
-            check: judged.check_seconds,
-            explain: judged.explain_seconds,
+            check: detailed.check_seconds,
+            explain: detailed.explain_seconds,
         });
         report
     }
@@ -178,8 +183,8 @@ impl Checked {
     /// `breaks-LEVEL.jsonl` for each other contradiction of transactions.
     pub(crate) fn write_evidence(&self, folder: &Path) -> Result<(), Failure> {
         let file = &self.file;
-        let detail = &self.judged.detail;
-        let verdict = &self.judged.judgement.verdict;
+        let detail = &self.detailed.detail;
+        let verdict = &self.detailed.judgement.verdict;
         let levels = detail.levels.as_ref();
 
         let witness_file = folder.join("witness.jsonl");
@@ -223,8 +228,8 @@ impl Checked {
 fn with_progress(
     file: &mut HistoryFile,
     limits: &Limits,
-    judge: fn(&mut HistoryFile, &Limits) -> Result<Judged, Failure>,
-) -> Result<Judged, Failure> {
+    judge: fn(&mut HistoryFile, &Limits) -> Result<DetailedJudgement, Failure>,
+) -> Result<DetailedJudgement, Failure> {
     let limits = limits.for_next_history();
     // Show no progress if only the verdict is wanted: a campaign judges thousands of histories, and
     // shows its own.

@@ -16,10 +16,10 @@ use testimony_engine::{InjectionRecord, RunSpec};
 use testimony_history::{Answer, Call, Operation, Outcome, Property, RecordedHistory};
 use testimony_report::ExcusedAnswers;
 
-use super::Checked;
+use super::JudgedHistory;
 use crate::files::history_file::HistoryFile;
 use crate::files::keys;
-use crate::judge::judged::Judged;
+use crate::judge::detailed_judgement::DetailedJudgement;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
@@ -34,7 +34,7 @@ enum EarlierUpdates {
     Absent,
 }
 
-impl Checked {
+impl JudgedHistory {
     /// Judges again without what the run's faults excuse, unless the whole history passes.
     pub(in crate::judge) fn without_excused(
         self,
@@ -51,23 +51,23 @@ impl Checked {
         let stale = excused_nanos(Excusable::StaleReads, plan, &times);
         let has_excuse = !losses.is_empty() || !stale.is_empty();
         let asks_linearizability = self.file.property() == Property::Linearizable;
-        if !has_excuse || !asks_linearizability || self.judged.judgement.verdict.holds() {
+        if !has_excuse || !asks_linearizability || self.detailed.judgement.verdict.holds() {
             return Ok(self);
         }
 
         // No fault excuses a value that no update has supplied.
         let mut operations = self.file.history.expand().into_operations();
         for history in invented::suspects(&operations, self.file.model()) {
-            let checked = Checked::of_run(self.file.with_history(&history), limits)?;
-            if !checked.judged.judgement.verdict.holds() {
-                return Ok(checked);
+            let judged = JudgedHistory::of_run(self.file.with_history(&history), limits)?;
+            if !judged.detailed.judgement.verdict.holds() {
+                return Ok(judged);
             }
         }
 
         let mut excused = ExcusedAnswers::default();
         excused.results = results_after_first_fault(&operations, faults);
         operations.retain(|operation| !is_excused_read(operation, &stale));
-        let mut judgement = self.judged.judgement.clone();
+        let mut judgement = self.detailed.judgement.clone();
         judgement.verdict = Verdict::Linearizable(Witness::default());
         judgement.operations = 0;
 
@@ -86,10 +86,10 @@ impl Checked {
             judgement.operations += completed;
             excused.judged += results_after_first_fault(history.operations(), faults);
 
-            let checked = Checked::of_run(self.file.with_history(&history), limits)?;
-            match checked.judged.judgement.verdict.standing() {
-                Standing::VIOLATED => return Ok(checked),
-                Standing::Undecided => undecided = undecided.or(Some(checked)),
+            let judged = JudgedHistory::of_run(self.file.with_history(&history), limits)?;
+            match judged.detailed.judgement.verdict.standing() {
+                Standing::VIOLATED => return Ok(judged),
+                Standing::Undecided => undecided = undecided.or(Some(judged)),
                 Standing::Holds => {}
             }
 
@@ -97,24 +97,24 @@ impl Checked {
             if stretch.start > 0
                 && let Some(file) = wrong_from_any_state(&self.file, &operations, &stretch, limits)
             {
-                let mut checked = Checked::of_run(file, limits)?;
-                if checked.judged.judgement.verdict.holds() {
+                let mut judged = JudgedHistory::of_run(file, limits)?;
+                if judged.detailed.judgement.verdict.holds() {
                     let why = "a key is illegal from every state, but not from the likeliest";
                     let reason = Reason::EvidenceFailed(why.to_owned());
-                    checked.judged.withdraw(Exhausted::because(reason));
+                    judged.detailed.withdraw(Exhausted::because(reason));
                 }
-                return Ok(checked);
+                return Ok(judged);
             }
         }
         if let Some(undecided) = undecided {
             return Ok(undecided);
         }
 
-        if self.judged.judgement.verdict.counterexample().is_some() {
+        if self.detailed.judgement.verdict.counterexample().is_some() {
             excused.first = self.report().cause().map(|(_, text)| text);
         }
-        Ok(Checked {
-            judged: Judged::new(judgement, self.judged.check_seconds),
+        Ok(JudgedHistory {
+            detailed: DetailedJudgement::new(judgement, self.detailed.check_seconds),
             excused: Some(excused),
             ..self
         })
@@ -247,7 +247,7 @@ mod tests {
 
     use super::*;
     use crate::files::source::Source;
-    use crate::judge::judged_run::as_recorded;
+    use crate::judge::decided_run::as_recorded;
 
     /// The verdict on calls such as `w1` and `r1`, one each second. Under a fault, `!` takes that
     /// second.
@@ -285,9 +285,9 @@ mod tests {
         let source = Source::of_bytes(lines.into_bytes());
         let file = HistoryFile::of_lines(String::new(), source, &as_recorded(&plan)).unwrap();
         let limits = Limits::default();
-        let checked = Checked::of_run(file, &limits).unwrap();
-        let checked = checked.without_excused(&RunSpec::of(&plan), &faults, None, &limits);
-        checked.unwrap().judged.judgement.verdict.standing()
+        let judged = JudgedHistory::of_run(file, &limits).unwrap();
+        let judged = judged.without_excused(&RunSpec::of(&plan), &faults, None, &limits);
+        judged.unwrap().detailed.judgement.verdict.standing()
     }
 
     #[test]

@@ -1,13 +1,13 @@
-//! A judged run in every format, which can be handed from one process to another.
+//! A decided run in every format, which can be handed from one process to another.
 
 use serde::{Deserialize, Serialize};
 use testimony_report::junit::Case;
 
-use crate::judge::judged_run::JudgedRun;
+use crate::judge::decided_run::DecidedRun;
 use crate::shell::escaping::Destination;
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Rendered {
+pub(crate) struct RenderedRun {
     pub(crate) folder: String,
     pub(crate) text: String,
     pub(crate) json: String,
@@ -17,15 +17,15 @@ pub(crate) struct Rendered {
     pub(crate) markdown: String,
 }
 
-impl Rendered {
-    pub(crate) fn of(run: &JudgedRun) -> Self {
+impl RenderedRun {
+    pub(crate) fn of(run: &DecidedRun) -> Self {
         let report = run.report_here();
         let (warnings, markdown) = if Destination::here(false).is_github {
             (report.warnings(), report.to_markdown())
         } else {
             Default::default()
         };
-        Rendered {
+        RenderedRun {
             folder: run.folder().display().to_string(),
             text: run.text(),
             json: run.json().to_json(),

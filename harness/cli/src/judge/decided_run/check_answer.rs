@@ -8,9 +8,9 @@ use testimony_report::junit::Case;
 use testimony_report::text::Layout;
 use testimony_report::{Report, RunOutcome};
 
-use super::{JudgedRun, Survey};
+use super::{DecidedRun, Survey};
 use crate::files::run_folder::RunFolder;
-use crate::judge::checked::Checked;
+use crate::judge::judged_history::JudgedHistory;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
@@ -24,29 +24,29 @@ pub(crate) struct CheckAnswer {
 
 /// What decides the outcome.
 enum Grounds {
-    History(Checked),
-    Run(Box<JudgedRun>),
-    UnreadableRun(Checked, Failure),
+    History(JudgedHistory),
+    Run(Box<DecidedRun>),
+    UnreadableRun(JudgedHistory, Failure),
 }
 
 impl CheckAnswer {
     /// The answer for a history, whatever lies beside it.
-    pub(crate) fn of_history(checked: Checked) -> Self {
+    pub(crate) fn of_history(judged: JudgedHistory) -> Self {
         CheckAnswer {
-            path: PathBuf::from(&checked.file.name),
-            of_history: checked.report().outcome(),
-            grounds: Grounds::History(checked),
+            path: PathBuf::from(&judged.file.name),
+            of_history: judged.report().outcome(),
+            grounds: Grounds::History(judged),
         }
     }
 
-    /// The answer for the file or folder from which `checked` was read.
-    pub(crate) fn of_input(path: &Path, checked: Checked) -> Self {
-        let of_history = checked.report().outcome();
-        let is_whole_run = checked.file.key.is_none() && path.join("plan.toml").exists();
+    /// The answer for the file or folder from which `judged` was read.
+    pub(crate) fn of_input(path: &Path, judged: JudgedHistory) -> Self {
+        let of_history = judged.report().outcome();
+        let is_whole_run = judged.file.key.is_none() && path.join("plan.toml").exists();
         let grounds = if is_whole_run && of_history != RunOutcome::Violation {
-            Grounds::of_run(path, checked).unless_as_good_as(of_history)
+            Grounds::of_run(path, judged).unless_as_good_as(of_history)
         } else {
-            Grounds::History(checked)
+            Grounds::History(judged)
         };
         CheckAnswer {
             path: path.to_owned(),
@@ -62,8 +62,8 @@ impl CheckAnswer {
     /// The report of the history alone.
     pub(crate) fn history(&self) -> Report<'_> {
         match &self.grounds {
-            Grounds::History(checked) | Grounds::UnreadableRun(checked, _) => checked.report(),
-            Grounds::Run(run) => run.checked.report(),
+            Grounds::History(judged) | Grounds::UnreadableRun(judged, _) => judged.report(),
+            Grounds::Run(run) => run.judged.report(),
         }
     }
 
@@ -93,7 +93,7 @@ impl CheckAnswer {
     /// The text for the terminal.
     pub(crate) fn text(&self) -> String {
         match &self.grounds {
-            Grounds::History(checked) => checked.report().to_text(console::installed().layout()),
+            Grounds::History(judged) => judged.report().to_text(console::installed().layout()),
             Grounds::Run(run) => run.text(),
             Grounds::UnreadableRun(_, failure) => format!("BROKEN  {failure}\n"),
         }
@@ -119,17 +119,17 @@ impl CheckAnswer {
 }
 
 impl Grounds {
-    fn of_run(path: &Path, mut checked: Checked) -> Self {
+    fn of_run(path: &Path, mut judged: JudgedHistory) -> Self {
         let read = RunFolder::open(path).and_then(|folder| {
             let mut artifacts = folder.artifacts()?;
-            let survey = Survey::take(&mut artifacts, &mut checked)?;
+            let survey = Survey::take(&mut artifacts, &mut judged)?;
             Ok((folder, artifacts, survey))
         });
         match read {
-            Ok((folder, artifacts, survey)) => Grounds::Run(Box::new(JudgedRun::decide(
-                folder, artifacts, checked, survey,
+            Ok((folder, artifacts, survey)) => Grounds::Run(Box::new(DecidedRun::decide(
+                folder, artifacts, judged, survey,
             ))),
-            Err(failure) => Grounds::UnreadableRun(checked, failure),
+            Err(failure) => Grounds::UnreadableRun(judged, failure),
         }
     }
 
@@ -147,10 +147,10 @@ impl Grounds {
             return self;
         }
         match self {
-            Grounds::History(checked) | Grounds::UnreadableRun(checked, _) => {
-                Grounds::History(checked)
+            Grounds::History(judged) | Grounds::UnreadableRun(judged, _) => {
+                Grounds::History(judged)
             }
-            Grounds::Run(run) => Grounds::History(run.checked),
+            Grounds::Run(run) => Grounds::History(run.judged),
         }
     }
 }
