@@ -146,7 +146,7 @@ impl Account {
     /// Merges the accounts of several attempts at a shard, so that each seed counts once. A
     /// violation, an undecided run or an unexplained symptom of any attempt is kept. A run that
     /// only tested too little is replaced by a pass of the same seed.
-    pub(crate) fn of_attempts(mut attempts: Vec<Account>) -> Option<Account> {
+    pub(crate) fn merge_attempts(mut attempts: Vec<Account>) -> Option<Account> {
         // The attempt that got furthest is the base, to which the others add.
         if attempts.len() > 1 {
             // The debug text only breaks ties, so that the order of the files changes nothing.
@@ -314,12 +314,12 @@ mod tests {
             };
             let expected = attempt(&Vec::from_iter((0..RUNS).map(outcome_of)));
             let mut accounts = Vec::from_iter(attempts.iter().map(|outcomes| attempt(outcomes)));
-            let account = Account::of_attempts(accounts.clone()).unwrap();
+            let account = Account::merge_attempts(accounts.clone()).unwrap();
             for outcome in [Pass, Broken, Undecided, Violation] {
                 assert_eq!(account.count(outcome), expected.count(outcome), "{seed}");
             }
             accounts.reverse();
-            assert_eq!(Account::of_attempts(accounts), Some(account));
+            assert_eq!(Account::merge_attempts(accounts), Some(account));
         }
     }
 }

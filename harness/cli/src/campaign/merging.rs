@@ -69,7 +69,7 @@ impl Merger {
     pub(crate) fn finish(self) -> Result<Results> {
         let mut whole = self.whole.context("there are no shards to merge")?;
         let attempts = self.attempts.into_values();
-        whole.accounts = Vec::from_iter(attempts.filter_map(Account::of_attempts));
+        whole.accounts = Vec::from_iter(attempts.filter_map(Account::merge_attempts));
         // Filter the earlier hunts again: a shard may have mistaken another shard of this hunt for
         // an earlier hunt.
         if let Some(hunts) = whole.earlier.take() {

@@ -176,7 +176,7 @@ impl Regressions<'_> {
     fn plan_for_today(&self, stored: RunSpec, file: &Path) -> Result<Option<RunSpec>, Failure> {
         #[cfg(feature = "cli")]
         if self.scenario.is_some() && stored.system_name() == self.usual.system_name() {
-            let today = TodaysPlan::of(&stored, self.scenario)?;
+            let today = TodaysPlan::load(&stored, self.scenario)?;
             if is_same_system(&today.plan, self.usual) {
                 for remark in &today.remarks {
                     console::tell(&format!("{}: {remark}", file.display()));

@@ -275,7 +275,7 @@ impl Repetition<'_> {
             return disk::remove(folder);
         }
         let kept = RunFolder::open(folder)?.move_into(self.out)?;
-        red.insert(DecidedRun::of(kept, self.limits)?).write();
+        red.insert(DecidedRun::load(kept, self.limits)?).write();
         Ok(())
     }
 

@@ -321,7 +321,7 @@ impl RunResult {
             failover: run.and_then(|run| failover_in(run.injections, run.status)),
             is_interrupted: decided.is_interrupted(),
             sample: decided.sample(),
-            rendered: Some(RenderedRun::of(decided)),
+            rendered: Some(RenderedRun::render(decided)),
             ..RunResult::lost(id, String::new())
         }
     }

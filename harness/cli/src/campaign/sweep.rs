@@ -269,7 +269,7 @@ impl Sweep {
         if self.files.is_empty() {
             return;
         }
-        let written = self.files.write(&Review::of(&self.results));
+        let written = self.files.write(&Review::new(&self.results));
         if !self.has_complained {
             self.has_complained = !console::warn_on_error(written);
         }
@@ -363,12 +363,15 @@ impl Shared<'_, '_> {
             )]
             bar.show(
                 (share * f64::from(BAR_STEPS)) as u64,
-                words + &activity::of_oldest_run(),
+                words + &activity::describe_oldest_run(),
             );
         } else if now >= self.line_due {
             self.line_due = now + PROGRESS_SECONDS;
             let (_, words) = self.progress(now);
-            console::progress(&format!("{now:.0} s: {words}{}", activity::of_oldest_run()));
+            console::progress(&format!(
+                "{now:.0} s: {words}{}",
+                activity::describe_oldest_run()
+            ));
         }
         if now >= self.file_due {
             self.sweep.save();

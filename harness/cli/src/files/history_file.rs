@@ -99,12 +99,12 @@ impl HistoryFile {
         super::run_folder::check_trust(path)?;
         let path = history_in(path);
         let name = path.display().to_string();
-        let source = Source::of(&path)
+        let source = Source::load(&path)
             .with_context(|| format!("{name} cannot be read"))
             .map_err(Failure::usage)?;
 
         let mut options = reading.with_its_file()?;
-        let mut file = HistoryFile::of(name.clone(), source.clone(), &options, &watch);
+        let mut file = HistoryFile::read(name.clone(), source.clone(), &options, &watch);
         // If the model cannot be inferred from the functions, the name of a Maelstrom folder may
         // give it.
         if file.is_err()
@@ -113,7 +113,7 @@ impl HistoryFile {
             && let Some(workload) = reader::workload_of(&path)
         {
             options.model = Some(workload);
-            file = HistoryFile::of(name, source, &options, &watch).or(file);
+            file = HistoryFile::read(name, source, &options, &watch).or(file);
         }
         let file = file?;
 
@@ -124,7 +124,8 @@ impl HistoryFile {
         while !idle.is_empty()
             && let Some(name) = others.next()
         {
-            if let Ok(other) = HistoryFile::of_source(name, &Source::File(name.into()), &options) {
+            if let Ok(other) = HistoryFile::read_source(name, &Source::File(name.into()), &options)
+            {
                 idle.retain(|entry| other.account.idle.contains(entry));
             }
         }
@@ -137,12 +138,12 @@ impl HistoryFile {
     }
 
     /// Reads a history from `source`, and prints no warnings.
-    pub(crate) fn of_source(
+    pub(crate) fn read_source(
         name: &str,
         source: &Source,
         reading: &Reading,
     ) -> Result<Self, Failure> {
-        HistoryFile::of(
+        HistoryFile::read(
             name.to_owned(),
             source.clone(),
             reading,
@@ -159,7 +160,7 @@ impl HistoryFile {
 
     /// Reads a history in JSON lines from `source`, such as the input of `--follow` or a
     /// simulation's output.
-    pub(crate) fn of_lines(
+    pub(crate) fn read_lines(
         name: String,
         source: Source,
         reading: &Reading,
@@ -168,12 +169,12 @@ impl HistoryFile {
             format: Some(Format::JsonLines.name().to_owned()),
             ..reading.clone()
         };
-        let file = HistoryFile::of(name, source, &as_lines, &Stopwatch::start())?;
+        let file = HistoryFile::read(name, source, &as_lines, &Stopwatch::start())?;
         let typed = TypedOptions::of(reading);
         Ok(HistoryFile { typed, ..file })
     }
 
-    fn of(
+    fn read(
         name: String,
         source: Source,
         reading: &Reading,
@@ -289,7 +290,7 @@ impl HistoryFile {
         adjust(&mut reading);
         let name = self.name.clone();
         let source = self.source.clone();
-        let mut file = HistoryFile::of(name, source, &reading, &Stopwatch::start())?;
+        let mut file = HistoryFile::read(name, source, &reading, &Stopwatch::start())?;
         // This reading may form keys differently, so that no operation has the key of `--key`.
         if let Some(key) = &self.key
             && !file.history.on_key(Some(key)).is_empty()
@@ -313,7 +314,7 @@ impl HistoryFile {
 
     /// Reads the events of another source with this file's options.
     pub(crate) fn read_alike(&self, name: &str, source: Source) -> Option<Unpaired> {
-        Unpaired::of(name.to_owned(), source, &self.understood).ok()
+        Unpaired::read(name.to_owned(), source, &self.understood).ok()
     }
 
     /// A copy of this file with its operations replaced by `history`.
@@ -481,11 +482,11 @@ impl Unpaired {
         let path = history_in(path);
         let name = path.display().to_string();
         let settings = ReadSettings::of(reading, sort_by_time)?;
-        let source = Source::of(&path).with_context(|| format!("{name} cannot be read"));
-        Unpaired::of(name, source.map_err(Failure::usage)?, &settings)
+        let source = Source::load(&path).with_context(|| format!("{name} cannot be read"));
+        Unpaired::read(name, source.map_err(Failure::usage)?, &settings)
     }
 
-    fn of(name: String, source: Source, settings: &ReadSettings) -> Result<Self, Failure> {
+    fn read(name: String, source: Source, settings: &ReadSettings) -> Result<Self, Failure> {
         let bytes = source
             .bytes()
             .with_context(|| format!("{name} cannot be read"));
@@ -503,7 +504,7 @@ impl Unpaired {
 
     /// Reads the file as `check` does, and prints no warnings.
     pub(crate) fn paired(&self, reading: &Reading) -> Result<HistoryFile, Failure> {
-        HistoryFile::of_source(&self.name, &self.source, reading)
+        HistoryFile::read_source(&self.name, &self.source, reading)
     }
 }
 

@@ -39,7 +39,7 @@ pub(crate) struct Contents {
 
 impl Contents {
     /// Lists the files of a run, except for the nodes' data, which no replay needs.
-    pub(crate) fn of(run: &Path) -> Self {
+    pub(crate) fn list(run: &Path) -> Self {
         let mut contents = Contents::default();
         let mut folders = vec![PathBuf::new()];
         while let Some(folder) = folders.pop() {
@@ -238,14 +238,14 @@ mod tests {
         }
         std::os::unix::fs::symlink(".env", run.join("project/link")).unwrap();
         fs::set_permissions(run.join(sent[2]), fs::Permissions::from_mode(0o4700)).unwrap();
-        let contents = Contents::of(&run);
+        let contents = Contents::list(&run);
         let mut bytes = Vec::new();
         let left_out = ["project/.env", "project/link"].map(PathBuf::from);
         assert_eq!(contents.left_out, left_out);
         archive(&run, &contents.files, &mut bytes).unwrap();
         extract(&mut &bytes[..], here.path()).unwrap();
         let run = here.path().join("run");
-        assert_eq!(Contents::of(&run).files, sent.map(PathBuf::from));
+        assert_eq!(Contents::list(&run).files, sent.map(PathBuf::from));
         assert!(kept.iter().all(|name| !run.join(name).exists()));
         assert_eq!(fs::read_to_string(run.join(sent[0])).unwrap(), sent[0]);
         let mode = run.join(sent[2]).metadata().unwrap().permissions().mode();

@@ -150,7 +150,7 @@ fn with_final_polls(path: &Path) -> Option<String> {
 
 impl Source {
     /// The source of that name; `-` is standard input, which is read to its end.
-    pub(crate) fn of(path: &Path) -> io::Result<Self> {
+    pub(crate) fn load(path: &Path) -> io::Result<Self> {
         if let logs @ [_, ..] = &cobra_logs(path)[..] {
             let logs: Vec<Vec<u8>> = logs.iter().map(std::fs::read).collect::<io::Result<_>>()?;
             return Ok(Source::of_bytes(join_cobra_logs(&logs)));

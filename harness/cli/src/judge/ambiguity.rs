@@ -45,7 +45,7 @@ use trial::{Closest, Trial};
 /// Refuses the file if a flaw in the recording may explain the violation, such as an update by a
 /// process without a number.
 pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<DetailedJudgement, Failure> {
-    let mut first = AsRead::of(file, limits)?;
+    let mut first = AsRead::judge(file, limits)?;
     let watch = Stopwatch::start();
 
     let subject = first.subject(file, limits);
@@ -105,7 +105,7 @@ struct AsRead {
 impl AsRead {
     /// Judges the file as it was read. After a violation, it also searches for initial values that
     /// would explain it, if those are unknown.
-    fn of(file: &mut HistoryFile, limits: &Limits) -> Result<Self, Failure> {
+    fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Self, Failure> {
         let mut detailed = properties::judge(file, limits, certainty)?;
         if file.is_too_large {
             detailed.withdraw(Exhausted::because(Reason::Bytes));
@@ -147,7 +147,7 @@ impl AsRead {
     /// the counterexample might blame a read of the initial value.
     fn into_proof(self, file: &mut HistoryFile, limits: &Limits) -> DetailedJudgement {
         let AsRead { detailed, from_any } = self;
-        if let Some(seeded) = Seeded::of(file, &detailed) {
+        if let Some(seeded) = Seeded::assume(file, &detailed) {
             file.database = Some(seeded.database);
             return properties::judge_by(&Isolation, file, limits);
         }
@@ -190,7 +190,7 @@ fn judge_closest(
 ) -> Option<DetailedJudgement> {
     let mut other = closest.file;
     let mut detailed = limits.after_verdict(|limits| {
-        let first = AsRead::of(&mut other, limits).ok()?;
+        let first = AsRead::judge(&mut other, limits).ok()?;
         let detailed = first.into_proof(&mut other, limits);
         // Discard the result if time ran out, since a half-shrunk counterexample is worse than the
         // first one.
@@ -220,7 +220,7 @@ fn is_decided(subject: &Doubted<'_>) -> bool {
 /// The ambiguities of a file that change its verdict, alone or together. `None` if it has no
 /// verdict.
 pub(crate) fn decisive(file: &mut HistoryFile, limits: &Limits) -> Option<Vec<Doubt>> {
-    let first = AsRead::of(file, limits).ok()?;
+    let first = AsRead::judge(file, limits).ok()?;
     let subject = Some(first.subject(file, limits)).filter(is_decided)?;
     let all = readings::of_reader(&subject);
     let mut trial = Trial::default();

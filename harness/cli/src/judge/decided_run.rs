@@ -106,13 +106,13 @@ impl Survey {
 
 impl DecidedRun {
     /// Reads the recording back from the disk and judges it: what counts is what was written down.
-    pub(crate) fn of(folder: RunFolder, limits: &Limits) -> Result<Self, Failure> {
+    pub(crate) fn load(folder: RunFolder, limits: &Limits) -> Result<Self, Failure> {
         let artifacts = folder.artifacts()?;
-        DecidedRun::of_artifacts(folder, artifacts, limits)
+        DecidedRun::load_with(folder, artifacts, limits)
     }
 
     /// Judges a run whose files, except for the history, have been read already.
-    pub(crate) fn of_artifacts(
+    pub(crate) fn load_with(
         folder: RunFolder,
         mut artifacts: RunArtifacts,
         limits: &Limits,
@@ -128,7 +128,7 @@ impl DecidedRun {
         } else {
             limits
         };
-        let judged = JudgedHistory::of_run(file, limits)?;
+        let judged = JudgedHistory::judge_recorded(file, limits)?;
         let mut judged = judged.without_excused(
             &artifacts.plan,
             &artifacts.injections,

@@ -56,7 +56,7 @@ impl JudgedHistory {
         {
             file.keep_key(key)?;
         }
-        JudgedHistory::of(file, limits)
+        JudgedHistory::judge(file, limits)
     }
 
     /// Judges a file.
@@ -64,7 +64,7 @@ impl JudgedHistory {
     /// # Errors
     /// Refuses the file if a flaw in the recording may explain the violation, such as an update by
     /// a process without a number.
-    pub(crate) fn of(mut file: HistoryFile, limits: &Limits) -> Result<Self, Failure> {
+    pub(crate) fn judge(mut file: HistoryFile, limits: &Limits) -> Result<Self, Failure> {
         let tally = match &file.database {
             Some(database) => Tally::of_transactions(&database.transactions),
             None => Tally::of(&file.history),
@@ -104,7 +104,7 @@ impl JudgedHistory {
     }
 
     /// Judges what a run recorded, which can be read in one way only.
-    pub(super) fn of_run(mut file: HistoryFile, limits: &Limits) -> Result<Self, Failure> {
+    pub(super) fn judge_recorded(mut file: HistoryFile, limits: &Limits) -> Result<Self, Failure> {
         let detailed = with_progress(&mut file, limits, |file, limits| {
             properties::judge(file, limits, |_, _, _| Certainty::Certain)
         })?;

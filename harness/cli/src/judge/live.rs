@@ -193,7 +193,7 @@ impl Live {
     fn judge(&mut self) -> Result<&mut Judge, Failure> {
         if self.judge.is_none() {
             let header = self.reader.header().ok_or_else(|| no_model(&self.name))?;
-            self.judge = Some(Judge::of(header, &self.reading, &self.name)?);
+            self.judge = Some(Judge::new(header, &self.reading, &self.name)?);
         }
         self.judge.as_mut().ok_or_else(|| no_model(&self.name))
     }
@@ -212,7 +212,7 @@ pub(crate) fn not_followed(what: &str, format: Format) -> Failure {
 }
 
 impl Judge {
-    fn of(header: &Header, reading: &Reading, name: &str) -> Result<Self, Failure> {
+    fn new(header: &Header, reading: &Reading, name: &str) -> Result<Self, Failure> {
         let Some(model) = reading.model()?.or(header.model) else {
             return Err(no_model(name));
         };

@@ -53,7 +53,7 @@ struct Rival {
 
 impl Comparison {
     /// Checks the other keys, and replaces `found` and its log if one has a simpler counterexample.
-    pub(crate) fn of(
+    pub(crate) fn choose_simplest(
         found: &mut Counterexample,
         has_preface: bool,
         log: &mut Option<ShrinkLog>,

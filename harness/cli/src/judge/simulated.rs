@@ -63,7 +63,7 @@ pub(crate) fn events(plan: &RunSpec, run: &Simulated) -> Option<Vec<Event>> {
 
 fn history_of(plan: &RunSpec, run: &Simulated) -> Option<HistoryFile> {
     let source = Source::of_bytes(run.history.clone());
-    HistoryFile::of_lines(String::new(), source, &as_recorded(plan)).ok()
+    HistoryFile::read_lines(String::new(), source, &as_recorded(plan)).ok()
 }
 
 /// The kind of damage, such as a lost write, that this run's report would name. Finding it takes
@@ -71,7 +71,7 @@ fn history_of(plan: &RunSpec, run: &Simulated) -> Option<HistoryFile> {
 pub(crate) fn harm(plan: &RunSpec, run: &Simulated, limits: &Limits) -> Option<HarmKind> {
     let limits = limits.for_fixed_bytes();
     let injections = injections(run);
-    let judged = JudgedHistory::of_run(history_of(plan, run)?, &limits).ok()?;
+    let judged = JudgedHistory::judge_recorded(history_of(plan, run)?, &limits).ok()?;
     let mut judged = judged
         .without_excused(plan, &injections, None, &limits)
         .ok()?;
@@ -96,7 +96,7 @@ pub(crate) fn judge(
 ) -> Assessed {
     let name = format!("seed {}", plan.seed);
     let source = Source::of_bytes(history);
-    let result = HistoryFile::of_lines(name, source, &as_recorded(plan))
+    let result = HistoryFile::read_lines(name, source, &as_recorded(plan))
         .and_then(|file| check(file, limits))
         .and_then(|judged| {
             judged.without_excused(plan, injections, end.ending.as_ref(), &as_asked(limits))
@@ -129,15 +129,15 @@ pub(crate) fn judge(
 fn check(file: HistoryFile, limits: &Limits) -> Result<JudgedHistory, Failure> {
     let as_asked = as_asked(limits);
     if limits.verdict_only || file.property() == Property::Linearizable {
-        return JudgedHistory::of_run(file, &as_asked);
+        return JudgedHistory::judge_recorded(file, &as_asked);
     }
     // Get only the verdict first. A full check would try further isolation levels and promises even
     // after a pass.
-    let judged = JudgedHistory::of_run(file, &limits.for_verdict())?;
+    let judged = JudgedHistory::judge_recorded(file, &limits.for_verdict())?;
     if judged.detailed.judgement.verdict.counterexample().is_none() {
         return Ok(judged);
     }
-    JudgedHistory::of_run(judged.file, &as_asked)
+    JudgedHistory::judge_recorded(judged.file, &as_asked)
 }
 
 fn as_asked(limits: &Limits) -> Limits {

@@ -73,7 +73,7 @@ fn judge(path: &Path, options: &CheckOptions) -> Result<Report, Failure> {
         ..options.reading.clone()
     };
     let judged = JudgedHistory::load(path, &reading, None, &options.limits)?;
-    let answer = CheckAnswer::of_input(path, judged);
+    let answer = CheckAnswer::decide(path, judged);
     Ok(Report {
         outcome: answer.outcome(),
         text: answer.whole_text(),

@@ -198,7 +198,7 @@ fn test(protocol: Protocol, variety: Variety, options: &Options) -> Result<Repor
     let finished = search::hunt::run(&mut setup, &Vec::new, &mut |review, _| {
         summary = Some(review.to_summary());
     })?;
-    let summary = summary.unwrap_or_else(|| Review::of(&finished.results).to_summary());
+    let summary = summary.unwrap_or_else(|| Review::new(&finished.results).to_summary());
     report_of_hunt(protocol, options, &setup, summary, finished)
 }
 
@@ -256,7 +256,7 @@ fn report_of_hunt(
         Some(run) => run,
         None => {
             let folder = RunFolder::open(first.run.folder.as_ref())?;
-            report_of(protocol, &DecidedRun::of(folder, &protocol.limits())?)
+            report_of(protocol, &DecidedRun::load(folder, &protocol.limits())?)
         }
     };
     report.text += &format!("\n{}", run.text);
@@ -364,7 +364,7 @@ fn report_of(protocol: Protocol, run: &DecidedRun) -> Report {
 /// The report of the smallest plan, with the commands that replay it and keep it as a regression.
 fn report_of_shrunk(protocol: Protocol, shrunk: Shrunk) -> Result<Report, Failure> {
     let folder = RunFolder::open(&shrunk.folder)?;
-    let run = DecidedRun::of(folder.clone(), &protocol.limits())?;
+    let run = DecidedRun::load(folder.clone(), &protocol.limits())?;
     let explanation = report_of(protocol, &run).text;
     let finding = run.report().in_a_sentence();
     let (kept, plan) = regressions::file_of(run.plan(), &finding, REGRESSION_RUNS);

@@ -18,7 +18,7 @@ pub(crate) struct RenderedRun {
 }
 
 impl RenderedRun {
-    pub(crate) fn of(run: &DecidedRun) -> Self {
+    pub(crate) fn render(run: &DecidedRun) -> Self {
         let report = run.report_here();
         let (warnings, markdown) = if Destination::here(false).is_github {
             (report.warnings(), report.to_markdown())

@@ -106,7 +106,7 @@ impl<'a> Runner<'a> {
     fn judge(&self, folder: &RunFolder, run_end: RunEnd) -> Result<DecidedRun, Failure> {
         console::warn_on_error(folder.close(&run_end));
         let artifacts = folder.artifacts_with(Some(run_end))?;
-        DecidedRun::of_artifacts(folder.clone(), artifacts, self.limits)
+        DecidedRun::load_with(folder.clone(), artifacts, self.limits)
     }
 }
 

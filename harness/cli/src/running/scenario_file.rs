@@ -100,7 +100,7 @@ pub(crate) fn as_written(
         scenario
             .take_variables(&|name| std::env::var(name).ok())
             .map_err(Failure::usage)?;
-        let written = WrittenKeys::of(&text);
+        let written = WrittenKeys::parse(&text);
         scenario.change_keys(|keys| keys.origin = Some(written.origin(path)))?;
     }
 

@@ -13,7 +13,7 @@ use crate::shell::failure::Failure;
 use crate::shell::failure::stored::StoredFailure;
 
 /// The plan's secrets. Fails with a hint if one of them has no value.
-pub(crate) fn of(plan: &RunSpec) -> Result<Secrets, Failure> {
+pub(crate) fn look_up(plan: &RunSpec) -> Result<Secrets, Failure> {
     let hint = "export each, or give it with --set NAME=VALUE";
     let secrets = plan.secrets(&|name| env::var(name).ok());
     secrets.map_err(|error| Failure::usage_with_hint(error, Some(hint)))
@@ -23,7 +23,7 @@ pub(crate) fn of(plan: &RunSpec) -> Result<Secrets, Failure> {
 /// values contain a secret. Warns of each secret that cannot be hidden.
 pub(crate) fn settle(plan: &mut RunSpec) -> Result<Secrets, Failure> {
     plan.name_passwords();
-    let named = of(plan)?;
+    let named = look_up(plan)?;
     if named.values().is_empty() {
         return Ok(named);
     }
@@ -40,7 +40,7 @@ pub(crate) fn settle(plan: &mut RunSpec) -> Result<Secrets, Failure> {
         }
     }
 
-    let secrets = of(plan)?;
+    let secrets = look_up(plan)?;
     let text = plan.to_toml();
     for (name, value) in secrets.values() {
         if value.trim().chars().count() < LENGTH_MIN {

@@ -109,7 +109,7 @@ mod tests {
         let folder = RunFolder::make(out, &plan).unwrap();
         let end = perform(Simulator::BUNDLED, &plan, &folder).unwrap();
         folder.close(&end).unwrap();
-        DecidedRun::of(folder, &Limits::default()).unwrap()
+        DecidedRun::load(folder, &Limits::default()).unwrap()
     }
 
     fn files(report: &Report<'_>) -> [String; 2] {

@@ -99,7 +99,7 @@ impl When {
     ) -> Result<Occasion, Failure> {
         let judge = |end: RunEnd| -> Result<DecidedRun, Failure> {
             let artifacts = folder.artifacts_with(Some(end))?;
-            let mut run = DecidedRun::of_artifacts(folder.clone(), artifacts, limits)?;
+            let mut run = DecidedRun::load_with(folder.clone(), artifacts, limits)?;
             run.recall_all()?;
             Ok(run)
         };

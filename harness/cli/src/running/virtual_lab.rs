@@ -73,7 +73,7 @@ impl VirtualRun {
         let fingerprint = stored
             .as_ref()
             .and_then(|plan| plan.virtual_lab().ran.clone());
-        let (surroundings, settled) = Surroundings::of(plan, earlier, fingerprint.as_ref())?;
+        let (surroundings, settled) = Surroundings::find(plan, earlier, fingerprint.as_ref())?;
         // Compare with the earlier run only if the command-line options have not changed its plan.
         let is_same_plan =
             |stored: RunSpec| stored.without_secrets() == plan.clone().without_secrets();
@@ -89,7 +89,7 @@ impl VirtualRun {
             }),
             sample: plan.virtual_lab().sample,
             surroundings,
-            secrets: secrets::of(plan)?,
+            secrets: secrets::look_up(plan)?,
             interrupted: Cell::new(false),
         })
     }
@@ -301,7 +301,7 @@ impl VirtualRun {
         order: &Order,
         is_first: bool,
     ) -> Result<Account, Failure> {
-        let mut watcher = Watcher::of(&self.plan, folder.path(), &self.secrets);
+        let mut watcher = Watcher::new(&self.plan, folder.path(), &self.secrets);
         if !is_first {
             watcher.warnings = None;
         }

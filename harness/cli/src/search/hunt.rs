@@ -79,7 +79,7 @@ pub(crate) fn run<'a>(
     let mut shrunk = None;
     if let Some(first) = &first {
         hunter.look_for_harm(setup, first);
-        show_finding(&Review::of(hunter.sweep.results()), first);
+        show_finding(&Review::new(hunter.sweep.results()), first);
         shrunk = hunter.shrink(&options, first);
     }
 
@@ -256,7 +256,7 @@ fn facts(setup: &HuntSetup<'_>) -> HuntFacts {
     let mut facts = HuntFacts {
         started: Utc::now().to_rfc3339_opts(SecondsFormat::Micros, true),
         commits: checkout::commit().into_iter().collect(),
-        scope: scope::of(setup),
+        scope: scope::fingerprint_keys(setup),
         left_out: hunt.left_out().iter().map(ToString::to_string).collect(),
         weaker_lab: setup.weaker_lab.clone(),
         known_entries: hunt

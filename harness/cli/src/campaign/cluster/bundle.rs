@@ -29,7 +29,7 @@ pub(crate) enum Extent {
 /// Packs the chosen files of a run's folder as a tar archive. `None` if they are gone or too large.
 pub(crate) fn pack(run: &Path, extent: Extent) -> Option<Vec<u8>> {
     let mut files = match extent {
-        Extent::All => Contents::of(run).files,
+        Extent::All => Contents::list(run).files,
         Extent::Evidence => EVIDENCE.map(PathBuf::from).into(),
         Extent::Plan => vec![EVIDENCE[0].into()],
     };

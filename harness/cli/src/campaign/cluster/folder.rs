@@ -129,7 +129,7 @@ impl CampaignFolder {
         while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
             *offset += line.len() as u64;
             let text = String::from_utf8_lossy(&line);
-            match Frame::of_line(&text) {
+            match Frame::parse(&text) {
                 Some(Frame::Results(json)) => attempt.results = Some(Results::from_json(&json)?),
                 // Only warn if unpacking fails, so that the results after it are still read.
                 Some(Frame::Run(run)) => {

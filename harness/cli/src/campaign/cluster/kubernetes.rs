@@ -212,7 +212,7 @@ impl<'a> Kubernetes<'a> {
 
 impl Engine for Kubernetes<'_> {
     fn text(&self, retry: Option<Retry>) -> String {
-        format!("{:#}\n", manifest::of(self.job, retry))
+        format!("{:#}\n", manifest::build(self.job, retry))
     }
 
     fn submitter(&self) -> Vec<String> {
@@ -225,7 +225,7 @@ impl Engine for Kubernetes<'_> {
 
     fn look(&mut self, folder: &CampaignFolder) -> Result<BTreeMap<u64, ShardState>> {
         let items = self.get("jobs,pods", &self.selector())?;
-        let (mut states, pods) = status::of(self.job.shards, &items);
+        let (mut states, pods) = status::parse(self.job.shards, &items);
         for pod in self.due(&pods) {
             if interrupts::count() == 0 {
                 self.fetch(pod, folder)?;

@@ -50,7 +50,7 @@ impl Frame {
     }
 
     /// Decodes a line of the log. `None` if it is plain text or is damaged.
-    pub(crate) fn of_line(line: &str) -> Option<Frame> {
+    pub(crate) fn parse(line: &str) -> Option<Frame> {
         let mut words = line.strip_prefix(MARK)?.trim().splitn(3, ' ');
         let kind = words.next()?;
         let sum = words.next()?;
@@ -91,10 +91,10 @@ mod tests {
         ] {
             let line = frame.to_line();
             for torn in 0..line.trim_end().len() {
-                assert_eq!(Frame::of_line(&line[..torn]), None);
+                assert_eq!(Frame::parse(&line[..torn]), None);
             }
-            assert_eq!(Frame::of_line(&format!("{TEXT}{line}")), None);
-            assert_eq!(Frame::of_line(&line), Some(frame));
+            assert_eq!(Frame::parse(&format!("{TEXT}{line}")), None);
+            assert_eq!(Frame::parse(&line), Some(frame));
         }
     }
 }

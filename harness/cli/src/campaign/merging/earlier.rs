@@ -56,7 +56,7 @@ impl EarlierHunts {
         let mut records = Vec::new();
         for mut hunt in self.hunts {
             records.extend(hunt.earlier.take().into_iter().flatten());
-            records.push(Review::of(&hunt).record());
+            records.push(Review::new(&hunt).record());
         }
         results.remember(records);
         results.notes.extend(self.notes);
@@ -68,7 +68,7 @@ fn files_in(path: &Path) -> Vec<PathBuf> {
         return vec![path.to_owned()];
     }
     let whole = path.join(RESULTS);
-    let shards = files::of_shards(path);
+    let shards = files::find_shards(path);
     if whole.exists() || shards.is_empty() {
         return vec![whole];
     }

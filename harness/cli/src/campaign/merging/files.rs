@@ -8,14 +8,14 @@ use crate::campaign::results::Results;
 use crate::files::disk;
 
 /// The files that shards have left in a folder or below it, but not in their runs.
-pub(crate) fn of_shards(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn find_shards(folder: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in disk::entries(folder) {
         let name = entry.file_name().unwrap_or_default().to_string_lossy();
         if name.starts_with("shard-") && name.ends_with(".json") && entry.is_file() {
             files.push(entry);
         } else if disk::is_folder(&entry) && !entry.join("plan.toml").exists() {
-            files.extend(of_shards(&entry));
+            files.extend(find_shards(&entry));
         }
     }
     files.sort();

@@ -66,7 +66,7 @@ pub(crate) struct EarlierFinding {
 }
 
 impl<'a> Review<'a> {
-    pub(crate) fn of(results: &'a Results) -> Self {
+    pub(crate) fn new(results: &'a Results) -> Self {
         let groups = |causes: Vec<Cause>| causes.into_iter().map(Group::of);
         let is_finding = |group: &Group| group.cause.outcome == RunOutcome::Violation;
         let (findings, troubles) = groups(results.causes()).partition(is_finding);

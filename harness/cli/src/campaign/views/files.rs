@@ -42,22 +42,22 @@ impl ResultFiles {
         }
     }
 
-    pub(crate) fn of_hunt(out: &Path, shard: Option<Shard>) -> Self {
+    pub(crate) fn choose_for_hunt(out: &Path, shard: Option<Shard>) -> Self {
         match shard {
             Some(shard) => ResultFiles::beside(out.join(shard.file_name())),
-            None => ResultFiles::of_whole(out),
+            None => ResultFiles::choose_for_whole(out),
         }
     }
 
     /// Where a hunt writes its page, unless a file of the user's has that name.
     pub(crate) fn usual_page(out: &Path, shard: Option<Shard>) -> PathBuf {
-        let of_shard = shard.and_then(|shard| ResultFiles::of_hunt(out, Some(shard)).page);
+        let of_shard = shard.and_then(|shard| ResultFiles::choose_for_hunt(out, Some(shard)).page);
         of_shard.unwrap_or_else(|| out.join(INDEX))
     }
 
     /// The files `results.json` and `index.html` in `out`. These names are common, so an existing
     /// file is replaced only if it is ours.
-    pub(crate) fn of_whole(out: &Path) -> Self {
+    pub(crate) fn choose_for_whole(out: &Path) -> Self {
         let is_results = |bytes: &[u8]| Results::from_json(bytes).is_ok();
         let is_page = |bytes: &[u8]| CampaignPage::is_one(&String::from_utf8_lossy(bytes));
         ResultFiles {

@@ -253,7 +253,7 @@ struct ListedCause<'a> {
 impl Results {
     /// The results as JSON, without the paths of result files.
     pub(crate) fn to_json(&self) -> String {
-        Review::of(self).to_json(Lists::OfRuns, &ResultFiles::default())
+        Review::new(self).to_json(Lists::OfRuns, &ResultFiles::default())
     }
 }
 

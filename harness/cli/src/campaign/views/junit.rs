@@ -183,8 +183,8 @@ mod tests {
     fn after_a_crash(runs: Vec<RunResult>) -> HuntCases {
         let before = hunt(vec![finding("crash"), finding("crash"), finding("crash")]);
         let mut results = hunt(runs);
-        results.remember(vec![Review::of(&before).record()]);
-        Review::of(&results).to_junit(None)
+        results.remember(vec![Review::new(&before).record()]);
+        Review::new(&results).to_junit(None)
     }
 
     #[test]
@@ -228,7 +228,7 @@ mod tests {
             finding("crash"),
             other_kind,
         ]);
-        let cases = Review::of(&results).to_junit(None);
+        let cases = Review::new(&results).to_junit(None);
         assert_eq!(cases.failed.len(), 1);
         assert!(cases.failed[0].text.contains("it said so"));
         assert!(cases.failed[0].text.contains("known as an old bug"));

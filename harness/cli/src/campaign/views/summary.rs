@@ -512,7 +512,7 @@ mod tests {
     fn the_summary_names_the_runs_that_were_cut_short_and_does_not_count_them() {
         let mut results = Results::new(Subject::default(), &Seeds::of(&(7..10), None));
         assert!(
-            !Review::of(&results)
+            !Review::new(&results)
                 .to_summary()
                 .contains("no time to judge")
         );
@@ -522,7 +522,7 @@ mod tests {
             run.is_unfinished = true;
             results.add(&run);
         }
-        let text = Review::of(&results).to_summary();
+        let text = Review::new(&results).to_summary();
         for words in ["no time to judge seeds 7, 9;", "--seeds 7..8", "0 broken"] {
             assert!(text.contains(words), "{text}");
         }

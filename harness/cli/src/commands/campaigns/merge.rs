@@ -29,7 +29,7 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
     let mut unreadable = Vec::new();
     for typed in &arguments.files {
         let files = if typed.is_dir() {
-            files::of_shards(typed)
+            files::find_shards(typed)
         } else {
             vec![typed.clone()]
         };
@@ -80,8 +80,8 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
 
 /// Writes the page and the JSON file, and prints the results.
 pub(super) fn present(results: &Results, out: &Path, json: bool) -> RunOutcome {
-    let review = Review::of(results);
-    let files = ResultFiles::of_whole(out);
+    let review = Review::new(results);
+    let files = ResultFiles::choose_for_whole(out);
     console::warn_on_error(files.write(&review));
     output::summarise_step(&review);
     let answer = if json {

@@ -55,7 +55,7 @@ pub(super) fn describe(mut plan: RunSpec) -> Result<RunOutcome, Failure> {
 fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
     let mut cluster = sample_cluster(plan);
     let service_places = cluster.nodes.split_off(plan.node_names().len());
-    let secrets = secrets::of(plan)?;
+    let secrets = secrets::look_up(plan)?;
     let variables = plan.variables_with(&secrets);
 
     let mut lines = inputs(plan);

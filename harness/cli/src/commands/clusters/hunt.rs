@@ -29,7 +29,7 @@ use lab::LabChoice;
 /// process is in namespaces of its own already.
 pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure> {
     let mut output = Output::new("hunt", arguments);
-    let choice = LabChoice::of(arguments, inside)?;
+    let choice = LabChoice::read(arguments, inside)?;
     let mut setup = choice.first()?;
     if arguments.dry_run {
         setup.announce();
@@ -72,7 +72,7 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
         return start_again_in(&next);
     }
 
-    let review = Review::of(&finished.results);
+    let review = Review::new(&finished.results);
     if finished.first.is_none() {
         write_for_ci(&mut output, &review, None);
     }
@@ -112,7 +112,7 @@ fn answer(arguments: &HuntArguments, review: &Review<'_>, files: &ResultFiles) -
 /// A plan of the hunt with its first seed, and the scenario. It serves to find mistakes before a
 /// campaign is submitted.
 pub(crate) fn sample(arguments: &HuntArguments) -> Result<(RunSpec, Option<PathBuf>), Failure> {
-    let mut choice = LabChoice::of(arguments, false)?;
+    let mut choice = LabChoice::read(arguments, false)?;
     choice.runs_elsewhere = true;
     let setup = choice.first()?;
     let mut plan = setup.usual.into_plan();

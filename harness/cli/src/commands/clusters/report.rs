@@ -14,7 +14,7 @@ use crate::shell::failure::Failure;
 pub(crate) fn run(arguments: &ReportArguments) -> Result<RunOutcome, Failure> {
     let folder = RunFolder::open(&arguments.run)?;
     check_model_program(&folder)?;
-    let mut decided = DecidedRun::of(folder, &arguments.limits)?;
+    let mut decided = DecidedRun::load(folder, &arguments.limits)?;
     decided.write();
     terminal::verdict(&decided.text());
     if let Some(page) = decided.page()

@@ -240,7 +240,7 @@ fn conclude(
         folder.point_latest_here(&arguments.storage.out);
     }
 
-    let review = Review::of(results);
+    let review = Review::new(results);
     let is_shard = arguments.shard.is_some();
     if arguments.json && is_shard {
         terminal::verdict(&review.to_json(Lists::OfRuns, &sweep.files));

@@ -184,7 +184,7 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
 fn test_fix(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
     // A regression is named after the recorded plan, so look for it first.
     let once_fixed = after_the_fix(&red);
-    let today = TodaysPlan::of(&red.plan, None)?;
+    let today = TodaysPlan::load(&red.plan, None)?;
     red.plan = today.plan;
     for remark in &today.remarks {
         console::progress(remark);

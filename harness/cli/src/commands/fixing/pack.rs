@@ -34,7 +34,7 @@ pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
     name.push(pack::EXTENSION);
     let path = arguments.output.clone().unwrap_or_else(|| name.into());
 
-    let mut contents = Contents::of(&run);
+    let mut contents = Contents::list(&run);
     // Leave out the output file itself, in case an earlier archive of that name lies in the run's
     // folder.
     let own = path.canonicalize().ok();

@@ -58,7 +58,7 @@ pub(super) struct Settings {
 
 impl Rates {
     /// Reads the folder's `rate.json`. Without that file, nothing has been measured yet.
-    pub(super) fn of(folder: &RunFolder) -> anyhow::Result<Self> {
+    pub(super) fn read(folder: &RunFolder) -> anyhow::Result<Self> {
         let file = folder.file(FILE);
         let Ok(bytes) = fs::read(&file) else {
             return Ok(Rates::default());

@@ -34,7 +34,7 @@ pub(super) struct RedRun {
 impl RedRun {
     pub(super) fn open(path: &Path, limits: &Limits) -> Result<Self, Failure> {
         let folder = RunFolder::open(path)?;
-        let decided = DecidedRun::of(folder.clone(), limits)?;
+        let decided = DecidedRun::load(folder.clone(), limits)?;
         let report = decided.report();
         let found = report.signature().zip(report.cause());
         let (RunOutcome::Violation, Some((signature, (_, what)))) = (decided.outcome(), found)
@@ -44,7 +44,7 @@ impl RedRun {
             let why = anyhow!("{path} has no finding: its outcome is {outcome}");
             return Err(Failure::usage_with_hint(why, Some("name a red run")));
         };
-        let mut rates = Rates::of(&folder).map_err(Failure::usage)?;
+        let mut rates = Rates::read(&folder).map_err(Failure::usage)?;
         if rates.is_empty() {
             rates.early_end = early_end(&decided, &signature);
         }

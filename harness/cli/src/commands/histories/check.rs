@@ -68,7 +68,7 @@ fn print_reading(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let path = history_in(path);
     let reading = arguments.reading.with_its_file()?;
     let name = path.display().to_string();
-    let source = Source::of(&path)
+    let source = Source::load(&path)
         .with_context(|| format!("{name} cannot be read"))
         .map_err(Failure::usage)?;
     let settings = ReadSettings::of(&reading, false)?;
@@ -93,7 +93,7 @@ fn print_reading(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
         // none.
         let is_judged = !account.doubts.is_empty() && reading.model_program.is_none();
         let decisive =
-            if is_judged && let Ok(mut file) = HistoryFile::of_source(&name, &source, &reading) {
+            if is_judged && let Ok(mut file) = HistoryFile::read_source(&name, &source, &reading) {
                 ambiguity::decisive(&mut file, &arguments.limits)
             } else {
                 None
@@ -146,7 +146,7 @@ impl Answers {
     ) {
         leave_evidence(&judged, arguments);
         let answer = match input {
-            Some(path) => CheckAnswer::of_input(path, judged),
+            Some(path) => CheckAnswer::decide(path, judged),
             None => CheckAnswer::of_history(judged),
         };
         if let Some(objection) = answer.objection_in_words() {

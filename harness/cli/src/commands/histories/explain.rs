@@ -32,7 +32,7 @@ pub(crate) fn run(arguments: &ExplainArguments) -> Result<RunOutcome, Failure> {
     let (answer, outcome, mut judged) = if is_run {
         let folder = RunFolder::open(input)?;
         check_model_program(&folder)?;
-        let run = DecidedRun::of(folder, &limits)?;
+        let run = DecidedRun::load(folder, &limits)?;
         let answer = to_json(&run.report_here(), &run.judged, arguments)
             .unwrap_or_else(|| run.text_in(layout));
         (answer, run.outcome(), run.judged)

@@ -231,9 +231,9 @@ impl Followed {
             found.as_deref().unwrap_or(why)
         ));
         let source = Source::Start(Box::new(source), self.lines);
-        let file = HistoryFile::of_lines(self.name, source, &arguments.reading)?;
+        let file = HistoryFile::read_lines(self.name, source, &arguments.reading)?;
         file.warn();
-        let mut judged = JudgedHistory::of(file, &arguments.limits)?;
+        let mut judged = JudgedHistory::judge(file, &arguments.limits)?;
         found.inspect(|found| judged.detailed.compare_with_online(found));
         judged.least_completed = arguments.min_completed;
         Ok(judged)

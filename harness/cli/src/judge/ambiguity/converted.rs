@@ -43,7 +43,9 @@ pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) 
     } else {
         None
     };
-    let first = file.as_mut().and_then(|file| AsRead::of(file, limits).ok());
+    let first = file
+        .as_mut()
+        .and_then(|file| AsRead::judge(file, limits).ok());
     let judged = file.as_ref().zip(first.as_ref());
     let as_read = judged.map(|(file, first)| first.subject(file, limits));
     let subject = as_read.filter(is_decided);

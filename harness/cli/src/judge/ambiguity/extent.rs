@@ -79,7 +79,7 @@ pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
         return None;
     }
 
-    let own = TimedFile::of(&file.name, file.source(), file)?;
+    let own = TimedFile::read(&file.name, file.source(), file)?;
     let times: BTreeSet<u64> = own
         .operations
         .iter()
@@ -112,7 +112,7 @@ pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
     keys.extend(steps.into_iter().map(|step| Some(step.key)));
 
     for name in file.others() {
-        let Some(other) = TimedFile::of(name, Source::File(name.into()), file) else {
+        let Some(other) = TimedFile::read(name, Source::File(name.into()), file) else {
             continue;
         };
         if !own.clients.is_disjoint(&other.clients) {
@@ -159,7 +159,7 @@ struct TimedFile {
 }
 
 impl TimedFile {
-    fn of(name: &str, source: Source, like: &HistoryFile) -> Option<Self> {
+    fn read(name: &str, source: Source, like: &HistoryFile) -> Option<Self> {
         let read = like.read_alike(name, source)?;
         // One client need not call every function, so its file may suggest a smaller model.
         let mut models = [like.model(), Model::CasRegister, Model::Kv].into_iter();
@@ -192,7 +192,7 @@ impl TimedFile {
     }
 
     fn read_head(name: &str, source: Source, like: &HistoryFile) -> Option<Self> {
-        TimedFile::of(name, Source::Start(Box::new(source), HEAD_LINES), like)
+        TimedFile::read(name, Source::Start(Box::new(source), HEAD_LINES), like)
     }
 
     /// The absolute times of an operation's call and end, where they were recorded.

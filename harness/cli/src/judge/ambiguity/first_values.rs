@@ -23,7 +23,7 @@ pub(super) struct Seeded {
 impl Seeded {
     /// Assumes initial values for a violation that they may explain. `None` if a list would need
     /// one, since tests rarely start with filled lists.
-    pub(super) fn of(file: &HistoryFile, detailed: &DetailedJudgement) -> Option<Self> {
+    pub(super) fn assume(file: &HistoryFile, detailed: &DetailedJudgement) -> Option<Self> {
         let original = file.database.as_ref()?;
         detailed.judgement.verdict.counterexample()?;
         let levels = detailed.detail.levels.as_ref();
@@ -56,7 +56,7 @@ pub(super) fn unwritten(subject: &Doubted<'_>) -> Option<Alternative> {
         database,
         key,
         value,
-    } = Seeded::of(subject.file, subject.detailed?)?;
+    } = Seeded::assume(subject.file, subject.detailed?)?;
     let change = Change::to(move |file| {
         let mut other = file.with_history(&file.history.expand());
         other.database = Some(database.clone());

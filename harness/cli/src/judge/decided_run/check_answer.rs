@@ -40,11 +40,11 @@ impl CheckAnswer {
     }
 
     /// The answer for the file or folder from which `judged` was read.
-    pub(crate) fn of_input(path: &Path, judged: JudgedHistory) -> Self {
+    pub(crate) fn decide(path: &Path, judged: JudgedHistory) -> Self {
         let of_history = judged.report().outcome();
         let is_whole_run = judged.file.key.is_none() && path.join("plan.toml").exists();
         let grounds = if is_whole_run && of_history != RunOutcome::Violation {
-            Grounds::of_run(path, judged).unless_as_good_as(of_history)
+            Grounds::read_run(path, judged).unless_as_good_as(of_history)
         } else {
             Grounds::History(judged)
         };
@@ -119,7 +119,7 @@ impl CheckAnswer {
 }
 
 impl Grounds {
-    fn of_run(path: &Path, mut judged: JudgedHistory) -> Self {
+    fn read_run(path: &Path, mut judged: JudgedHistory) -> Self {
         let read = RunFolder::open(path).and_then(|folder| {
             let mut artifacts = folder.artifacts()?;
             let survey = Survey::take(&mut artifacts, &mut judged)?;

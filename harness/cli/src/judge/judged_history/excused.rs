@@ -58,7 +58,7 @@ impl JudgedHistory {
         // No fault excuses a value that no update has supplied.
         let mut operations = self.file.history.expand().into_operations();
         for history in invented::suspects(&operations, self.file.model()) {
-            let judged = JudgedHistory::of_run(self.file.with_history(&history), limits)?;
+            let judged = JudgedHistory::judge_recorded(self.file.with_history(&history), limits)?;
             if !judged.detailed.judgement.verdict.holds() {
                 return Ok(judged);
             }
@@ -86,7 +86,7 @@ impl JudgedHistory {
             judgement.operations += completed;
             excused.judged += results_after_first_fault(history.operations(), faults);
 
-            let judged = JudgedHistory::of_run(self.file.with_history(&history), limits)?;
+            let judged = JudgedHistory::judge_recorded(self.file.with_history(&history), limits)?;
             match judged.detailed.judgement.verdict.standing() {
                 Standing::VIOLATED => return Ok(judged),
                 Standing::Undecided => undecided = undecided.or(Some(judged)),
@@ -97,7 +97,7 @@ impl JudgedHistory {
             if stretch.start > 0
                 && let Some(file) = wrong_from_any_state(&self.file, &operations, &stretch, limits)
             {
-                let mut judged = JudgedHistory::of_run(file, limits)?;
+                let mut judged = JudgedHistory::judge_recorded(file, limits)?;
                 if judged.detailed.judgement.verdict.holds() {
                     let why = "a key is illegal from every state, but not from the likeliest";
                     let reason = Reason::EvidenceFailed(why.to_owned());
@@ -283,9 +283,9 @@ mod tests {
             }
         }
         let source = Source::of_bytes(lines.into_bytes());
-        let file = HistoryFile::of_lines(String::new(), source, &as_recorded(&plan)).unwrap();
+        let file = HistoryFile::read_lines(String::new(), source, &as_recorded(&plan)).unwrap();
         let limits = Limits::default();
-        let judged = JudgedHistory::of_run(file, &limits).unwrap();
+        let judged = JudgedHistory::judge_recorded(file, &limits).unwrap();
         let judged = judged.without_excused(&RunSpec::of(&plan), &faults, None, &limits);
         judged.unwrap().detailed.judgement.verdict.standing()
     }

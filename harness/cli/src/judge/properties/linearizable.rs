@@ -34,7 +34,14 @@ impl Check for Linearizability {
                 if detailed.judgement.partitions > 1 && found.key.is_some() {
                     let log = &mut detailed.shrinking;
                     detailed.keys = limits.search_after_verdict(|budget| {
-                        Comparison::of(found, detailed.has_preface, log, file, self.0, budget)
+                        Comparison::choose_simplest(
+                            found,
+                            detailed.has_preface,
+                            log,
+                            file,
+                            self.0,
+                            budget,
+                        )
                     });
                 }
                 let denied = Denied::of(found, &file.history, file.initial.as_ref());

@@ -29,7 +29,7 @@ impl TodaysPlan {
     ///
     /// # Errors
     /// If the plan's own scenario cannot be read, or no longer fits the plan.
-    pub(crate) fn of(stored: &RunSpec, in_use: Option<&Path>) -> Result<Self, Failure> {
+    pub(crate) fn load(stored: &RunSpec, in_use: Option<&Path>) -> Result<Self, Failure> {
         let origin = stored.keys().origin.as_ref();
         let own = origin.map(|origin| Path::new(&origin.scenario));
         if let Some(path) = own
@@ -66,7 +66,7 @@ impl TodaysPlan {
 
     fn by(stored: &RunSpec, scenario: &Path) -> Result<Self, Failure> {
         let name = scenario.display();
-        let written = WrittenKeys::of(&fs::read_to_string(scenario)?);
+        let written = WrittenKeys::parse(&fs::read_to_string(scenario)?);
         let updated = match ScenarioChanges::since(stored, &written).apply() {
             Ok(updated) => updated,
             Err(Failure::Usage { error, .. } | Failure::Broken(error)) => {

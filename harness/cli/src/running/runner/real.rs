@@ -49,5 +49,5 @@ pub(crate) fn run_in_the_box() -> Result<(), Failure> {
     // another `PATH`.
     spec.change_keys(|keys| keys.server.program = keys.server.ran.clone().map(|ran| ran.path));
     let ended = labs::launch(&spec, labs::target_of)?.run_here(&spec, &folder, true);
-    folder.close(&secrets::redact(ended, &secrets::of(&spec)?)?)
+    folder.close(&secrets::redact(ended, &secrets::look_up(&spec)?)?)
 }

@@ -30,7 +30,7 @@ pub(crate) struct WrittenKeys(pub(crate) BTreeMap<String, Value>);
 
 impl WrittenKeys {
     /// A text that is no TOML has no keys.
-    pub(crate) fn of(text: &str) -> Self {
+    pub(crate) fn parse(text: &str) -> Self {
         let mut keys = BTreeMap::from_iter(text.parse::<Table>().unwrap_or_default());
         keys.remove("origin");
         for table in OPENED {

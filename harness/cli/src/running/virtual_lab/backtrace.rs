@@ -88,7 +88,7 @@ impl VirtualRun {
     ) -> Result<Option<Vec<String>>, Failure> {
         let run = self.stopped_at(death.point, account)?;
         let process = first_process(&run)?;
-        let runtime = Runtime::of(process.thread);
+        let runtime = Runtime::detect(process.thread);
 
         let tool;
         let mut frames = Vec::new();

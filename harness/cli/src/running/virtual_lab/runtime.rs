@@ -14,7 +14,7 @@ pub(crate) enum Runtime {
 
 impl Runtime {
     /// The runtime of the process that has this thread, by the files that it has mapped.
-    pub(crate) fn of(thread: i32) -> Self {
+    pub(crate) fn detect(thread: i32) -> Self {
         let maps = fs::read_to_string(format!("/proc/{thread}/maps")).unwrap_or_default();
         let has_file = |start: &str| {
             let mut names = maps.lines().filter_map(|line| line.rsplit_once('/'));

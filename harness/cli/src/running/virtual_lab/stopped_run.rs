@@ -90,7 +90,7 @@ impl VirtualRun {
         account: &Account,
     ) -> Result<StoppedRun, Failure> {
         let (place, folder) = stopping::scratch(&self.plan)?;
-        let mut watcher = Watcher::of(&self.plan, folder.path(), &self.secrets);
+        let mut watcher = Watcher::new(&self.plan, folder.path(), &self.secrets);
         watcher.warnings = None;
         let order = self.order(&folder)?;
         let stopped = testimony_box::run_to(breakpoint, supervisor()?, order, &mut watcher);

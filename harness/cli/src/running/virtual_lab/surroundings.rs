@@ -64,13 +64,13 @@ pub(super) fn fixed_environment() -> BTreeMap<String, String> {
 impl Surroundings {
     /// Finds the project's files and the environment variables for a run, and returns them with a
     /// plan that records them. `fingerprint` is that of the `earlier` run.
-    pub(super) fn of(
+    pub(super) fn find(
         plan: &RunSpec,
         earlier: Option<&RunFolder>,
         fingerprint: Option<&Fingerprint>,
     ) -> Result<(Self, RunSpec), Failure> {
         if plan.system.is_none() {
-            return Ok(Surroundings::of_a_target(plan));
+            return Ok(Surroundings::find_for_target(plan));
         }
 
         let here = env::current_dir()?;
@@ -136,7 +136,7 @@ impl Surroundings {
 
     /// The environment for a built-in target: the variables that the plan inherits. A third party's
     /// server may need other programs, such as `java`, and so gets the first run's `PATH` too.
-    fn of_a_target(plan: &RunSpec) -> (Self, RunSpec) {
+    fn find_for_target(plan: &RunSpec) -> (Self, RunSpec) {
         let server = plan.keys().server.ran.as_ref().map(|ran| ran.path.as_str());
         let mut names = plan.virtual_lab().inherit.clone();
         names.retain(|name| !plan.secret_names().contains(name));

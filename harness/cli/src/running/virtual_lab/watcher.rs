@@ -35,7 +35,7 @@ pub(super) struct Watcher<'a> {
 }
 
 impl<'a> Watcher<'a> {
-    pub(super) fn of(plan: &RunSpec, folder: &'a Path, secrets: &'a Secrets) -> Self {
+    pub(super) fn new(plan: &RunSpec, folder: &'a Path, secrets: &'a Secrets) -> Self {
         interrupts::listen(OnSecondInterrupt::Count);
         let length = plan.warm_up + plan.time;
         Watcher {

@@ -43,7 +43,7 @@ impl Hunter {
         &mut self,
         options: &HuntOptions<'_>,
     ) -> Result<Option<FirstFinding>, Failure> {
-        let review = Review::of(self.sweep.results());
+        let review = Review::new(self.sweep.results());
         let has_finding = !review.findings.is_empty();
         let open = review
             .troubles
@@ -88,7 +88,7 @@ impl Hunter {
         let plan = run.plan.filter(|plan| plan.lab_kind().is_simulated())?;
         let decided = runner.perform(&plan);
         let decided = decided.inspect_err(|failure| console::tell(&failure.to_string()));
-        let rendered = RenderedRun::of(&decided.ok()?);
+        let rendered = RenderedRun::render(&decided.ok()?);
         self.sweep.amend(|results| {
             results.change_run(found.id(), &|kept| {
                 if kept.folder.is_empty() {

@@ -34,7 +34,7 @@ fn is_of_the_test(key: &str) -> bool {
 }
 
 /// A fingerprint of each key of the scenario's usual plan, and of the options that are in no plan.
-pub(super) fn of(setup: &HuntSetup<'_>) -> BTreeMap<String, String> {
+pub(super) fn fingerprint_keys(setup: &HuntSetup<'_>) -> BTreeMap<String, String> {
     let mut plan: Table = setup.usual.to_toml().parse().unwrap_or_default();
     for table in ["hunt", "system"] {
         if let Some(Value::Table(inner)) = plan.remove(table) {

@@ -190,7 +190,7 @@ impl<'a> HuntSetup<'a> {
             return ResultFiles::default();
         }
         if !self.options.shares_folder {
-            return ResultFiles::of_hunt(out, self.options.shard);
+            return ResultFiles::choose_for_hunt(out, self.options.shard);
         }
         let hash = xxh64(self.usual.to_toml().as_bytes(), 0) >> u32::BITS;
         ResultFiles::beside(out.join(format!("hunt-{hash:08x}.json")))

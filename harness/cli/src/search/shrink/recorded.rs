@@ -39,7 +39,7 @@ const EXPECTED_HITS: u64 = 2;
 
 pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
     let allowance = Allowance::new(options, &earlier.plan().map_err(Failure::usage)?, WITHIN);
-    let decided = DecidedRun::of(earlier.clone(), &options.limits)?;
+    let decided = DecidedRun::load(earlier.clone(), &options.limits)?;
     let symptom = Symptom::of(&decided)?;
     let before = size_of(&decided);
     let is_virtual = decided.plan().lab_kind().row().repeatable;
@@ -86,7 +86,7 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
 /// The smallest run of an earlier `shrink`, from which this one can go on.
 fn resumed(earlier: &RunFolder, symptom: &Symptom, options: &ShrinkOptions) -> Option<DecidedRun> {
     let path = earlier.shrunk()?;
-    let run = DecidedRun::of(RunFolder::open(&path).ok()?, &options.limits).ok()?;
+    let run = DecidedRun::load(RunFolder::open(&path).ok()?, &options.limits).ok()?;
     symptom.is_shown_by(&run).then(|| {
         console::progress(&format!("going on from {}", path.display()));
         run

@@ -41,7 +41,7 @@ const MISSES_MAX: u32 = 1_500;
 const WITHIN: Duration = Duration::from_secs(120);
 
 pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
-    let mut decided = DecidedRun::of(earlier.clone(), &options.limits)?;
+    let mut decided = DecidedRun::load(earlier.clone(), &options.limits)?;
     decided.recall_all()?;
     let plan = decided.plan();
     let report = decided.report();

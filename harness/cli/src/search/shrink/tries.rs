@@ -144,7 +144,7 @@ impl<'a> Tries<'a> {
 
         let kept = hit.folder.move_into(&self.options.out)?;
         self.original.note_shrunk(kept.path());
-        let better = DecidedRun::of(kept, &self.options.limits)?;
+        let better = DecidedRun::load(kept, &self.options.limits)?;
         let worse = std::mem::replace(&mut self.best, better);
         // The run from which shrinking started is never removed.
         if std::mem::replace(&mut self.has_shrunk, true) {

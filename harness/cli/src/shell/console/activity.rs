@@ -69,7 +69,7 @@ impl Drop for WatchedFile {
 }
 
 /// What the run is doing that has gone on for longest, as a clause to append to a line of progress.
-pub(crate) fn of_oldest_run() -> String {
+pub(crate) fn describe_oldest_run() -> String {
     let oldest = activities().watched.first().cloned();
     match oldest.and_then(|file| fs::read_to_string(file).ok()) {
         Some(words) if !words.is_empty() => format!("; {words}"),

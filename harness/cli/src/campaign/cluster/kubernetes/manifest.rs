@@ -17,7 +17,7 @@ pub(super) const CONTAINER: &str = "shard";
 /// The time that a terminated shard gets to heal its cluster, judge its runs and have its log read.
 const GRACE_SECONDS: u32 = 90;
 
-pub(super) fn of(job: &Job, retry: Option<Retry>) -> Value {
+pub(super) fn build(job: &Job, retry: Option<Retry>) -> Value {
     let mut labels = json!({ CAMPAIGN: job.name });
     let mut name = job.name.clone();
     let mut shard = "auto".to_owned();

@@ -26,7 +26,7 @@ pub(super) struct Pod {
 }
 
 /// The states of the shards, and the pods, from what `kubectl get jobs,pods` has listed.
-pub(super) fn of(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>, Vec<Pod>) {
+pub(super) fn parse(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>, Vec<Pod>) {
     let mut states: BTreeMap<u64, ShardState> = (1..=shards)
         .map(|shard| (shard, ShardState::Cancelled))
         .collect();
@@ -159,7 +159,7 @@ mod tests {
     use super::*;
 
     fn state_of_only_shard(items: &[Value]) -> ShardState {
-        let (states, _) = of(1, items);
+        let (states, _) = parse(1, items);
         states[&1].clone()
     }
 
@@ -180,7 +180,7 @@ mod tests {
                 "status": { "containerStatuses": [{ "state": { "waiting": pulling } }] },
             }),
         ];
-        let (states, pods) = of(6, &items);
+        let (states, pods) = parse(6, &items);
         let expected = [
             ShardState::Passed,
             ShardState::Passed,

@@ -31,7 +31,7 @@ pub(super) struct LabChoice<'a> {
 impl<'a> LabChoice<'a> {
     /// Reads the scenario and the options. The hunt may choose the lab, unless one is named or this
     /// process is already `inside` its namespaces.
-    pub(super) fn of(arguments: &'a HuntArguments, inside: bool) -> Result<Self, Failure> {
+    pub(super) fn read(arguments: &'a HuntArguments, inside: bool) -> Result<Self, Failure> {
         let seeds = arguments.seed_range();
         let scenario = arguments.choice().scenario();
         let typed = Draft {

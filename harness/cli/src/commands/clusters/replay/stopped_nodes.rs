@@ -57,7 +57,7 @@ fn describe(run: &StoppedRun, node: &NodeName) -> String {
             process.process,
             process.command.trim_end()
         );
-        let own_tool = Runtime::of(process.thread).stack_command(process.thread);
+        let own_tool = Runtime::detect(process.thread).stack_command(process.thread);
         let mut label = "attach";
         for command in own_tool.as_deref().into_iter().chain(["gdb"]) {
             let command = debugger::attached_to(command, process.process, process.thread);

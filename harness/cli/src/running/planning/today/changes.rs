@@ -65,7 +65,7 @@ impl<'a> ScenarioChanges<'a> {
         let origin = plan.keys().origin.clone();
         ScenarioChanges {
             plan,
-            stored: WrittenKeys::of(&plan.to_toml()),
+            stored: WrittenKeys::parse(&plan.to_toml()),
             today,
             hashes: origin.map(|origin| origin.hashes).unwrap_or_default(),
         }
@@ -87,7 +87,7 @@ impl<'a> ScenarioChanges<'a> {
         }
 
         let plan = self.plan_with(&taken)?;
-        let updated = WrittenKeys::of(&plan.to_toml());
+        let updated = WrittenKeys::parse(&plan.to_toml());
         taken.retain(|key| updated.text(key) != self.stored.text(key));
         Ok(UpdatedPlan { plan, taken, kept })
     }

@@ -46,7 +46,7 @@ impl Project {
     fn edited(&self, old: &str, new: &str) -> Result<TodaysPlan, Failure> {
         assert!(SCENARIO.contains(old));
         fs::write(&self.path, SCENARIO.replace(old, new)).unwrap();
-        TodaysPlan::of(&self.stored, Some(&self.path))
+        TodaysPlan::load(&self.stored, Some(&self.path))
     }
 }
 
@@ -65,7 +65,7 @@ fn a_change_of_the_system_is_taken_and_a_value_of_the_run_stays() {
         assert_eq!(today.plan.variables()["CACHE"], "big");
 
         fs::write(&project.path, SCENARIO).unwrap();
-        let reverted = TodaysPlan::of(&today.plan, None).unwrap();
+        let reverted = TodaysPlan::load(&today.plan, None).unwrap();
         assert_eq!(reverted.plan.to_toml(), project.stored.to_toml());
     }
 }
@@ -110,20 +110,20 @@ fn another_file_counts_only_if_it_is_the_only_scenario_of_the_system() {
     fs::write(&other, SCENARIO.replace("--fast", "--safe")).unwrap();
     let plans = [&project.stored, &older];
     for stored in plans {
-        let today = TodaysPlan::of(stored, Some(&other)).unwrap();
+        let today = TodaysPlan::load(stored, Some(&other)).unwrap();
         assert_eq!(today.plan.to_toml(), stored.to_toml());
     }
 
     fs::remove_file(&project.path).unwrap();
     for stored in plans {
-        let today = TodaysPlan::of(stored, Some(&other)).unwrap();
+        let today = TodaysPlan::load(stored, Some(&other)).unwrap();
         assert!(today.plan.to_toml().contains("--safe"));
         assert_eq!(today.plan.variables()["CACHE"], "big");
     }
 
     fs::write(&other, format!("name = 'other'{SCENARIO}")).unwrap();
     for stored in plans {
-        let today = TodaysPlan::of(stored, Some(&other)).unwrap();
+        let today = TodaysPlan::load(stored, Some(&other)).unwrap();
         assert!(today.remarks[0].contains("keeps its recorded system"));
     }
 }

@@ -30,7 +30,7 @@ pub(super) fn folder(
     time_left: Option<Duration>,
 ) -> Option<String> {
     let time = time_left.map_or(TIME_MAX, |left| left.min(TIME_MAX));
-    let review = Review::of(results);
+    let review = Review::new(results);
     let signature = &review.findings.first()?.cause.signature;
     look_for(runner, found_in, signature, time).unwrap_or_else(|failure| {
         console::progress(&format!(
