@@ -222,6 +222,7 @@ impl Client {
         let Some(open) = &mut self.open else {
             return Move::Wait(rules.timeout);
         };
+
         let call_error = match heard {
             Heard::Reply(Reply::Session(id)) if open.opening => {
                 open.opening = false;
@@ -253,18 +254,22 @@ impl Client {
             Heard::Lost => CallError::Unknown("connection-lost"),
             Heard::Silence => CallError::Unknown("timeout"),
         };
+
         self.handle_error(rules, now, call_error)
     }
 
+    /// Follows a redirect, ends the call, or has it try the next node after a pause.
     fn handle_error(&mut self, rules: &Rules, now: Nanos, call_error: CallError) -> Move {
         let Some(open) = &mut self.open else {
             return Move::Wait(rules.timeout);
         };
+
         match call_error {
             CallError::Redirect(node) => {
                 "not-leader".clone_into(&mut open.last_error);
                 open.at = node;
                 open.redirects += 1;
+                // Following a redirect is no new attempt, but `ask` counts one.
                 open.attempts -= 1;
                 return self.ask(rules, now);
             }
@@ -280,11 +285,14 @@ impl Client {
                 if !open.opening {
                     open.unknown = Some(why.to_owned());
                 }
+
+                // Without a session, a repeated update could take effect twice.
                 if !rules.sessions && !open.asked.is_pure() {
                     return self.end(rules, None);
                 }
             }
         }
+
         open.at = (open.at + 1) % rules.nodes.len();
         open.redirects = 0;
         Move::Wait(PAUSE)

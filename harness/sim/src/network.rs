@@ -117,35 +117,41 @@ impl SimNetwork {
         to: usize,
         bytes: usize,
     ) -> ([Option<Nanos>; 2], Passage) {
-        let at = from * self.nodes + to;
-        let link = &mut self.links[at];
-        let before = if link.last_sent_at == now {
-            link.sent_at_same_time + 1
-        } else {
-            0
-        };
-        link.last_sent_at = now;
-        link.sent_at_same_time = before;
+        let index = from * self.nodes + to;
+        let link = &mut self.links[index];
         link.sent = link.sent.wrapping_add(1);
         let passage = Passage {
-            link: u32::try_from(at).expect("few links"),
+            link: u32::try_from(index).expect("few links"),
             breaks: link.breaks,
             number: link.sent,
         };
+
         // Each message gets its own random stream, also among those of one link and time.
-        let place = (before << 32) + ((from as u64) << 16) + to as u64;
-        let chance = &mut self.messages.at(place, now);
-        let flaws = link.flaws;
-        if link.shape.cut || chance.percent(flaws.lost) {
+        if link.last_sent_at == now {
+            link.sent_at_same_time += 1;
+        } else {
+            link.last_sent_at = now;
+            link.sent_at_same_time = 0;
+        }
+        let stream = (link.sent_at_same_time << 32) + ((from as u64) << 16) + to as u64;
+        let chance = &mut self.messages.at(stream, now);
+
+        if link.shape.cut || chance.percent(link.flaws.lost) {
             return ([None, None], passage);
         }
+
+        // On an ordered link, a message overtakes no other and is never doubled.
         let first = link.arrival(now, bytes, chance);
         if self.is_ordered {
             link.due = link.due.max(first);
             return ([Some(link.due), None], passage);
         }
-        let doubled = chance.percent(flaws.doubled);
-        let second = doubled.then(|| link.arrival(now, bytes, chance));
+
+        let second = if chance.percent(link.flaws.doubled) {
+            Some(link.arrival(now, bytes, chance))
+        } else {
+            None
+        };
         ([Some(first), second], passage)
     }
 

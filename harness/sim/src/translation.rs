@@ -35,10 +35,10 @@ pub(super) fn asked(call: &Call, model: Model) -> Result<Asked, String> {
     if model == Model::Watch
         && let Some(serde_json::Value::Object(changes)) = watches::changes(call)
     {
-        return Ok(Asked::Command(Command::Batch(
-            changes.into_iter().collect(),
-        )));
+        let batch = Command::Batch(changes.into_iter().collect());
+        return Ok(Asked::Command(batch));
     }
+
     if let Some(steps) = steps::of(call) {
         let transaction = Box::new(Transaction::from_json(steps::to_json(&steps))?);
         return Ok(if transaction.is_read_only() {
@@ -47,12 +47,15 @@ pub(super) fn asked(call: &Call, model: Model) -> Result<Asked, String> {
             Asked::Command(Command::Transact(transaction))
         });
     }
+
+    // Every other call concerns a single key.
     let key = match &call.key {
         None => ONLY_KEY.to_owned(),
         Some(Value::Str(key)) => key.to_string(),
         Some(other) => other.to_string(),
     };
     let value = call.value.clone().unwrap_or_default();
+
     let command = match (&call.f, &value) {
         (Function::Read, _) => return Ok(Asked::Query(Query::Read { key })),
         (Function::Contains, _) => return Ok(Asked::Query(Query::Contains { key })),
@@ -108,58 +111,60 @@ pub(super) fn answer(
     model: Model,
     response: &Response,
 ) -> Result<Answer, ResponseError> {
-    let fits = match response {
-        Response::Value(json) if model == Model::Own => return Ok(own::answer(json)),
-        Response::Value(json) if model == Model::Watch => {
-            return watches::answer(call, json).map_err(|_| ResponseError::Mismatched);
+    // These models encode their whole answer in one value.
+    if let Response::Value(json) = response {
+        match model {
+            Model::Own => return Ok(own::answer(json)),
+            Model::Watch => {
+                return watches::answer(call, json).map_err(|_| ResponseError::Mismatched);
+            }
+            Model::Txn => {
+                let array = json.as_array().ok_or(ResponseError::Mismatched)?;
+                let reads: Vec<Value> = array.iter().map(to_value).collect();
+                return steps::answer(call, &reads).map_err(|_| ResponseError::Mismatched);
+            }
+            _ => {}
         }
-        Response::Value(reads) if model == Model::Txn => {
-            let reads = reads.as_array().ok_or(ResponseError::Mismatched)?;
-            let reads: Vec<Value> = reads.iter().map(to_value).collect();
-            return steps::answer(call, &reads).map_err(|_| ResponseError::Mismatched);
-        }
-        Response::Value(_) => call.f == Function::Read,
-        Response::Swapped | Response::Mismatch(_) => call.f == Function::Cas,
-        Response::Found(_) => matches!(call.f, Function::Contains | Function::Remove),
-        Response::Sum(_) => !matches!(call.f, Function::Read | Function::Cas),
-        Response::Done => !matches!(call.f, Function::Read | Function::Cas | Function::Contains),
-        Response::WrongType(_) | Response::Conflict => true,
-    };
-    if !fits {
+    }
+
+    if !can_answer(response, &call.f) {
         return Err(ResponseError::Mismatched);
     }
-    let none = Answer::default();
-    Ok(match response {
-        Response::Value(value) => Answer {
-            value: Some(match to_value(value) {
-                Value::Null if model == Model::Counter => Value::Int(0),
-                value => value,
-            }),
-            ..none
-        },
-        Response::Done => none,
-        Response::Swapped => Answer {
-            swapped: Some(true),
-            ..none
-        },
-        Response::Mismatch(actual) => Answer {
-            swapped: Some(false),
-            actual: Some(to_value(actual)),
-            ..none
-        },
-        Response::Found(found) => Answer {
-            result: Some((*found).into()),
-            ..none
-        },
-        Response::Sum(sum) => Answer {
-            result: Some(Value::Int(*sum)),
-            ..none
-        },
+
+    let mut answer = Answer::default();
+    match response {
+        Response::Value(json) if json.is_null() && model == Model::Counter => {
+            answer.value = Some(Value::Int(0));
+        }
+        Response::Value(json) => answer.value = Some(to_value(json)),
+        Response::Done => {}
+        Response::Swapped => answer.swapped = Some(true),
+        Response::Mismatch(actual) => {
+            answer.swapped = Some(false);
+            answer.actual = Some(to_value(actual));
+        }
+        Response::Found(found) => answer.result = Some((*found).into()),
+        Response::Sum(sum) => answer.result = Some(Value::Int(*sum)),
         Response::Conflict => return Err(ResponseError::Refused("conflict".to_owned())),
         Response::WrongType(why) => {
             return Err(ResponseError::Refused(format!("{}: {why}", call.f)));
         }
-    })
+    }
+    Ok(answer)
+}
+
+fn can_answer(response: &Response, function: &Function) -> bool {
+    match response {
+        Response::Value(_) => *function == Function::Read,
+        Response::Swapped | Response::Mismatch(_) => *function == Function::Cas,
+        Response::Found(_) => matches!(function, Function::Contains | Function::Remove),
+        Response::Sum(_) => !matches!(function, Function::Read | Function::Cas),
+        Response::Done => !matches!(
+            function,
+            Function::Read | Function::Cas | Function::Contains
+        ),
+        Response::WrongType(_) | Response::Conflict => true,
+    }
 }
 
 /// A [request](testimony_consensus::replica::Request) to a node of any machine.

@@ -37,7 +37,7 @@ use super::finding::{Costs, Finding, SimError, SimOptions, SimRun, Simulated};
 use super::liveness::Liveness;
 use super::network::{Passage, SimNetwork, TrafficCounts};
 use super::node::Node;
-use super::recording::{self, SimRecording};
+use super::recording::SimRecording;
 use super::translation::Request;
 use agenda::Agenda;
 use faults::Faults;
@@ -169,14 +169,17 @@ impl<'a> World<'a> {
         options: SimOptions,
     ) -> Result<Self, SimError> {
         let names = plan.node_names();
-        let recording = SimRecording::begin(plan, options.story);
-        let recording = recording.map_err(|error| SimError::Recording(error.to_string()))?;
+        let recording = SimRecording::begin(plan, options.story)
+            .map_err(|error| SimError::Recording(error.to_string()))?;
         let nodes = nodes(plan, bug);
+
+        // All nodes have the same mode and settings, and so the same guarantees.
         let guarantees = cores.guarantees(&nodes[0].setup);
         let keys = plan.keys().sim;
         let liveness = keys
             .patience
             .map(|patience| Liveness::new(patience, &guarantees, &names));
+
         let mut world = World {
             now: Nanos::ZERO,
             agenda: Agenda::new(),
@@ -224,6 +227,8 @@ impl<'a> World<'a> {
         if let Some(own_calls) = cores.own_calls() {
             world.conductor.draw_calls_from(own_calls.source);
         }
+
+        // These are the first events. Each tick and each poll schedules the next one.
         for node in 0..world.nodes.len() {
             world.start(node)?;
         }
@@ -240,6 +245,7 @@ impl<'a> World<'a> {
         self.close()
     }
 
+    /// Handles the events in the order of their times, until the run is over or has to stop.
     fn run(&mut self) -> Result<(), SimError> {
         while !self.is_over() {
             let Some((at, event)) = self.agenda.take() else {
@@ -250,6 +256,8 @@ impl<'a> World<'a> {
             }
             self.now = at;
             self.cores.set_time(at);
+
+            // In a loop of messages, virtual time might never reach the end of the run.
             self.costs.events += 1;
             if let Some(why) = self.why_too_busy() {
                 self.untested_reasons.push(why);
@@ -259,8 +267,10 @@ impl<'a> World<'a> {
             if self.costs.events > EVENTS_MAX {
                 return Err(SimError::Endless(EVENTS_MAX));
             }
+
             self.handle(event);
             self.settle();
+
             if !self.started && self.now > START_WITHIN {
                 // If a node panicked or broke an invariant, report that instead of the missing
                 // leader.
@@ -509,33 +519,35 @@ impl<'a> World<'a> {
         self.breach = Some(finding);
     }
 
+    /// Completes the recording, and collects the results of the run.
     fn close(mut self) -> Result<SimRun, SimError> {
         let summary = self.conductor.summary();
         if let Recovery::NotRecovered { silent } = &summary.recovery {
-            let nodes = || silent.clone();
             self.recording
-                .add_to_story(self.now, || Happening::Unserved { nodes: nodes() });
+                .add_to_story(self.now, || Happening::Unserved {
+                    nodes: silent.clone(),
+                });
         }
+
         self.costs.length = self.now;
         self.costs.time_calls(std::mem::take(&mut self.latencies));
         self.costs.messages = self.traffic.kinds();
-        let files = self.recording.finish();
-        let recording::Files {
-            history,
-            injections,
-            status,
-            story,
-        } = files.map_err(|error| SimError::Recording(error.to_string()))?;
+
+        let files = self
+            .recording
+            .finish()
+            .map_err(|error| SimError::Recording(error.to_string()))?;
         let simulated = Simulated {
             summary,
-            history,
-            injections,
-            status,
-            story,
+            history: files.history,
+            injections: files.injections,
+            status: files.status,
+            story: files.story,
             breach: self.breach,
             deaths: self.untested_reasons,
             costs: self.costs,
         };
+
         let strikes = self.conductor.strike_log();
         let findings = self.conductor.monitor().findings();
         Ok(SimRun {

@@ -32,22 +32,28 @@ impl World<'_> {
         if !self.is_own || !self.recording.has_story() {
             return;
         }
+
+        // A message is late if either end has restarted or changed its term since it was sent.
         let ends = [&self.nodes[from], &self.nodes[to]];
         let restarted = ends.iter().find(|node| node.started_at > sent);
         let in_later_term = ends.iter().find(|node| node.term_since > sent);
-        let Some(changed) = restarted.or(in_later_term) else {
-            return;
+        let (changed, term) = match (restarted, in_later_term) {
+            (Some(node), _) => (node, None),
+            (None, Some(node)) => (node, Some(node.term)),
+            (None, None) => return,
         };
+
         let mut contents = format!("{:?}", message.contents());
         if let Some((end, _)) = contents.char_indices().nth(SHOWN_MAX) {
             contents.replace_range(end.., "…");
         }
+
         self.recording.add_to_story(self.now, || Happening::Late {
             from: self.names[from].to_string(),
             to: self.names[to].to_string(),
             sent,
             node: changed.name.to_string(),
-            term: restarted.is_none().then_some(changed.term),
+            term,
             kind: message.describe().kind.to_owned(),
             contents,
         });

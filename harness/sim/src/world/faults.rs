@@ -108,22 +108,16 @@ impl World<'_> {
                 self.start_ambush(injection, self.places(nodes), *turn);
                 Heal::Restart(nodes.clone())
             }
+
+            // These are in effect only when the cluster has confirmed an operator's request.
             Action::Remove { node } | Action::Replace { node } => {
-                self.start_admin_task(
-                    injection,
-                    action,
-                    AdminRequest::Remove(self.id(node)),
-                    false,
-                );
+                let request = AdminRequest::Remove(self.id(node));
+                self.start_admin_task(injection, action, request, false);
                 Heal::Readmit(node.clone())
             }
             Action::Transfer { to } => {
-                self.start_admin_task(
-                    injection,
-                    action,
-                    AdminRequest::Transfer(self.id(to)),
-                    false,
-                );
+                let request = AdminRequest::Transfer(self.id(to));
+                self.start_admin_task(injection, action, request, false);
                 Heal::Nothing
             }
             Action::Snapshot { node } => {
@@ -131,19 +125,22 @@ impl World<'_> {
                 self.start_admin_task(injection, action, AdminRequest::Snapshot { at }, false);
                 Heal::Nothing
             }
+
             _ => {
-                let heal = self.apply(action);
-                let seen = heal.as_ref().map(|_| None).ok_or(UNSUPPORTED.to_owned());
-                self.injected(injection, action, seen);
-                heal.unwrap_or(Heal::Nothing)
+                let Some(heal) = self.apply(action) else {
+                    self.injected(injection, action, Err(UNSUPPORTED.to_owned()));
+                    return Heal::Nothing;
+                };
+                self.injected(injection, action, Ok(None));
+                heal
             }
         }
     }
 
-    /// Applies a fault that is in effect at once. `None` if the simulation cannot do it.
+    /// Applies a fault that is in effect at once, and returns how to heal it. `None` if the
+    /// simulation cannot do it.
     fn apply(&mut self, action: &Action) -> Option<Heal> {
-        let now = self.now;
-        Some(match action {
+        let heal = match action {
             Action::Cut { .. }
             | Action::Slow { .. }
             | Action::Throttle { .. }
@@ -160,6 +157,8 @@ impl World<'_> {
                 }
                 Heal::Nothing
             }
+
+            // For a fault of nodes, the first function injects it, and the second heals it.
             Action::Pause { nodes } => {
                 self.apply_to_nodes(nodes, Self::pause, |world, at| world.resume(at))
             }
@@ -168,10 +167,10 @@ impl World<'_> {
                 jump_ms,
                 drift_ppm,
             } => {
-                let jump = jump_ms.saturating_mul(1_000_000);
+                let jump_nanos = jump_ms.saturating_mul(1_000_000);
                 self.apply_to_nodes(
                     nodes,
-                    |world, at| world.nodes[at].skew_clock(now, jump, *drift_ppm),
+                    |world, at| world.nodes[at].skew_clock(world.now, jump_nanos, *drift_ppm),
                     |world, at| world.nodes[at].heal_clock(world.now),
                 )
             }
@@ -185,8 +184,10 @@ impl World<'_> {
                 |world, at| world.nodes[at].lies = true,
                 |world, at| world.nodes[at].lies = false,
             ),
+
             _ => return None,
-        })
+        };
+        Some(heal)
     }
 
     /// Does `inject` to every node now, and `heal` when the injection is healed.
@@ -203,31 +204,37 @@ impl World<'_> {
 
     /// Undoes exactly what an injection did.
     pub(crate) fn heal(&mut self, injection: u64) {
+        // What has not taken effect yet must not do so after the heal.
         self.faults.dying.remove(&injection);
         self.faults.ambushes.remove(&injection);
         self.cancel_admin_tasks(injection);
+
         let action = self.faults.active.get(&injection).cloned();
-        let Some((action, heal)) = action.zip(self.faults.heals.get(&injection).cloned()) else {
+        let heal = self.faults.heals.get(&injection).cloned();
+        let (Some(action), Some(heal)) = (action, heal) else {
             return self.healed(injection, None, Ok(None));
         };
+
         let mut seen = Ok(None);
         match heal {
             Heal::Nothing => {}
             Heal::Links(fault) => self.reshape(self.faults.links.remove(&fault)),
-            Heal::Each(places, heal) => places.into_iter().for_each(|place| heal(self, place)),
+            Heal::Each(places, heal_node) => {
+                for place in places {
+                    heal_node(self, place);
+                }
+            }
             Heal::Restart(nodes) => seen = self.restart(&nodes),
             Heal::Readmit(node) => {
                 seen = self.restart(&[node.clone()].into());
                 if seen.is_ok() {
-                    return self.start_admin_task(
-                        injection,
-                        &action,
-                        AdminRequest::Add(self.id(&node)),
-                        true,
-                    );
+                    // The task reports the heal when the cluster has added the node.
+                    let request = AdminRequest::Add(self.id(&node));
+                    return self.start_admin_task(injection, &action, request, true);
                 }
             }
         }
+
         if seen.is_ok() {
             self.faults.active.remove(&injection);
         }

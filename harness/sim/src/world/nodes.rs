@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use testimony_consensus::NodeId;
 use testimony_consensus::machine::store::Response;
-use testimony_consensus::replica::{Note, StartError, TICK};
+use testimony_consensus::replica::{Description, Note, StartError, TICK};
 use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{Chance, Happening, Nanos, Turn};
 
@@ -342,17 +342,19 @@ impl<'a> World<'a> {
         }
     }
 
-    fn send(&mut self, from: usize, to: NodeId, message: Letter<'a>) {
-        message.leave(from, to);
+    /// Hands a message of the node at `from` to the network, and schedules its arrival.
+    fn send(&mut self, from: usize, receiver: NodeId, message: Letter<'a>) {
+        // The audit holds a node to its promises, even if their messages never arrive.
+        message.leave(from, receiver);
         self.follow_audit();
-        let Some(place) = self.place_of(to).filter(|place| *place != from) else {
+
+        // No link leads to a node that was replaced, or to the sender itself.
+        let Some(to) = self.place_of(receiver).filter(|to| *to != from) else {
             return;
         };
+
         let message = self.maybe_replay(from, message);
-        let description = message.describe();
-        let to = place;
-        let bytes = description.bytes;
-        let kind = description.kind;
+        let Description { kind, bytes } = message.describe();
         self.traffic.count(kind, bytes);
         if self.is_own {
             self.recent_messages.count(Flow { from, to, kind });
@@ -362,18 +364,15 @@ impl<'a> World<'a> {
             bytes,
             form: None,
         });
-        let (copies, passage) = self.network.send(self.now, from, place, description.bytes);
-        if copies[0].is_none() && self.recording.has_story() {
-            self.add_message_to_story(from, place, self.now, &message, false);
+
+        let ([arrival, second_arrival], passage) = self.network.send(self.now, from, to, bytes);
+        let Some(arrival) = arrival else {
+            return self.add_message_to_story(from, to, self.now, &message, false);
+        };
+        if let Some(at) = second_arrival {
+            self.put_message(at, from, to, passage, message.copy());
         }
-        let [first, second] = copies;
-        if let Some(at) = second {
-            let message = message.copy();
-            self.put_message(at, from, place, passage, message);
-        }
-        if let Some(at) = first {
-            self.put_message(at, from, place, passage, message);
-        }
+        self.put_message(arrival, from, to, passage, message);
     }
 
     /// Returns the message to send. A lying node now and then sends its previous message instead.
@@ -441,36 +440,25 @@ impl<'a> World<'a> {
         self.agenda.put(at, Event::Heard { ticket, heard });
     }
 
+    /// Records what a node says about itself, and springs an ambush that waits for it.
     fn note(&mut self, place: usize, note: &Note) {
-        self.before_log(place, || log_line(note));
-        self.report(place, || NodeEvent::Log(log_line(note)));
-        self.log.insert(log_line(note));
+        let line = log_line(note);
+        self.before_log(place, &line);
+        self.report(place, || NodeEvent::Log(line.clone()));
+        self.log.insert(line);
+
+        let name = &self.nodes[place].name;
+        self.recording
+            .add_to_story(self.now, || happening(name.to_string(), note));
+
         match note {
-            Note::Leads(_) => self.costs.leaders += 1,
-            Note::Campaigns(_) => self.costs.elections += 1,
-            Note::Votes(_) | Note::StepsDown | Note::Says(_) => {}
-        }
-        let node = self.nodes[place].name.as_str();
-        self.recording.add_to_story(self.now, || {
-            let node = node.to_owned();
-            match note {
-                Note::Leads(term) => Happening::Leads { node, term: *term },
-                Note::Campaigns(term) => Happening::Campaigns { node, term: *term },
-                Note::StepsDown => Happening::StepsDown { node },
-                Note::Votes(term) => Happening::Says {
-                    node,
-                    says: format!("helps another to lead, in term {term}"),
-                },
-                Note::Says(says) => Happening::Says {
-                    node,
-                    says: says.clone(),
-                },
+            Note::Leads(_) => {
+                self.costs.leaders += 1;
+                self.spring_ambush(place, Turn::Leads);
             }
-        });
-        match note {
+            Note::Campaigns(_) => self.costs.elections += 1,
             Note::Votes(_) => self.spring_ambush(place, Turn::Votes),
-            Note::Leads(_) => self.spring_ambush(place, Turn::Leads),
-            Note::Campaigns(_) | Note::StepsDown | Note::Says(_) => {}
+            Note::StepsDown | Note::Says(_) => {}
         }
     }
 
@@ -503,6 +491,23 @@ fn log_line(note: &Note) -> String {
         Note::Votes(term) => format!("has voted term={term}"),
         Note::Campaigns(term) => format!("campaigns term={term}"),
         Note::Says(what) => what.clone(),
+    }
+}
+
+/// A node's note as a part of the story.
+fn happening(node: String, note: &Note) -> Happening {
+    match note {
+        Note::Leads(term) => Happening::Leads { node, term: *term },
+        Note::Campaigns(term) => Happening::Campaigns { node, term: *term },
+        Note::StepsDown => Happening::StepsDown { node },
+        Note::Votes(term) => Happening::Says {
+            node,
+            says: format!("helps another to lead, in term {term}"),
+        },
+        Note::Says(says) => Happening::Says {
+            node,
+            says: says.clone(),
+        },
     }
 }
 

@@ -44,10 +44,10 @@ impl World<'_> {
     }
 
     /// Copies the replicas' states if this is the first log line that matches the breakpoint.
-    pub(super) fn before_log(&mut self, place: usize, line: impl FnOnce() -> String) {
+    pub(super) fn before_log(&mut self, place: usize, line: &str) {
         if let (Some(Breakpoint::Log(node, text)), None) = (&self.breakpoint, &self.standstill)
             && node.as_ref().is_none_or(|name| *name == self.names[place])
-            && line().contains(text)
+            && line.contains(text)
         {
             self.copy_states(self.now, Some(place));
         }
