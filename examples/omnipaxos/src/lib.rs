@@ -73,20 +73,12 @@ impl Replica for Node {
     fn step(&mut self, _: Duration, input: Input<Self>, outputs: &mut Vec<Output<Self>>) {
         match input {
             Input::Tick => self.paxos.tick(),
-            // OmniPaxos assumes connections: they keep the order, and a loss is a reconnection.
-            Input::Message { from, message: (message, stamp, life) } => {
-                let last = &mut self.links.entry(from.0).or_default().1;
-                if stamp > *last && life == self.life {
-                    if stamp != (last.0, last.1 + 1) {
-                        self.paxos.reconnected(from.0);
-                    }
-                    self.paxos.handle_incoming(message);
-                }
-                *last = (*last).max(if life == self.life { stamp } else { (stamp.0, 0) });
-            }
+            Input::Message { from, message } => self.receive(from, message),
             Input::Request { ticket, request: Request::Snapshot } => {
-                let refusal = self.paxos.snapshot(None, true).err();
-                let reply = refusal.map_or(Reply::Done, |error| Reply::Refused(error.to_string()));
+                let reply = match self.paxos.snapshot(None, true) {
+                    Ok(()) => Reply::Done,
+                    Err(error) => Reply::Refused(error.to_string()),
+                };
                 outputs.push(Output::Reply { ticket, reply });
             }
             Input::Request { ticket, request } if self.view().role == Role::Leader => {
@@ -98,28 +90,10 @@ impl Replica for Node {
                 outputs.push(Output::Reply { ticket, reply });
             }
         }
+
         outputs.extend(self.unsaved.take().into_iter().map(Output::Save));
-        let mut messages = Vec::new();
-        self.paxos.take_outgoing_messages(&mut messages);
-        for message in messages {
-            let to = NodeId(message.get_receiver());
-            let (sent, (life, _)) = self.links.entry(to.0).or_default();
-            *sent += 1;
-            outputs.push(Output::Send { to, message: (message, (self.life, *sent), *life) });
-        }
-        for entry in self.paxos.read_decided_suffix(self.applied).unwrap_or_default() {
-            if let LogEntry::Decided(Call(node, ticket, request)) = entry {
-                let reply = Output::Reply { ticket, reply: execute(&mut self.store, &request) };
-                outputs.extend((node == self.paxos.get_pid()).then_some(reply));
-                self.applied += 1;
-            } else if let LogEntry::Snapshotted(snapshotted) = entry {
-                self.store = Store::default();
-                self.applied = snapshotted.trimmed_idx;
-                for call in &snapshotted.snapshot.0 {
-                    execute(&mut self.store, &call.2);
-                }
-            }
-        }
+        self.send_messages(outputs);
+        self.apply_decided(outputs);
     }
 
     fn view(&self) -> View {
@@ -152,6 +126,58 @@ impl Replica for Node {
             },
         };
         Description { kind, bytes }
+    }
+}
+
+impl Node {
+    /// OmniPaxos assumes connections: they keep the order, and a loss is a reconnection.
+    fn receive(&mut self, from: NodeId, numbered: Numbered) {
+        let (message, stamp, life) = numbered;
+        let (_, last) = self.links.entry(from.0).or_default();
+
+        // A message to an earlier life of this node only tells which life its sender is in.
+        if life != self.life {
+            *last = (*last).max((stamp.0, 0));
+            return;
+        }
+        if stamp <= *last {
+            return;
+        }
+
+        if stamp != (last.0, last.1 + 1) {
+            self.paxos.reconnected(from.0);
+        }
+        *last = stamp;
+        self.paxos.handle_incoming(message);
+    }
+
+    fn send_messages(&mut self, outputs: &mut Vec<Output<Self>>) {
+        let mut messages = Vec::new();
+        self.paxos.take_outgoing_messages(&mut messages);
+        for message in messages {
+            let to = NodeId(message.get_receiver());
+            let (sent, (life, _)) = self.links.entry(to.0).or_default();
+            *sent += 1;
+            outputs.push(Output::Send { to, message: (message, (self.life, *sent), *life) });
+        }
+    }
+
+    fn apply_decided(&mut self, outputs: &mut Vec<Output<Self>>) {
+        for entry in self.paxos.read_decided_suffix(self.applied).unwrap_or_default() {
+            if let LogEntry::Decided(Call(node, ticket, request)) = entry {
+                let reply = execute(&mut self.store, &request);
+                if node == self.paxos.get_pid() {
+                    outputs.push(Output::Reply { ticket, reply });
+                }
+                self.applied += 1;
+            } else if let LogEntry::Snapshotted(snapshotted) = entry {
+                self.store = Store::default();
+                self.applied = snapshotted.trimmed_idx;
+                for Call(_, _, request) in &snapshotted.snapshot.0 {
+                    execute(&mut self.store, request);
+                }
+            }
+        }
     }
 }
 

@@ -103,31 +103,39 @@ impl Node {
         call: Request<Store>,
         out: &mut Outputs,
     ) -> raft_io::Result<()> {
+        // Any node takes a snapshot, but only the leader serves the other requests.
+        if !self.raft.is_leader() && !matches!(call, Request::Snapshot) {
+            return Err(raft_io::Error::NotLeader { leader: self.raft.leader() });
+        }
+
         match call {
-            Request::Snapshot => self.compact(out)?,
-            _ if !self.raft.is_leader() => {
-                return Err(raft_io::Error::NotLeader { leader: self.raft.leader() });
+            Request::Snapshot => {
+                self.compact(out)?;
+                out.push(Output::Reply { ticket, reply: Reply::Done });
             }
-            Request::Transfer(to) => self.feed(Event::TransferLeadership(to.0), out)?,
+            Request::Transfer(to) => {
+                self.feed(Event::TransferLeadership(to.0), out)?;
+                out.push(Output::Reply { ticket, reply: Reply::Done });
+            }
+
+            // These get their replies from `feed`, once a majority has confirmed them.
             Request::Apply { command, .. } => {
                 let proposal: Proposal = (self.raft.id(), ticket, command);
                 let bytes = serde_json::to_vec(&proposal).expect("commands are plain data");
-                return self.feed(Event::Propose(bytes), out);
+                self.feed(Event::Propose(bytes), out)?;
             }
             Request::Query(query) => {
                 self.queries.insert(ticket, query);
-                return self.feed(Event::Read { id: ticket }, out);
+                self.feed(Event::Read { id: ticket }, out)?;
             }
             Request::AddNode(NodeId(id)) if self.raft.learners().contains(&id) => {
-                return self.change(ticket, Event::PromoteLearner(id), out);
+                self.change(ticket, Event::PromoteLearner(id), out)?;
             }
-            Request::AddNode(node) => return self.change(ticket, Event::AddServer(node.0), out),
-            Request::RemoveNode(node) => {
-                return self.change(ticket, Event::RemoveServer(node.0), out);
-            }
+            Request::AddNode(node) => self.change(ticket, Event::AddServer(node.0), out)?,
+            Request::RemoveNode(node) => self.change(ticket, Event::RemoveServer(node.0), out)?,
+
             Request::OpenSession => unreachable!("the adapter has no sessions"),
         }
-        out.push(Output::Reply { ticket, reply: Reply::Done });
         Ok(())
     }
 
