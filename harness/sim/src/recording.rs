@@ -18,7 +18,7 @@ pub(super) struct SimRecording {
     pub(super) recorder: Arc<Recorder<Vec<u8>>>,
     pub(super) journal: Journal<Vec<u8>>,
     status: Vec<u8>,
-    pub(super) story: Option<Vec<u8>>,
+    story: Option<Vec<u8>>,
 }
 
 /// The bytes of all files.
@@ -65,6 +65,17 @@ impl SimRecording {
     pub(super) fn add_to_story(&mut self, time: Nanos, what: impl FnOnce() -> Happening) {
         if let Some(story) = &mut self.story {
             line(story, &Moment { time, what: what() });
+        }
+    }
+
+    /// The length of the story in bytes.
+    pub(super) fn story_length(&self) -> usize {
+        self.story.as_ref().map_or(0, Vec::len)
+    }
+
+    pub(super) fn truncate_story(&mut self, length: usize) {
+        if let Some(story) = &mut self.story {
+            story.truncate(length);
         }
     }
 

@@ -67,19 +67,22 @@ impl World<'_> {
         if !is_due || !self.conductor.monitor().rules().divergence || self.is_settled() {
             return;
         }
+
         let ended_at = self.now;
         let costs = self.costs.clone();
         let traffic = self.traffic.clone();
-        let story = self.recording.story.clone();
+        let story_length = self.recording.story_length();
+
         if !self.run_until_settled() {
             self.conductor.monitor().leave_unsettled(self.now);
         }
         self.compare_states();
+
         self.now = ended_at;
         self.costs = costs;
         self.traffic = traffic;
         if self.breach.is_none() {
-            self.recording.story = story;
+            self.recording.truncate_story(story_length);
         }
     }
 
