@@ -93,7 +93,11 @@ impl<R: Replica> Net<R> {
         let node = R::start(&setup, &self.members[place].disk).unwrap();
         self.breaches.extend(self.audit.started(id, &node).err());
         self.members[place].node = Some(node);
-        self.observe(place, &AuditEvent::Started(&setup));
+        let started = AuditEvent::Started {
+            setup: &setup,
+            guarantees: &R::guarantees(&setup),
+        };
+        self.observe(place, &started);
         self.clocks.entry(id).or_insert(Duration::from_secs(1));
     }
 

@@ -1,6 +1,6 @@
 //! Shows a protocol's audit what happens in the cluster, until it sees an invariant violated.
 
-use testimony_consensus::audit::{AuditEvent, Member};
+use testimony_consensus::audit::{AuditEvent, Member, Rule};
 use testimony_consensus::replica::{Audit, Breach, Output, Replica, Setup};
 use testimony_core::{Level, Property};
 use testimony_engine::RunSpec;
@@ -9,25 +9,24 @@ use testimony_engine::proof::Unchecked;
 pub(super) struct Auditor<R: Replica> {
     /// `None` if the plan turns the audit off, and after a breach, whose effects it would report.
     audit: Option<R::Audit>,
+    /// Whether the run is judged by a promise or a level that allows stale reads.
+    reads_may_lag: bool,
     is_turned_off: bool,
     breach: Option<Breach>,
 }
 
 impl<R: Replica> Auditor<R> {
     pub(super) fn new(plan: &RunSpec) -> Self {
-        let mut audit = R::Audit::default();
-        let may_lag = match plan.property() {
+        let reads_may_lag = match plan.property() {
             Property::Promise(_) => true,
             Property::Isolation(Some(level)) => level != Level::StrictSerializable,
             _ => false,
         };
-        if may_lag {
-            audit.allow_stale_reads();
-        }
 
         let is_on = plan.keys().sim.audit;
         Auditor {
-            audit: is_on.then_some(audit),
+            audit: is_on.then(R::Audit::default),
+            reads_may_lag,
             is_turned_off: !is_on,
             breach: None,
         }
@@ -38,7 +37,16 @@ impl<R: Replica> Auditor<R> {
             let seen = audit.started(setup.id, node);
             self.note(seen);
         }
-        self.observe(&AuditEvent::Started(setup), place, members);
+
+        let mut guarantees = R::guarantees(setup);
+        if self.reads_may_lag {
+            guarantees = guarantees.without(Rule::FreshReads);
+        }
+        let started = AuditEvent::Started {
+            setup,
+            guarantees: &guarantees,
+        };
+        self.observe(&started, place, members);
     }
 
     pub(super) fn stepped(&mut self, outputs: &[Output<R>], place: usize, members: &[Member<R>]) {

@@ -10,7 +10,7 @@ use super::shown::{Promise, Shown, ShowsLog};
 use super::verdicts::Verdicts;
 use crate::machine::StateMachine;
 use crate::replica::auditing::{AuditEvent, Member};
-use crate::replica::guarantees::Rule;
+use crate::replica::guarantees::{Guarantees, Rule};
 use crate::replica::node_id::NodeId;
 use crate::replica::{Audit, Breach, Input, Output, Replica, Request, Role, Setup};
 
@@ -23,7 +23,6 @@ pub struct LogAudit {
     elections: Elections,
     commits: Commits,
     reads: Reads,
-    allows_stale_reads: bool,
 }
 
 impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
@@ -44,7 +43,9 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
         cluster: &[Member<R>],
     ) -> Result<(), Breach> {
         match *event {
-            AuditEvent::Started(setup) => self.check_start(setup, member)?,
+            AuditEvent::Started { setup, guarantees } => {
+                self.check_start(setup, guarantees, member)?;
+            }
             AuditEvent::Input(input) => self.note_input(input),
             AuditEvent::Stepped(outputs) => self.check_step(member, outputs)?,
             AuditEvent::Saved => {
@@ -52,6 +53,8 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
                     .check_disk(member, &self.elections, &self.verdicts)?;
                 self.commits.check_disk(member, cluster, &self.verdicts)?;
             }
+
+            // A crash can take commits and promises back until the node's outputs leave.
             AuditEvent::Released => {
                 self.commits
                     .check_node(member, cluster, &mut self.elections, &self.verdicts)?;
@@ -59,6 +62,8 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
             AuditEvent::Sent { to, message } => {
                 self.check_message(member, to, R::promise(message), cluster)?;
             }
+
+            // A node has to keep its promises across a crash, but cannot without its disk.
             AuditEvent::Crashed => {}
             AuditEvent::Wiped => {
                 self.promises.forget(member.id);
@@ -73,10 +78,6 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
         let mut sets = node.voters();
         sets.retain(|set| !set.is_empty());
         sets
-    }
-
-    fn allow_stale_reads(&mut self) {
-        self.allows_stale_reads = true;
     }
 
     fn unchecked(&self) -> Vec<Rule> {
@@ -105,10 +106,15 @@ impl LogAudit {
         }
     }
 
-    fn check_start<R: Shown>(&mut self, setup: &Setup, member: &Member<R>) -> Result<(), Breach> {
+    fn check_start<R: Shown>(
+        &mut self,
+        setup: &Setup,
+        guarantees: &Guarantees,
+        member: &Member<R>,
+    ) -> Result<(), Breach> {
         if self.elections.first_voters.is_empty() {
             self.elections.first_voters.clone_from(&setup.nodes);
-            self.verdicts.guarantees = R::guarantees(setup);
+            self.verdicts.guarantees.clone_from(guarantees);
         }
         self.commits.restarted(member.id);
 
@@ -125,7 +131,7 @@ impl LogAudit {
             return;
         };
         match request {
-            Request::Query(query) if !self.allows_stale_reads && !R::Machine::may_lag(query) => {
+            Request::Query(query) if !R::Machine::may_lag(query) => {
                 self.reads.began(*ticket, self.commits.last);
             }
             Request::AddNode(_) | Request::RemoveNode(_) => self.elections.may_have_changed = true,

@@ -144,7 +144,11 @@ impl Script {
             ..Puppet::default()
         });
         let setup = self.setup.clone();
-        self.observe(id, &AuditEvent::Started(&setup))
+        let started = AuditEvent::Started {
+            setup: &setup,
+            guarantees: &Puppet::guarantees(&setup),
+        };
+        self.observe(id, &started)
     }
 
     /// Puts the same state into the node's memory and onto its disk.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::guarantees::Rule;
+use super::guarantees::{Guarantees, Rule};
 use super::node_id::NodeId;
 use super::{Input, Output, Replica, Setup};
 
@@ -52,10 +52,6 @@ pub trait Audit<R: Replica>: Default {
         vec![members]
     }
 
-    /// The run is judged by a property that lets reads lag.
-    #[doc(hidden)]
-    fn allow_stale_reads(&mut self) {}
-
     /// The rules that were switched off, or for which the nodes have shown nothing.
     #[doc(hidden)]
     fn unchecked(&self) -> Vec<Rule> {
@@ -67,7 +63,12 @@ pub trait Audit<R: Replica>: Default {
 #[non_exhaustive]
 pub enum AuditEvent<'a, R: Replica> {
     /// The node has started.
-    Started(&'a Setup),
+    Started {
+        /// The setup that it was given.
+        setup: &'a Setup,
+        /// What this run demands of the protocol.
+        guarantees: &'a Guarantees,
+    },
     /// The node is about to handle this input.
     Input(&'a Input<R>),
     /// The node has made a step with these outputs. A crash may still drop any of them.
@@ -167,11 +168,6 @@ impl<R: Replica, A: Audit<R>, B: Audit<R>> Audit<R> for (A, B) {
         } else {
             B::quorum_sets(node)
         }
-    }
-
-    fn allow_stale_reads(&mut self) {
-        self.0.allow_stale_reads();
-        self.1.allow_stale_reads();
     }
 
     fn unchecked(&self) -> Vec<Rule> {
