@@ -40,8 +40,6 @@ pub(super) enum Input<'a> {
         ticket: u64,
         change: MemberChange,
     },
-    /// No further input waits.
-    Idle,
     /// The next message of an ordered link comes over a new connection.
     Reconnected {
         from: NodeId,
@@ -93,6 +91,8 @@ pub(super) trait Cores {
     fn start(&self, place: usize, setup: &Setup) -> Result<(), StartError>;
     /// Gives an input to the node at `steps.place`.
     fn step<'a>(&'a self, input: Input<'a>, steps: &mut Steps<'a>);
+    /// Tells the node at `steps.place` that no further input waits.
+    fn idle<'a>(&'a self, steps: &mut Steps<'a>);
     /// Makes this many of a node's unsaved records durable, oldest first.
     fn save(&self, place: usize, records: usize);
     /// Tells the audit that a node's outputs begin to leave.

@@ -138,7 +138,7 @@ impl Node<'_> {
         let mut ranks = BTreeMap::new();
         self.inbox.make_contiguous().sort_by_cached_key(|input| {
             let connection = match input {
-                Input::Tick | Input::Idle | Input::Saved { .. } => return None,
+                Input::Tick | Input::Saved { .. } => return None,
                 Input::Message { from, .. } | Input::Reconnected { from } => (Some(*from), 0),
                 Input::Request { ticket, .. } | Input::ChangeMembers { ticket, .. } => {
                     (None, *ticket)

@@ -49,8 +49,17 @@ pub(crate) fn caught<T>(call: impl FnOnce() -> T) -> Result<T, String> {
     IS_IN_A_CORE.set(true);
     let result = panic::catch_unwind(AssertUnwindSafe(call));
     IS_IN_A_CORE.set(false);
-    let last = PANICS.take().pop();
-    result.map_err(|cause| last.unwrap_or_else(|| message(&*cause).to_owned()))
+
+    match result {
+        Ok(value) => {
+            PANICS.with_borrow_mut(Vec::clear);
+            Ok(value)
+        }
+        Err(cause) => {
+            let last = PANICS.take().pop();
+            Err(last.unwrap_or_else(|| message(&*cause).to_owned()))
+        }
+    }
 }
 
 /// Rethrows the first panic that tokio caught in one of the node's tasks, so that it crashes the

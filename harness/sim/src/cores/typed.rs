@@ -48,7 +48,6 @@ struct Envelope<'a, R: Replica> {
 enum TypedInput<R: Replica> {
     Step(replica::Input<R>),
     ChangeMembers(u64, MemberChange),
-    Idle,
     Reconnected(NodeId),
     Saved(usize),
 }
@@ -103,22 +102,19 @@ impl<R: Replica> TypedCores<R> {
             TypedInput::ChangeMembers(ticket, change) => {
                 announce(format_args!("gets request #{ticket}: {change:?}"));
             }
-            TypedInput::Idle => {
-                let words = format_args!("has no further input");
-                self.announce(node, Activity::Routine, words);
-            }
             TypedInput::Reconnected(peer) => announce(format_args!("is reconnected to {peer}")),
             TypedInput::Saved(_) => announce(format_args!("learns that its saves are durable")),
         }
     }
 
     fn run_step<'a>(&'a self, input: TypedInput<R>, steps: &mut Steps<'a>) {
+        let inside = &mut *self.inside.borrow_mut();
         let Inside {
             members,
-            unsaved,
             auditor,
             outputs,
-        } = &mut *self.inside.borrow_mut();
+            ..
+        } = inside;
         let place = steps.place;
         self.announce_input(steps.id, &input);
         if let TypedInput::Step(input) = &input {
@@ -128,27 +124,37 @@ impl<R: Replica> TypedCores<R> {
         let Some(core) = &mut members[place].node else {
             return;
         };
-        let is_idle = matches!(input, TypedInput::Idle);
         let stepped = caught(|| match input {
             TypedInput::Step(input) => core.step(steps.clock, input, outputs),
             TypedInput::ChangeMembers(ticket, change) => {
                 core.change_members(steps.clock, ticket, change, outputs);
             }
-            TypedInput::Idle => core.idle(steps.clock, outputs),
             TypedInput::Reconnected(peer) => core.reconnected(peer),
             TypedInput::Saved(records) => core.saved(steps.clock, records, outputs),
         });
+        self.finish_step(inside, stepped, steps);
+    }
+
+    /// Shows the outputs of a step to the audit, and adds them, or the step's panic, to `steps`.
+    fn finish_step<'a>(
+        &'a self,
+        inside: &mut Inside<R>,
+        stepped: Result<(), String>,
+        steps: &mut Steps<'a>,
+    ) {
+        let Inside {
+            members,
+            unsaved,
+            auditor,
+            outputs,
+        } = inside;
         if let Err(cause) = stepped {
             self.announce(steps.id, Activity::Panic, format_args!("panics: {cause}"));
             steps.panic = Some(cause);
             return outputs.clear();
         }
 
-        // Most nodes do nothing when they are idle, and their audits expect one call for each
-        // input.
-        if is_idle && outputs.is_empty() {
-            return;
-        }
+        let place = steps.place;
         auditor.stepped(outputs, place, members);
 
         for output in outputs.drain(..) {
@@ -264,11 +270,27 @@ impl<R: Replica> Cores for TypedCores<R> {
                 TypedInput::Step(replica::Input::Request { ticket, request })
             }
             Input::ChangeMembers { ticket, change } => TypedInput::ChangeMembers(ticket, change),
-            Input::Idle => TypedInput::Idle,
             Input::Reconnected { from } => TypedInput::Reconnected(from),
             Input::Saved { records } => TypedInput::Saved(records),
         };
         self.run_step(input, steps);
+    }
+
+    fn idle<'a>(&'a self, steps: &mut Steps<'a>) {
+        let words = format_args!("has no further input");
+        self.announce(steps.id, Activity::Routine, words);
+
+        let inside = &mut *self.inside.borrow_mut();
+        let Some(core) = &mut inside.members[steps.place].node else {
+            return;
+        };
+        let stepped = caught(|| core.idle(steps.clock, &mut inside.outputs));
+
+        // Most nodes do nothing when they are idle, and their audits expect one call for each
+        // input.
+        if stepped.is_err() || !inside.outputs.is_empty() {
+            self.finish_step(inside, stepped, steps);
+        }
     }
 
     fn save(&self, place: usize, records: usize) {

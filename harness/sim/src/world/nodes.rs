@@ -200,18 +200,21 @@ impl<'a> World<'a> {
             bytes: self.conductor.wants_events().then_some(0),
             panic: None,
         };
-        node.inbox.push_back(Input::Idle);
-        while let Some(input) = node.inbox.pop_front() {
-            if takes_the_last_voter(self.cores, place, &input) {
-                continue;
+        while steps.panic.is_none() {
+            let Some(input) = node.inbox.pop_front() else {
+                self.cores.idle(&mut steps);
+                break;
+            };
+            if !takes_the_last_voter(self.cores, place, &input) {
+                self.cores.step(input, &mut steps);
             }
-            self.cores.step(input, &mut steps);
-            if let Some(why) = &steps.panic {
-                let breach = node.panicked(why);
-                self.ended_by_itself(place, &format!("panic: {why}"));
-                self.note_breach(breach);
-                return self.crash(place);
-            }
+        }
+
+        if let Some(why) = &steps.panic {
+            let breach = node.panicked(why);
+            self.ended_by_itself(place, &format!("panic: {why}"));
+            self.note_breach(breach);
+            return self.crash(place);
         }
         node.held = steps.outputs;
         self.follow_audit();
