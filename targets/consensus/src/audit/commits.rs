@@ -224,11 +224,10 @@ impl Commits {
         let Some(best) = lacking.max_by_key(|standing| standing.rank) else {
             return Ok(());
         };
-        let supporters: BTreeSet<NodeId> = standings
+        let supporters = standings
             .iter()
             .filter(|standing| standing.rank <= best.rank)
-            .map(|standing| standing.id)
-            .collect();
+            .map(|standing| &standing.id);
         if !voters.is_quorum(&supporters) {
             return Ok(());
         }
@@ -240,7 +239,7 @@ impl Commits {
         let what = format!(
             "{committed}, but {} lacks it on its disk, and could be elected by {}, a majority of {}",
             best.id,
-            listed(&supporters),
+            listed(&supporters.copied().collect()),
             voters.in_words()
         );
         verdicts.broken(Rule::SafeCommits, what)

@@ -34,10 +34,12 @@ impl Voters {
         self.0.iter().any(|set| set.contains(&id))
     }
 
-    pub(super) fn is_quorum(&self, nodes: &BTreeSet<NodeId>) -> bool {
-        self.0
-            .iter()
-            .all(|set| 2 * set.intersection(nodes).count() > set.len())
+    /// Whether these nodes, of which none comes twice, are a majority of each set.
+    pub(super) fn is_quorum<'a>(&self, nodes: &(impl Iterator<Item = &'a NodeId> + Clone)) -> bool {
+        self.0.iter().all(|set| {
+            let members = nodes.clone().filter(|id| set.contains(id));
+            2 * members.count() > set.len()
+        })
     }
 
     pub(super) fn in_words(&self) -> String {
@@ -121,7 +123,7 @@ impl Elections {
                 supporters.insert(*voter);
             }
         }
-        if voters.is_quorum(&supporters) {
+        if voters.is_quorum(&supporters.iter()) {
             return Ok(());
         }
         let what = format!(

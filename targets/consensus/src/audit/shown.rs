@@ -1,8 +1,10 @@
 //! What a node shows to the audit: its log, its vote, and the promises of its messages.
 
 use std::collections::BTreeSet;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 use std::ops::RangeInclusive;
+
+use rustc_hash::FxHasher;
 
 use crate::replica::Replica;
 use crate::replica::node_id::NodeId;
@@ -107,7 +109,7 @@ pub struct ShownEntry {
 impl ShownEntry {
     /// Different commands need different `contents`, such as their bytes or their ticket.
     pub fn new(term: u64, contents: &(impl Hash + ?Sized)) -> Self {
-        let mut hasher = DefaultHasher::new();
+        let mut hasher = FxHasher::default();
         contents.hash(&mut hasher);
         ShownEntry {
             term,
