@@ -3,6 +3,7 @@
 pub(super) mod functions;
 pub(super) mod lapses;
 pub(super) mod outages;
+mod owed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -88,33 +89,37 @@ impl Service {
         faults: &Faults,
         all: usize,
     ) -> Option<Excuse> {
+        if let Some(excuse) = self.lab_excuse(silence.unanswering.len() == all) {
+            return Some(excuse);
+        }
+        if !faults.damaged.is_empty() {
+            return Some(Excuse::AfterDamage);
+        }
+
         // An unhealed kill or pause of a silent node is no excuse: its heal fails because the node
         // does not come back, which is the stall.
-        let is_unhealed = |action: &Action| {
+        for action in faults.in_effect() {
             let is_awaited = action
                 .lives()
                 .iter()
                 .any(|node| silence.nodes.contains(node));
             let is_of_disk = matches!(action, Action::LockDisk { .. });
             let is_stop = action.restarts() || matches!(action, Action::Pause { .. });
-            !is_awaited || is_of_disk || !is_stop
-        };
+            if !is_awaited || is_of_disk || !is_stop {
+                return Some(Excuse::Unhealed);
+            }
+        }
+
+        // A node that answers but takes no update may be a replica that never does.
         let could_serve = if silence.nodes.len() == all {
             self.has_any_served
         } else {
             self.have_all_served
         };
-        if let Some(excuse) = self.lab_excuse(silence.unanswering.len() == all) {
-            Some(excuse)
-        } else if !faults.damaged.is_empty() {
-            Some(Excuse::AfterDamage)
-        } else if faults.in_effect().any(is_unhealed) {
-            Some(Excuse::Unhealed)
-        } else if !could_serve && !silence.unanswering.contains(node) {
-            Some(Excuse::NeverServed)
-        } else {
-            None
+        if !could_serve && !silence.unanswering.contains(node) {
+            return Some(Excuse::NeverServed);
         }
+        None
     }
 
     /// The reason why the lab may have caused a silence: a node has no process, or no node of an

@@ -10,7 +10,7 @@ use crate::cluster::status::ClusterStatus;
 use crate::fault::action::Action;
 use crate::finding::excuses::Excusable;
 use crate::finding::record::{Finding, FindingKind, Symptom, listed};
-use crate::finding::stalls::lapses::Threshold;
+use crate::finding::stalls::lapses::{FaultEffects, Threshold};
 use crate::finding::stalls::outages::{Downtime, FROZEN_FOR};
 use crate::finding::stalls::{ATTEMPTS_MIN, Progress};
 use crate::proof::Excuse;
@@ -70,7 +70,12 @@ impl Monitor {
         } else {
             self.faults.in_effect().flat_map(Action::touched).collect()
         };
-        self.lapses.pass(time, &hit, is_calm, has_settled);
+        let effects = FaultEffects {
+            hit,
+            is_calm,
+            has_settled,
+        };
+        self.lapses.pass(time, &effects);
 
         if is_calm && has_settled {
             self.function_lapses.pass(time);

@@ -7,6 +7,7 @@ use std::time::Duration;
 use testimony_core::{Ending, Function};
 
 use super::lapses::Threshold;
+use super::owed::OwedTime;
 
 /// A function is no longer waited for once no client has called it for this long.
 const UNCALLED_MAX: Duration = Duration::from_secs(2);
@@ -21,10 +22,7 @@ struct FunctionLapse {
     open_calls: u32,
     /// Whether the last call that ended has failed.
     has_failed: bool,
-    /// For how long an answer has been owed under no fault.
-    length: Duration,
-    /// How long an answer has lately been owed.
-    usual: Duration,
+    owed: OwedTime,
     uncalled_for: Duration,
 }
 
@@ -58,8 +56,7 @@ impl FunctionLapses {
         } else if matches!(ending, Ending::Ok(_)) {
             lapse.has_ever_completed = true;
             lapse.has_failed = false;
-            lapse.usual = lapse.length.max(lapse.usual * 3 / 4);
-            lapse.length = Duration::ZERO;
+            lapse.owed.answered();
         }
     }
 
@@ -67,7 +64,7 @@ impl FunctionLapses {
     pub(in crate::finding) fn pass(&mut self, time: Duration) {
         for lapse in self.0.values_mut() {
             if lapse.is_owed() {
-                lapse.length += time;
+                lapse.owed.length += time;
             }
             lapse.uncalled_for += time;
         }
@@ -80,8 +77,7 @@ impl FunctionLapses {
         patience: Duration,
     ) -> bool {
         self.0.values().any(|lapse| {
-            let least = threshold.sudden.max(lapse.usual * 2);
-            lapse.is_owed() && (least..patience).contains(&lapse.length)
+            lapse.is_owed() && lapse.owed.exceeds(threshold.sudden) && lapse.owed.length < patience
         })
     }
 
@@ -89,7 +85,7 @@ impl FunctionLapses {
     pub(in crate::finding) fn overdue(&self, patience: Duration) -> impl Iterator<Item = &str> {
         self.0
             .iter()
-            .filter(move |(_, lapse)| lapse.length >= patience)
+            .filter(move |(_, lapse)| lapse.owed.length >= patience)
             .map(|(name, _)| name.as_str())
     }
 }

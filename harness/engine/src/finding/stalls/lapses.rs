@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::outages::HOLD_AFTER;
+use super::owed::OwedTime;
 use crate::cluster::node::NodeName;
 
 /// How long a lapse has to last before it counts.
@@ -31,6 +32,15 @@ impl Threshold {
     };
 }
 
+/// What the faults may explain during a stretch of time.
+pub(in crate::finding) struct FaultEffects<'a> {
+    pub(in crate::finding) hit: BTreeSet<&'a NodeName>,
+    /// Whether no fault is in effect which could keep a node from serving.
+    pub(in crate::finding) is_calm: bool,
+    /// Whether the cluster has served since a fault last began or ended.
+    pub(in crate::finding) has_settled: bool,
+}
+
 /// The lapses of all nodes that clients have called.
 #[derive(Clone, Debug, Default)]
 pub(in crate::finding) struct Lapses(BTreeMap<NodeName, Lapse>);
@@ -40,13 +50,10 @@ struct Lapse {
     open_calls: u32,
     /// How many updates have failed since the node last served.
     failed_updates: u64,
-    /// For how long it has owed an answer while no fault explained that.
-    length: Duration,
+    owed: OwedTime,
     is_sudden: bool,
     /// Whether a fault has hit the node since it last served.
     was_hit: bool,
-    /// How long the node has lately taken from one update to the next.
-    usual: Duration,
 }
 
 impl Lapse {
@@ -56,13 +63,12 @@ impl Lapse {
         } else {
             threshold.after_fault
         };
-        // Otherwise some node of a slow cluster would always seem to have stopped.
-        self.length >= least.max(self.usual * 2)
+        self.owed.exceeds(least)
     }
 
     fn end(&mut self) {
         self.failed_updates = 0;
-        self.length = Duration::ZERO;
+        self.owed.length = Duration::ZERO;
     }
 }
 
@@ -90,7 +96,7 @@ impl Lapses {
     /// `is_calm` says that no fault is in effect which could keep the node from serving again.
     pub(in crate::finding) fn served(&mut self, node: &NodeName, is_calm: bool) {
         if let Some(lapse) = self.0.get_mut(node) {
-            lapse.usual = lapse.length.max(lapse.usual * 3 / 4);
+            lapse.owed.answered();
             lapse.is_sudden = is_calm;
             lapse.was_hit = false;
             lapse.end();
@@ -111,25 +117,16 @@ impl Lapses {
         }
     }
 
-    /// This much time has passed while faults have `hit` these nodes. `is_calm` is as in
-    /// [`served`](Self::served), and `has_settled` says that the cluster has served since a fault
-    /// last began or ended.
-    pub(in crate::finding) fn pass(
-        &mut self,
-        time: Duration,
-        hit: &BTreeSet<&NodeName>,
-        is_calm: bool,
-        has_settled: bool,
-    ) {
+    pub(in crate::finding) fn pass(&mut self, time: Duration, faults: &FaultEffects<'_>) {
         for (node, lapse) in &mut self.0 {
             // Once the cluster serves again, a fault of other nodes explains no silence.
-            let is_hit = hit.contains(node);
+            let is_hit = faults.hit.contains(node);
             lapse.was_hit |= is_hit;
-            lapse.is_sudden |= has_settled && !lapse.was_hit;
+            lapse.is_sudden |= faults.has_settled && !lapse.was_hit;
 
-            let can_serve = is_calm || (has_settled && !is_hit);
+            let can_serve = faults.is_calm || (faults.has_settled && !is_hit);
             if can_serve && (lapse.open_calls > 0 || lapse.failed_updates > 0) {
-                lapse.length += time;
+                lapse.owed.length += time;
             }
         }
     }
@@ -154,14 +151,19 @@ mod tests {
     #[test]
     fn a_fault_of_another_node_explains_a_silence_only_until_the_cluster_serves() {
         let [paused, silent] = [1, 2].map(NodeName::numbered);
-        let hit = BTreeSet::from([&paused]);
+        let mut faults = FaultEffects {
+            hit: BTreeSet::from([&paused]),
+            is_calm: false,
+            has_settled: false,
+        };
         let mut lapses = Lapses::default();
         lapses.call_began(&paused);
         lapses.call_began(&silent);
 
-        lapses.pass(Duration::from_secs(5), &hit, false, false);
+        lapses.pass(Duration::from_secs(5), &faults);
         assert!(lapses.longer_than(Threshold::FOR_PLANNED).is_empty());
-        lapses.pass(Duration::from_millis(100), &hit, false, true);
+        faults.has_settled = true;
+        lapses.pass(Duration::from_millis(100), &faults);
         assert_eq!(lapses.longer_than(Threshold::FOR_PLANNED), [silent]);
     }
 }
