@@ -157,7 +157,8 @@ impl AsRead {
             return detailed;
         };
         let beginning = any.beginnings.iter().find(|(key, _)| *key == found.key);
-        let is_same = matches!(&detailed.judgement.verdict, Verdict::Illegal(first) if first.key == found.key);
+        let as_read = &detailed.judgement.verdict;
+        let is_same = matches!(as_read, Verdict::Illegal(first) if first.key == found.key);
         if beginning.is_none() && is_same {
             return detailed;
         }

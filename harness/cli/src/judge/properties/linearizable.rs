@@ -44,10 +44,13 @@ impl Check for Linearizability {
                         )
                     });
                 }
+
+                // The explanation needs details that only the file has.
                 let denied = Denied::of(found, &file.history, file.initial.as_ref());
                 let updates = denied.iter().flat_map(|denied| &denied.updates);
                 let shown = [as_recorded(found, file), neighbours(found, &file.history)];
                 file.recall(shown.iter().flatten().chain(updates));
+
                 behind::sharpen(found, &file.recording.events);
                 if let Some(denied) = denied {
                     denied.blame(found, &file.recording.events);
