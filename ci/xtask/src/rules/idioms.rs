@@ -35,7 +35,7 @@ const LIMITS: [IdiomLimit; 5] = [
         idiom: Idiom::PackedAssignment,
         count: 3,
         name: "assignments packed into tuples",
-        advice: "write one `let` for each value",
+        advice: "give each name its own statement",
     },
     IdiomLimit {
         idiom: Idiom::FilterAsIf,
