@@ -47,7 +47,9 @@ struct Consumer {
     moves: ConsumerMoves,
 }
 
-/// Accuses the polls and sends that skip or go back, and returns the progress in each stream.
+/// Follows each client through its calls. Accuses the polls that skip a message or go back, and the
+/// sends that got a lower offset than the client's previous one. Returns how far the consumers came
+/// in each stream, by which lost messages are found later.
 pub(super) fn follow(
     streams: &StreamContents<'_>,
     inspection: &mut Inspection<'_>,
@@ -65,7 +67,9 @@ pub(super) fn follow(
 
         match operation.action {
             Action::Send => {
-                // A client's send may not stand below its last acknowledged one.
+                // A client's send may not stand below its last acknowledged one. A send that
+                // reported no offset has only bounds, so hold the least offset of the earlier send
+                // against the greatest of this one.
                 let offsets = streams.offsets(op);
                 let earlier = match offsets {
                     Some([least, _]) if operation.fate != Fate::Unknown => {
@@ -135,7 +139,9 @@ impl Consumer {
         self.beginning = keys.is_none().then_some(Cursor { next: 0, after });
     }
 
-    /// Moves the cursors through a poll's messages, and accuses each jump that nothing explains.
+    /// Follows the consumer through the messages of the poll `op`. Its cursor in a stream is the
+    /// offset that it must get next. A message at another offset is a jump, which is accused unless
+    /// a gap in the offsets or an earlier call of unknown outcome explains it.
     fn poll(
         &mut self,
         op: u32,
@@ -146,15 +152,15 @@ impl Consumer {
         let history = streams.history;
         let rank = StreamRule::InOrder as u8;
         let operation = row(history, op);
-        let asked = history.values().integer(operation.argument);
-        let named = streams.named_by(op);
-        self.moves.poll(named, asked, operation.fate);
+        let asked_offset = history.values().integer(operation.argument);
+        let named_stream = streams.named_by(op);
+        self.moves.poll(named_stream, asked_offset, operation.fate);
         if operation.fate == Fate::Unknown {
             return;
         }
 
         // A poll that asks for an offset and names no stream moves the consumer in all streams.
-        if asked.is_some() && named.is_none() {
+        if asked_offset.is_some() && named_stream.is_none() {
             self.cursors = FxHashMap::default();
             self.beginning = None;
         }
@@ -166,26 +172,35 @@ impl Consumer {
             let progress = &mut progress[stream as usize];
 
             // Under a subscription, the system may have moved the consumer since its last poll.
-            let place = self.cursors.entry(stream).or_insert(self.beginning);
-            let known = if self.is_subscribed { None } else { *place };
-            let mut cursor = asked.map(|next| Cursor { next, after: None }).or(known);
+            let saved_cursor = self.cursors.entry(stream).or_insert(self.beginning);
+            let resumed = if self.is_subscribed {
+                None
+            } else {
+                *saved_cursor
+            };
+            let mut cursor = asked_offset
+                .map(|next| Cursor { next, after: None })
+                .or(resumed);
 
             let mut highest = None;
             for (offset, _) in items(&pairs).iter().filter_map(message) {
-                let is_first = highest.is_none() && asked.is_none();
+                let follows_last_poll = highest.is_none() && asked_offset.is_none();
                 let next = offset + 1;
                 let after = Some(op);
                 highest = highest.max(Some(offset));
-                let before = cursor.replace(Cursor { next, after });
-                let Some(before) = before.filter(|before| before.next != offset) else {
+                let expected = cursor.replace(Cursor { next, after });
+                let Some(expected) = expected.filter(|expected| expected.next != offset) else {
                     continue;
                 };
 
                 // Offsets may have gaps, so a jump forwards is wrong only if it passes a message.
-                let skipped = streams.first_between(Address::new(stream, before.next), offset);
-                if (skipped.is_none() && offset > before.next)
-                    || (is_first && self.moves.explain(stream, before.next, offset))
-                {
+                let skipped = streams.first_between(Address::new(stream, expected.next), offset);
+                if skipped.is_none() && offset > expected.next {
+                    continue;
+                }
+
+                // A call of unknown outcome may have moved the consumer between two polls.
+                if follows_last_poll && self.moves.explain(stream, expected.next, offset) {
                     continue;
                 }
 
@@ -196,12 +211,15 @@ impl Consumer {
                     BACKWARDS
                 };
                 inspection.census.count(name, &|| None);
-                inspection.accuse(rank, &|| jump(streams, op, before, stream, offset, skipped));
+                inspection.accuse(rank, &|| {
+                    jump(streams, op, expected, stream, offset, skipped)
+                });
             }
 
-            *place = cursor.filter(|cursor| cursor.after.is_some());
+            // Keep the cursor for the next poll, unless it is only an offset that was asked for.
+            *saved_cursor = cursor.filter(|cursor| cursor.after.is_some());
             if let Some(highest) = highest
-                && asked.is_none()
+                && asked_offset.is_none()
             {
                 progress.consumed.push(NumberedOp::new(highest, op));
                 if let Some(sought) = self.moves.sought(stream) {
@@ -212,7 +230,8 @@ impl Consumer {
     }
 }
 
-/// The counterexample for a poll that returned `offset` while its cursor stood elsewhere.
+/// The counterexample for a poll that returned `offset` while its cursor stood elsewhere. `skipped`
+/// is the offset of a message that it passed over, or `None` if it went backwards.
 fn jump(
     streams: &StreamContents<'_>,
     poll: u32,
@@ -222,12 +241,12 @@ fn jump(
     skipped: Option<i64>,
 ) -> Counterexample {
     // Show the poll, the operation that set its cursor, and one that shows the skipped message.
-    let here = [offset];
-    let last = [cursor.next.saturating_sub(1)];
+    let returned_offset = [offset];
+    let previous_offset = [cursor.next.saturating_sub(1)];
     let proof = skipped.map(|at| (streams.stored[&Address::new(stream, at)].shown_by, [at]));
-    let mut shown: Vec<Shown<'_>> = vec![(poll, &here)];
+    let mut shown: Vec<Shown<'_>> = vec![(poll, &returned_offset)];
     if let Some(op) = cursor.after {
-        shown.push((op, &last));
+        shown.push((op, &previous_offset));
     }
     if let Some((op, offsets)) = &proof {
         shown.push((*op, offsets));
@@ -238,7 +257,7 @@ fn jump(
         Some(op) if row(streams.history, op).action == Action::Assign => {
             "after it had gone back to the beginning".to_owned()
         }
-        Some(_) => format!("right after offset {}", last[0]),
+        Some(_) => format!("right after offset {}", previous_offset[0]),
         None => format!(
             "when it asked for the messages from offset {} on",
             cursor.next

@@ -73,7 +73,8 @@ pub(super) struct StreamContents<'a> {
 }
 
 impl<'a> StreamContents<'a> {
-    /// Places every message, and accuses those that cannot stand where they were shown.
+    /// Finds out from the sends and the polls which message stands at each offset of each stream.
+    /// Accuses two messages at one offset, and each copy of a message that no send explains.
     pub(super) fn gather(inspection: &mut Inspection<'a>) -> Result<Self, Reason> {
         let history = inspection.history;
         let mut streams = StreamContents {
@@ -267,7 +268,7 @@ impl<'a> StreamContents<'a> {
 
         // The message is explained if it is known to stand here, or if a send without an offset is
         // left to have put it here.
-        let (shown_by, is_free) = match self.stored.get_mut(&at) {
+        let (shown_by, is_offset_free) = match self.stored.get_mut(&at) {
             Some(there) if there.message == message => {
                 let earlier = there
                     .polled_by
@@ -289,14 +290,14 @@ impl<'a> StreamContents<'a> {
 
         // Even then, its send must have been invoked before the poll returned.
         if let Some(shown_by) = shown_by {
-            let is_early = match row(history, shown_by).action {
+            let precedes_its_send = match row(history, shown_by).action {
                 Action::Send => history.precedes(op, shown_by),
                 _ => self
                     .open
                     .get(&(at.stream, message))
                     .is_some_and(|open| in_time_for(history, op, &open.sends).next().is_none()),
             };
-            if is_early {
+            if precedes_its_send {
                 inspection.census.count(NEVER_SENT, &example);
                 inspection.accuse(StreamRule::Sent as u8, &|| {
                     self.early(at.stream, &[(op, [at.offset])])
@@ -308,7 +309,8 @@ impl<'a> StreamContents<'a> {
         // No send is left for this copy. The fate of the message's sends tells which rule it
         // breaks.
         match self.has_failed(at.stream, message) {
-            Some(false) if is_free => {
+            // The message was sent, but all its sends stand at other offsets.
+            Some(false) if is_offset_free => {
                 self.stored.insert(at, stored);
                 inspection.census.count(DUPLICATED, &example);
                 inspection.accuse(StreamRule::Once as u8, &|| {
@@ -316,11 +318,16 @@ impl<'a> StreamContents<'a> {
                 });
             }
             Some(false) => self.conflict(at, op, message, inspection),
-            sent => {
-                let name = if sent.is_some() { ABORTED } else { NEVER_SENT };
+            // All sends of the message have failed, or it has none.
+            sends_failed => {
+                let name = if sends_failed.is_some() {
+                    ABORTED
+                } else {
+                    NEVER_SENT
+                };
                 inspection.census.count(name, &example);
                 inspection.accuse(StreamRule::Sent as u8, &|| {
-                    self.unsent(op, at, value, sent.is_some())
+                    self.unsent(op, at, value, sends_failed.is_some())
                 });
             }
         }
@@ -374,7 +381,8 @@ impl<'a> StreamContents<'a> {
         }
     }
 
-    /// Some operations on one stream, with the sends of every message that their polls keep. Only
+    /// The history of a counterexample on one stream. It has the `shown` operations, with each poll
+    /// cut down to the offsets listed beside it, and the sends of the messages that remain. Only
     /// the poll `positioned` keeps the offset that it asked for.
     pub(super) fn excerpt(
         &self,
@@ -428,11 +436,11 @@ impl<'a> StreamContents<'a> {
 
         for (poll, pairs) in answers {
             // A poll without a key answers with a map from streams to messages.
-            let told = match key(history, poll) {
+            let answer = match key(history, poll) {
                 None if &**name != "null" => Value::Map(Arc::from([(Arc::clone(name), pairs)])),
                 _ => pairs,
             };
-            excerpt.answer_with(poll, told);
+            excerpt.answer_with(poll, answer);
             if positioned != Some(poll) {
                 excerpt.kept(poll).input.value = None;
             }

@@ -42,14 +42,15 @@ fn final_ends(
     ends
 }
 
-/// Decides for each acknowledged send whether it is lost.
+/// Decides for each acknowledged send whether it is lost: a final poll found that its stream ends
+/// before it, or the consumers came past its offset without receiving it.
 pub(super) fn find_losses(
     streams: &StreamContents<'_>,
     progress: &mut [PollProgress],
     inspection: &mut Inspection<'_>,
 ) -> Result<(), Reason> {
     let history = streams.history;
-    let ends = final_ends(streams, inspection);
+    let stream_ends = final_ends(streams, inspection);
     let mut unpolled = vec![Vec::new(); streams.names.len()];
     // Sends without an offset cannot be told apart, so those of one message take its copies in
     // turn.
@@ -63,7 +64,7 @@ pub(super) fn find_losses(
 
         // Find the least offset that the message can have, and whether a poll returned it.
         let offset = history.values().integer(operation.answer);
-        let (least, is_polled) = if let Some(at) = offset {
+        let (least_offset, is_polled) = if let Some(at) = offset {
             let stored = streams.stored[&Address::new(stream, at)];
             (Some(at), stored.polled_by.is_some())
         } else {
@@ -71,6 +72,7 @@ pub(super) fn find_losses(
                 .open_sends(send)
                 .expect("a send without an offset is open");
             let turn = turns.entry((stream, operation.argument)).or_default();
+            // Sends of unknown outcome may own the highest copies, so those prove nothing.
             let copy = open.copies.iter().nth_back(open.unknown + *turn);
             *turn += 1;
             (copy.copied(), *turn <= open.copies.len())
@@ -78,9 +80,11 @@ pub(super) fn find_losses(
 
         // The message is lost if a final poll found that the stream ends before it.
         let example = || Some(history.values().get(operation.argument));
-        if let Some(end) = ends[stream as usize].filter(|end| end.number <= least.unwrap_or(0)) {
+        if let Some(end) =
+            stream_ends[stream as usize].filter(|end| end.number <= least_offset.unwrap_or(0))
+        {
             let rank = StreamRule::Kept as u8;
-            inspection.accuse(rank, &|| cut_off(streams, stream, send, least, end));
+            inspection.accuse(rank, &|| cut_off(streams, stream, send, least_offset, end));
             inspection.census.count(LOST, &example);
         } else if let Some(at) = offset
             && !is_polled
@@ -95,6 +99,7 @@ pub(super) fn find_losses(
     let unknown = unknown_polls(streams);
     for ((stream, sends), progress) in (0..).zip(unpolled).zip(progress) {
         inspection.check_stop()?;
+        // A poll that names no stream polls this one too.
         let unknown =
             [None, Some(stream)].map(|named| unknown.get(&named).map_or(&[][..], Vec::as_slice));
         if !sends.is_empty() {
@@ -123,8 +128,11 @@ fn unknown_polls(streams: &StreamContents<'_>) -> FxHashMap<Option<u32>, Vec<u32
     unknown
 }
 
-/// A message that no poll returned is lost if the consumers came past it. Each of the `unknown`
-/// polls may have consumed one run of messages, and committed them.
+/// Judges the acknowledged `sends` to one stream whose messages no poll returned. Such a message is
+/// lost if the consumers came past it. But each of the `unknown` polls, whose answers never
+/// arrived, may have consumed and committed one run of messages, which is then excused.
+///
+/// The `number` of a send is its offset, and that of a poll the highest offset that it returned.
 fn judge_unpolled(
     streams: &StreamContents<'_>,
     stream: u32,
@@ -149,10 +157,10 @@ fn judge_unpolled(
     let mut skipped = skipped.iter().peekable();
     let mut skipped_until = 0;
 
-    // Each poll of unknown outcome can explain one run of missing messages. `used` counts those
-    // polls, and `excused` is the completed poll that followed the last such run.
-    let mut used = 0;
-    let mut excused = None;
+    // How many polls of unknown outcome have explained a run of missing messages, and the completed
+    // poll that followed the last such run.
+    let mut unknown_used = 0;
+    let mut excused_until = None;
     for NumberedOp {
         number: offset,
         op: send,
@@ -163,18 +171,18 @@ fn judge_unpolled(
         }
 
         // The first poll to pass the message had to see it, unless a client chose a later start.
-        let passed = consumed
+        let passing_poll = consumed
             .get(consumed.partition_point(|poll| poll.number <= offset))
             .filter(|poll| {
                 let start = chosen.by_the_end_of(history, poll.op);
                 start.is_none_or(|start| start.number <= offset)
             });
-        let name = match passed {
+        let category = match passing_poll {
             None => NEVER_POLLED,
-            Some(poll) if excused == Some(poll.op) => EXCUSED,
-            Some(poll) if has_unused_poll(history, poll.op, unknown, used) => {
-                used += 1;
-                excused = Some(poll.op);
+            Some(poll) if excused_until == Some(poll.op) => EXCUSED,
+            Some(poll) if has_unused_poll(history, poll.op, unknown, unknown_used) => {
+                unknown_used += 1;
+                excused_until = Some(poll.op);
                 EXCUSED
             }
             Some(&poll) => {
@@ -185,11 +193,15 @@ fn judge_unpolled(
         };
 
         // A poll that skipped the message has been accused already.
-        let name = if offset < skipped_until { LOST } else { name };
+        let category = if offset < skipped_until {
+            LOST
+        } else {
+            category
+        };
         let message = row(history, send).argument;
         inspection
             .census
-            .count(name, &|| Some(history.values().get(message)));
+            .count(category, &|| Some(history.values().get(message)));
     }
 }
 
@@ -267,7 +279,8 @@ fn passed_over(
     excerpt.into_counterexample(headline)
 }
 
-/// A consumer that resumes at a committed offset must not pass a message that no commit covers.
+/// Accuses each answer that reports a committed offset beyond a message which no commit covers. A
+/// consumer that resumed there would skip that message.
 pub(super) fn check_commits(streams: &StreamContents<'_>, inspection: &mut Inspection<'_>) {
     let history = streams.history;
     let values = streams.history.values();
@@ -289,17 +302,18 @@ pub(super) fn check_commits(streams: &StreamContents<'_>, inspection: &mut Inspe
         let Some(stream) = streams.of_operation(op) else {
             continue;
         };
-        let Some(told) = values.integer(operation.answer) else {
+        let Some(reported) = values.integer(operation.answer) else {
             continue;
         };
 
-        // No message may stand between the highest commit so far and the offset that was told.
+        // No message may stand between the highest commit so far and the offset reported.
         let highest = commits[stream as usize].by_the_end_of(history, op);
-        let uncovered = highest.map_or(0, |commit| commit.number.saturating_add(1));
-        if let Some(offset) = streams.first_between(Address::new(stream, uncovered), told) {
+        let first_uncovered = highest.map_or(0, |commit| commit.number.saturating_add(1));
+        if let Some(offset) = streams.first_between(Address::new(stream, first_uncovered), reported)
+        {
             let commit = highest.map(|commit| commit.op);
             inspection.accuse(StreamRule::Committed as u8, &|| {
-                overcommitted(streams, op, told, commit, Address { stream, offset })
+                overcommitted(streams, op, reported, commit, Address { stream, offset })
             });
         }
     }

@@ -92,14 +92,15 @@ pub(super) struct StoreChanges<'a> {
 }
 
 impl<'a> StoreChanges<'a> {
-    /// Places the acknowledged changes, and accuses updates that share a revision.
+    /// Starts the list of the store's changes with the updates that reported their revision, and
+    /// accuses those that share one. The updates without a known revision are kept aside as `open`,
+    /// to explain the further changes that watches and reads show.
     pub(super) fn acknowledged(
         progress: &RevisionProgress,
         inspection: &mut Inspection<'a>,
     ) -> Result<Self, Reason> {
         let history = inspection.history;
 
-        // An update that reported its revision stands there. The others stay open.
         let mut all = Vec::new();
         let mut open = FxHashMap::<_, Vec<_>>::default();
         for (op, _) in operations(history) {
@@ -132,11 +133,11 @@ impl<'a> StoreChanges<'a> {
 
         // A revision belongs to one update. The changes of any other are accused and dropped.
         all.dedup_by(|next, kept| {
-            let is_second = next.revision == kept.revision && next.shown_by != kept.shown_by;
-            if is_second {
+            let shares_revision = next.revision == kept.revision && next.shown_by != kept.shown_by;
+            if shares_revision {
                 clash(kept, next, inspection);
             }
-            is_second
+            shares_revision
         });
 
         Ok(StoreChanges {
@@ -149,7 +150,9 @@ impl<'a> StoreChanges<'a> {
         })
     }
 
-    /// Notes a change that a watch or a read shows. Returns whether that watch had it before.
+    /// Notes that the watch or read `op` shows a change at `revision`, and accuses it if that
+    /// contradicts what is known of the revision. Returns whether `op` is a watch that has
+    /// delivered this change before.
     pub(super) fn take(
         &mut self,
         revision: i64,
@@ -163,12 +166,12 @@ impl<'a> StoreChanges<'a> {
 
         // If the revision was acknowledged, one of its changes is at this place or just before it.
         let at = self.place(revision, key);
-        let near = [at, at.wrapping_sub(1)].into_iter().find(|&at| {
+        let acknowledged_at = [at, at.wrapping_sub(1)].into_iter().find(|&at| {
             self.all
                 .get(at)
                 .is_some_and(|revised| revised.revision == revision)
         });
-        let known = match near {
+        let known = match acknowledged_at {
             Some(at) => &mut self.all[at],
             None => {
                 let keys = self.unacknowledged.entry(revision).or_default();
@@ -207,22 +210,25 @@ impl<'a> StoreChanges<'a> {
         self.open.get(change).map_or(&[], Vec::as_slice)
     }
 
-    /// Finds an update for each change that was shown and not acknowledged. An update that was
-    /// invoked earlier can stand at more revisions, so the earliest change takes the earliest one.
+    /// Finds a maker for each change that a watch or a read showed and no update acknowledged: an
+    /// update of unknown revision with the same key and value. Accuses the changes that have none.
+    ///
+    /// The same change may have copies at several revisions. An update that was invoked earlier can
+    /// stand at more revisions, so the earliest copy takes the earliest maker.
     pub(super) fn explain(
         &mut self,
         progress: &RevisionProgress,
         inspection: &mut Inspection<'_>,
     ) -> Result<(), Reason> {
-        let mut found = Vec::new();
+        let mut observed = Vec::new();
         for (_, mut keys) in std::mem::take(&mut self.unacknowledged) {
             inspection.check_stop()?;
             self.complete(&mut keys, inspection);
-            found.extend(keys.into_values());
+            observed.extend(keys.into_values());
         }
 
         let mut copies: FxHashMap<&KeyChange, Vec<&Revised>> = FxHashMap::default();
-        for revised in &found {
+        for revised in &observed {
             let copies = copies.entry(&revised.change).or_default();
             copies.push(revised);
             if let [only] = self.makers(&revised.change) {
@@ -232,20 +238,24 @@ impl<'a> StoreChanges<'a> {
             // Each copy of a change needs an update of its own, which was invoked before the store
             // was seen at that revision.
             let maker = self.makers(&revised.change).get(copies.len() - 1);
-            let past =
+            let seen_before_call =
                 maker.map(|maker| progress.past(self.history, maker.op, revised.revision - 1));
-            let (name, rule) = match past {
+            let (category, broken_rule) = match seen_before_call {
+                // There is a maker, which was invoked in time, or else too late.
                 Some(None) => (EXCUSED, None),
                 Some(Some(_)) => (UNTIMELY, Some(WatchRule::RealTime)),
+                // No maker is left.
                 None if copies.len() > 1 => (DUPLICATED, Some(WatchRule::Made)),
                 None => (UNEXPLAINED, Some(WatchRule::Made)),
             };
 
             inspection
                 .census
-                .count(name, &|| rule.map(|_| revised.revision.into()));
-            if let Some(rule) = rule
-                && inspection.accuse(rule as u8, &|| self.unmade(copies, past.flatten()))
+                .count(category, &|| broken_rule.map(|_| revised.revision.into()));
+            if let Some(broken_rule) = broken_rule
+                && inspection.accuse(broken_rule as u8, &|| {
+                    self.unmade(copies, seen_before_call.flatten())
+                })
             {
                 // A change before all acknowledged ones may be older than the history.
                 let is_early = self
@@ -256,7 +266,7 @@ impl<'a> StoreChanges<'a> {
             }
         }
 
-        self.all.append(&mut found);
+        self.all.append(&mut observed);
         sort(&mut self.all);
         Ok(())
     }
@@ -288,6 +298,9 @@ impl<'a> StoreChanges<'a> {
 
     /// The counterexample in which no update is left, or none came in time, to make the last of
     /// these `copies` of a change.
+    ///
+    /// If its update came too late, `past` is the revision that the store had reached before the
+    /// update's call, with the operation that shows it.
     fn unmade(&self, copies: &[&Revised], past: Option<NumberedOp>) -> Counterexample {
         let history = self.history;
         let last = copies[copies.len() - 1];

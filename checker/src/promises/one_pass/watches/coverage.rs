@@ -86,29 +86,30 @@ pub(super) fn find_gaps(
 
     // Note where each watch starts and ends among the changes. One with an event for every change
     // of any key can have missed nothing.
-    let mut ends: Vec<(u32, u32)> = Vec::new();
+    let mut boundaries: Vec<(u32, u32)> = Vec::new();
     for (number, watch) in (0..).zip(watches) {
         let places = places(changes, watch);
         if places.len() > watch.events as usize {
-            ends.push((narrow(places.start), number));
-            ends.push((narrow(places.end), number));
+            boundaries.push((narrow(places.start), number));
+            boundaries.push((narrow(places.end), number));
         }
     }
-    ends.sort_unstable();
+    boundaries.sort_unstable();
 
-    // Count the changes that were due to each watch.
-    let mut counts = ChangeCounts(vec![0; keys.names.len()]);
+    // The changes that were due to a watch are those of its keys up to its end, less those before
+    // its start.
+    let mut counts_by_key = ChangeCounts(vec![0; keys.names.len()]);
     let mut counted = 0;
     let mut due = vec![0; watches.len()];
-    for (place, number) in ends {
+    for (place, number) in boundaries {
         for &key in &keys.of_change[counted..place as usize] {
-            counts.add(key);
+            counts_by_key.add(key);
         }
         counted = place as usize;
         let range = &watches[number as usize].keys;
         let due = &mut due[number as usize];
         // The watch's start stores the count so far, and its end turns that into the difference.
-        *due = counts.below(range.end) - counts.below(range.start) - *due;
+        *due = counts_by_key.below(range.end) - counts_by_key.below(range.start) - *due;
     }
 
     for (watch, due) in watches.iter().zip(due) {
@@ -189,7 +190,8 @@ pub(super) fn spanning(history: &CompactHistory, op: u32, revision: i64) -> Vec<
 }
 
 /// Counts the acknowledged changes that no watch delivered. Returns the revision of the first one
-/// whose key is watched, but by no watch that reached that revision.
+/// that may still be on its way: its key is watched, but no watch of it came that far. A history
+/// with such a change ended too early to pass.
 pub(super) fn awaited(
     changes: &[Revised],
     keys: &KeyOrder,
@@ -216,6 +218,7 @@ pub(super) fn awaited(
         while begun.peek().is_some_and(|&(_, end)| end <= key) {
             begun.pop();
         }
+        // No change is awaited on a key without a watch.
         reached.push(begun.peek().map_or(i64::MAX, |&(last, _)| last));
     }
 

@@ -44,8 +44,11 @@ struct KeyRemoval {
     last_write: Option<i64>,
 }
 
-/// The `shown` operations with what they tell of these `revisions`, and every update that may
-/// explain that. Each read keeps only the keys of those revisions, or the `accused` key.
+/// The history of a counterexample: the `shown` operations, with their answers cut down to these
+/// `revisions`. Each read keeps only the keys of those revisions, or the `accused` key.
+///
+/// Cutting must not add a violation of its own, so every update that may explain a remaining event
+/// is included too.
 pub(super) fn excerpt(
     history: &CompactHistory,
     shown: &[u32],
@@ -62,13 +65,13 @@ pub(super) fn excerpt(
     let mut revisions: FxHashSet<i64> = revisions.iter().copied().collect();
 
     // The revisions whose updates are kept.
-    let mut made = FxHashSet::default();
+    let mut update_revisions = FxHashSet::default();
     for &op in &shown {
         if let Placing::At(revision) = placing(history, op) {
-            made.insert(revision);
+            update_revisions.insert(revision);
         }
     }
-    revisions.extend(&made);
+    revisions.extend(&update_revisions);
 
     // The entries that a read keeps bring their own revisions along.
     let mut answers = Vec::new();
@@ -81,13 +84,13 @@ pub(super) fn excerpt(
     }
 
     // A removal is legal only after a write, so that write's revision is kept too.
-    let watched: Vec<Value> = shown_with(Action::Watch)
+    let watch_answers: Vec<Value> = shown_with(Action::Watch)
         .map(|op| answer_of(history, op))
         .collect();
-    let writes = writes_before_removals(history, &watched, &revisions);
+    let writes = writes_before_removals(history, &watch_answers, &revisions);
     revisions.extend(&writes);
-    made.extend(writes);
-    for (op, answer) in shown_with(Action::Watch).zip(&watched) {
+    update_revisions.extend(writes);
+    for (op, answer) in shown_with(Action::Watch).zip(&watch_answers) {
         let notices = kept(answer, &|notice| revisions.contains(&notice.revision));
         answers.push(KeptAnswer {
             op,
@@ -97,18 +100,18 @@ pub(super) fn excerpt(
     }
 
     // Add every update that may have made one of the kept events.
-    let mut changes: FxHashSet<KeyChange> = FxHashSet::default();
+    let mut kept_changes: FxHashSet<KeyChange> = FxHashSet::default();
     for notice in answers.iter().flat_map(|answer| listed(&answer.notices)) {
-        made.extend(notice.event.and(Some(notice.revision)));
-        changes.extend(notice.change());
+        update_revisions.extend(notice.event.and(Some(notice.revision)));
+        kept_changes.extend(notice.change());
     }
     let operations: Vec<u32> = (0..)
         .take(history.len())
         .filter(|&op| match placing(history, op) {
             Placing::Never => false,
-            Placing::At(revision) => made.contains(&revision),
+            Placing::At(revision) => update_revisions.contains(&revision),
             Placing::Open => changes_of(history, op)
-                .is_some_and(|made| made.iter().any(|change| changes.contains(change))),
+                .is_some_and(|own| own.iter().any(|change| kept_changes.contains(change))),
         })
         .chain(shown.iter().copied())
         .collect();
@@ -124,8 +127,10 @@ pub(super) fn excerpt(
     excerpt
 }
 
-/// The part of its answer that a read keeps, and the narrower range that it then asks for. It keeps
-/// its own range if a kept key lies outside of it, since that is the violation.
+/// Cuts the read `op` down for a counterexample, to the keys that it lists at these `revisions`, or
+/// to the `accused` key. The range that it asks for shrinks with them, or the read would seem to
+/// lack the other keys. It keeps its own range if a kept key lies outside of it, since that is the
+/// violation.
 fn narrowed(
     history: &CompactHistory,
     op: u32,
@@ -133,15 +138,16 @@ fn narrowed(
     accused: Option<AccusedKey<'_>>,
 ) -> KeptAnswer {
     let answer = answer_of(history, op);
-    let asked = KeyRange::of(history, op).expect("the shapes were checked");
+    let asked_range = KeyRange::of(history, op).expect("the shapes were checked");
 
     let mut keys: Vec<_> = listed(&answer)
         .filter(|notice| revisions.contains(&notice.revision))
         .filter_map(Notice::key)
         .collect();
     if let Some(accused) = accused
-        && asked.contains(accused.key)
+        && asked_range.contains(accused.key)
     {
+        // The other keys matter only if they show the change that this read contradicts.
         if !accused.is_own_witness {
             keys.clear();
         }
@@ -166,11 +172,17 @@ fn narrowed(
     KeptAnswer {
         op,
         notices: kept,
-        range: keys.iter().all(|key| asked.contains(key)).then_some(range),
+        range: keys
+            .iter()
+            .all(|key| asked_range.contains(key))
+            .then_some(range),
     }
 }
 
 /// The revision of the last acknowledged write before each removal at one of these revisions.
+///
+/// A counterexample has to keep those writes, or it would seem to remove absent keys. `watched` has
+/// the answers of its watches.
 fn writes_before_removals(
     history: &CompactHistory,
     watched: &[Value],
@@ -183,7 +195,7 @@ fn writes_before_removals(
 
     // Gather the removals at these revisions, from the watches and from the acknowledged updates.
     let mut removals: FxHashMap<Arc<str>, Vec<KeyRemoval>> = FxHashMap::default();
-    let mut note = |revision: i64, (key, value): KeyChange| {
+    let mut note_if_removal = |revision: i64, (key, value): KeyChange| {
         if value == Value::Null {
             removals.entry(key).or_default().push(KeyRemoval {
                 revision,
@@ -195,7 +207,7 @@ fn writes_before_removals(
         if revisions.contains(&notice.revision)
             && let Some(change) = notice.change()
         {
-            note(notice.revision, change);
+            note_if_removal(notice.revision, change);
         }
     }
     for (revision, op) in acknowledged.clone() {
@@ -203,7 +215,7 @@ fn writes_before_removals(
             continue;
         }
         for change in changes_of(history, op).unwrap_or_default().iter() {
-            note(revision, change.clone());
+            note_if_removal(revision, change.clone());
         }
     }
 
@@ -244,6 +256,8 @@ pub(super) fn deed(history: &CompactHistory, excerpt: &Excerpt, op: u32) -> Stri
     format!("{} {verb}", excerpt.process(op))
 }
 
+/// What an operation of a counterexample did, as the words after its process in a sentence, such as
+/// "wrote k=1 at revision 3".
 fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
     // The answer as it was recorded, and as the counterexample keeps it.
     let [whole, kept] = words.versions(op).map(|op: &Recorded| {

@@ -43,6 +43,8 @@ enum WatchRule {
     Removal,
 }
 
+/// Checks a store with revisions and watches, such as etcd. Violations go to `inspection`. An error
+/// says why the history cannot pass even without one.
 pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     let names = [
         ACKNOWLEDGED,

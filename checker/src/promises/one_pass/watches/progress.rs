@@ -67,7 +67,9 @@ fn shown_revision(history: &CompactHistory, op: u32) -> Option<i64> {
 }
 
 impl RevisionProgress {
-    /// Accuses the updates and reads whose revision was past when they were invoked.
+    /// Notes the highest revision that answers had shown at each moment. Accuses the updates and
+    /// reads that found the store at a lower revision than was shown before their call, such as a
+    /// write that got revision 5 after a read had returned revision 7.
     pub(super) fn track(inspection: &mut Inspection<'_>) -> Self {
         let history = inspection.history;
         let mut shown = operations(history)
@@ -75,15 +77,15 @@ impl RevisionProgress {
         let progress = RevisionProgress(HighestBefore::build(history, &mut shown));
 
         for (op, operation) in operations(history) {
-            let Some(before) = found_revision(history, op) else {
+            let Some(found) = found_revision(history, op) else {
                 continue;
             };
-            let Some(past) = progress.past(history, op, before) else {
+            let Some(past) = progress.past(history, op, found) else {
                 continue;
             };
 
             // An update makes the revision after the one that it found.
-            let revision = before + i64::from(operation.action != Action::Read);
+            let revision = found + i64::from(operation.action != Action::Read);
             let reached = past.number;
             let earlier = past.op;
             inspection.census.count(UNTIMELY, &|| Some(revision.into()));
@@ -120,8 +122,10 @@ impl RevisionProgress {
         past.map_or(0, |past| past.number.saturating_add(1))
     }
 
-    /// The removes that found nothing, which name no revision, each with its bounds. `placed` has
-    /// the revisions of updates that did not report theirs.
+    /// The removes that found no key, each with the revisions between which it took effect. Such a
+    /// remove reports no revision, so its bounds are the highest one shown before its call and the
+    /// lowest one that a later call found. `placed` has the inferred revisions of updates that did
+    /// not report theirs.
     pub(super) fn bound_removes_of_absent_keys(
         &self,
         history: &CompactHistory,

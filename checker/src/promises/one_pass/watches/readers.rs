@@ -12,8 +12,10 @@ use super::{COMPACTED, DELIVERED, DISORDERED, UNWANTED, WatchRule};
 use crate::promises::one_pass::inspection::{Inspection, operations};
 use crate::spec::verdict::Reason;
 
-/// Enters every event into `store`, and accuses those that are unwanted, repeated or out of order.
-/// Returns the revisions that each watch covers.
+/// Goes through the answers of all watches and reads. Enters every event into `store`, and accuses
+/// those that are unwanted, repeated or out of order. Returns the revisions that each watch covers.
+///
+/// An answer lists notices. Each is an event, or a bookmark that only names a revision.
 pub(super) fn follow(
     store: &mut StoreChanges<'_>,
     inspection: &mut Inspection<'_>,
@@ -25,13 +27,13 @@ pub(super) fn follow(
         let answer = answer_of(history, op);
         let is_watch = row.action == Action::Watch;
         let keys = KeyRange::of(history, op).expect("the shapes were checked");
-        let from = if is_watch {
+        let asked_from = if is_watch {
             asked_revision(history, op)
         } else {
             None
         };
 
-        let mut before = None;
+        let mut previous = None;
         let mut events = 0;
         let mut last = -1;
         for notice in listed(&answer) {
@@ -43,34 +45,45 @@ pub(super) fn follow(
             let fault = if notice.key().is_some_and(|key| !keys.contains(key)) {
                 Some((UNWANTED, "it had asked for other keys".to_owned()))
             } else if notice.event.is_some()
-                && let Some(from) = from
-                && notice.revision < from
+                && let Some(asked_from) = asked_from
+                && notice.revision < asked_from
             {
-                Some((UNWANTED, format!("its watch began at revision {from}")))
+                Some((
+                    UNWANTED,
+                    format!("its watch began at revision {asked_from}"),
+                ))
             } else if is_repeated {
                 Some((DISORDERED, "it had that event already".to_owned()))
-            } else if is_watch && let Some(before) = before {
-                disorder(before, notice)
+            } else if is_watch && let Some(previous) = previous {
+                disorder(previous, notice)
             } else {
                 None
             };
             if let Some((name, why)) = fault {
-                misplaced(op, before.unwrap_or(notice), notice, name, &why, inspection);
+                misplaced(
+                    op,
+                    previous.unwrap_or(notice),
+                    notice,
+                    name,
+                    &why,
+                    inspection,
+                );
             }
 
             if is_watch && notice.event.is_some() {
                 inspection.census.count(DELIVERED, &|| None);
                 events += 1;
             }
-            before = Some(notice);
+            previous = Some(notice);
             last = last.max(notice.revision);
         }
 
         // A watch that names no revision begins at its first event, or after its first bookmark.
-        let mut first = from.or_else(|| {
+        let mut first = asked_from.or_else(|| {
             let notice = listed(&answer).next()?;
             Some(notice.revision + i64::from(notice.event.is_none()))
         });
+        // A watch that was refused after a compaction owes no events.
         if let Some(oldest) = compacted(&answer) {
             inspection.census.count(COMPACTED, &|| None);
             first = None;
@@ -83,6 +96,7 @@ pub(super) fn follow(
                 events,
                 first: first.unwrap_or(i64::MAX),
                 last,
+                // The keys get their numbers once all changes are known.
                 keys: 0..0,
             });
         }

@@ -65,8 +65,10 @@ struct StoreReplay<'a> {
     assumed: FxHashMap<ChangeKind, Vec<NeededChange>>,
 }
 
-/// Accuses the reads that show another state, the removals of absent keys, and the removes that
-/// found nothing although their key existed.
+/// Replays the known changes in the order of their revisions. Accuses the reads that show another
+/// state, the removals of absent keys, and the removes that found nothing although their key
+/// existed. An unseen change, which no answer shows but an update of unknown revision may have
+/// made, can excuse each of these.
 pub(super) fn replay<'a>(
     unseen: &'a UnseenChanges<'a>,
     inspection: &mut Inspection<'_>,
@@ -82,11 +84,11 @@ pub(super) fn replay<'a>(
     };
 
     // Sort the answers by the revision of the state that they show.
-    let removes = replay.removes_of_absent_keys(inspection)?;
+    let empty_removes = replay.removes_of_absent_keys(inspection)?;
     let reads = operations(history)
         .filter(|(_, row)| row.action == Action::Read && is_reader(row))
         .filter_map(|(op, _)| Some(NumberedOp::new(read_revision(history, op)?, op)));
-    let of_removes = removes
+    let of_removes = empty_removes
         .values()
         .map(|need| NumberedOp::new(need.deadline, need.op));
     let mut answers: Vec<_> = reads.chain(of_removes).collect();
@@ -105,7 +107,7 @@ pub(super) fn replay<'a>(
         }
         inspection.check_stop()?;
 
-        match removes.get(&op) {
+        match empty_removes.get(&op) {
             None => replay.check_read(revision, op, inspection),
             // The remove found nothing, so an unseen removal must have come before it.
             Some(&need) if replay.present.contains(&need.kind.key) => {
@@ -159,7 +161,9 @@ impl StoreReplay<'_> {
         }
     }
 
-    /// Applies a known change to the state of its key.
+    /// Applies the known change `revised`, which has the index `place`, to the state of its key. It
+    /// first checks that the change can follow from that state, and from what the replay has
+    /// assumed so far.
     fn apply(&mut self, place: u32, revised: &Revised, inspection: &mut Inspection<'_>) {
         let history = inspection.history;
         let key = self.unseen.keys.of_change[place as usize];
@@ -179,15 +183,16 @@ impl StoreReplay<'_> {
             self.assume(need, inspection);
         }
 
-        // This change needs an update of unknown revision. If the replay already spent that update
-        // to explain an earlier answer, report that answer.
-        let used = self.states[key as usize].used[usize::from(kind.removes)];
+        // A change that was not acknowledged uses up a maker: an update of unknown revision. If
+        // none is left because the replay spent one to excuse an earlier answer, accuse that
+        // answer.
+        let makers_used = self.states[key as usize].used[usize::from(kind.removes)];
         if !is_acknowledged
             && let Some(&need) = self.assumed.get(&kind).and_then(|needs| needs.last())
             && self
                 .unseen
                 .makers(kind)
-                .get(used as usize)
+                .get(makers_used as usize)
                 .is_none_or(|maker| maker.earliest > revised.revision)
         {
             self.accuse(need, inspection);
@@ -241,14 +246,16 @@ impl StoreReplay<'_> {
         true
     }
 
-    /// A read has to list the last change of each key that exists, and nothing else.
+    /// Checks the read `op` against the replayed state at its `revision`. It has to list the last
+    /// change of each key of its range that exists, and nothing else. Only its first mistake is
+    /// accused.
     fn check_read(&mut self, revision: i64, op: u32, inspection: &mut Inspection<'_>) {
         let history = inspection.history;
         let keys = self.unseen.keys;
         let answer = answer_of(history, op);
 
         // Each entry must be the last change of its key, be no removal, and be listed once.
-        let mut found = FxHashSet::default();
+        let mut listed_keys = FxHashSet::default();
         for notice in listed(&answer) {
             let Some((name, value)) = notice.event else {
                 continue;
@@ -258,14 +265,14 @@ impl StoreReplay<'_> {
             let last = self.change(state);
             let is_last = last.is_some_and(|last| last.revision == notice.revision);
             let is_current = is_last && *value != Value::Null;
-            let Some(key) = key.filter(|key| is_current && !found.contains(key)) else {
+            let Some(key) = key.filter(|key| is_current && !listed_keys.contains(key)) else {
                 inspection.census.count(MISREAD, &|| Some(Value::str(name)));
                 inspection.accuse(WatchRule::Read as u8, &|| {
                     self.wrong_entry(revision, op, name, notice, last)
                 });
                 return;
             };
-            found.insert(key);
+            listed_keys.insert(key);
             self.states[key as usize].confirmed = Some(op);
 
             // If the key was assumed to be removed, this read refutes that.
@@ -280,20 +287,20 @@ impl StoreReplay<'_> {
         }
 
         let range = keys.within(&KeyRange::of(history, op).expect("the shapes were checked"));
-        let mut from = range.start;
+        let mut next_key = range.start;
         self.reads.push((op, range.clone()));
 
         // Each key that exists and is not listed needs an unseen removal.
         while let Some(&key) = self
             .present
-            .range(from..range.end)
-            .find(|key| !found.contains(key))
+            .range(next_key..range.end)
+            .find(|key| !listed_keys.contains(key))
         {
             let need = self.need(ChangeKind::removal(key), revision, op);
             if !self.assume(need, inspection) {
                 break;
             }
-            from = key + 1;
+            next_key = key + 1;
         }
     }
 
@@ -307,12 +314,12 @@ impl StoreReplay<'_> {
         let history = inspection.history;
         let keys = self.unseen.keys;
         let placed = &self.unseen.store.placed;
-        let bounded = self
+        let removes = self
             .unseen
             .progress
             .bound_removes_of_absent_keys(history, placed);
         let mut needs = FxHashMap::default();
-        if bounded.is_empty() {
+        if removes.is_empty() {
             return Ok(needs);
         }
 
@@ -320,7 +327,7 @@ impl StoreReplay<'_> {
         let mut by_key: Vec<u32> = (0..narrow(self.changes.len())).collect();
         by_key.order_by(|&at: &u32| keys.of_change[at as usize]);
 
-        for (op, bounds) in bounded {
+        for (op, bounds) in removes {
             inspection.check_stop()?;
             let Some(Value::Str(name)) = key(history, op) else {
                 continue;
@@ -329,25 +336,26 @@ impl StoreReplay<'_> {
                 continue;
             };
 
-            // Find the key's last change before the call, and its changes during the call.
-            let end = |revision: i64| {
+            // Find the key's last change before the call. Its changes during the call are
+            // `by_key[from..until]`, and its first one comes after the revision -1.
+            let index_after = |revision: i64| {
                 by_key.partition_point(|&at| {
                     let at = at as usize;
                     (keys.of_change[at], self.changes[at].revision) <= (key, revision)
                 })
             };
-            let [from, until] = bounds.revisions().map(end);
-            let last = by_key[end(-1)..from].last().copied();
-            let after = KeyState {
+            let [from, until] = bounds.revisions().map(index_after);
+            let last = by_key[index_after(-1)..from].last().copied();
+            let state_at_call = KeyState {
                 last,
                 ..KeyState::default()
             };
 
             // The answer is right if the key was absent before the call, or removed during it.
-            if self.change(after).is_none_or(Revised::is_removal) {
+            if self.change(state_at_call).is_none_or(Revised::is_removal) {
                 continue;
             }
-            let in_time =
+            let any_invoked_in_time =
                 |makers: &[OpenUpdate]| makers.iter().any(|maker| !history.precedes(op, maker.op));
             let is_removed_meanwhile = by_key[from..until.max(from)]
                 .iter()
@@ -355,7 +363,7 @@ impl StoreReplay<'_> {
                 .filter(|change| change.is_removal())
                 .any(|change| {
                     change.is_acknowledged(history)
-                        || in_time(self.unseen.store.makers(&change.change))
+                        || any_invoked_in_time(self.unseen.store.makers(&change.change))
                 });
             if is_removed_meanwhile {
                 continue;
@@ -366,17 +374,18 @@ impl StoreReplay<'_> {
             let [_, deadline] = bounds.revisions();
             let need = NeededChange {
                 kind,
-                after,
+                after: state_at_call,
                 deadline,
                 op,
                 bounds,
             };
-            if from >= until {
+            let is_unchanged_meanwhile = from >= until;
+            if is_unchanged_meanwhile {
                 needs.insert(op, need);
-            } else if in_time(self.unseen.makers(kind))
+            } else if any_invoked_in_time(self.unseen.makers(kind))
                 && self
                     .unseen
-                    .has_room(key, self.free_from(after)..=deadline, None)
+                    .has_room(key, self.free_from(state_at_call)..=deadline, None)
             {
                 inspection.census.count(EXCUSED, &|| None);
             } else {
@@ -427,6 +436,9 @@ impl StoreReplay<'_> {
             && self.unseen.has_room(need.kind.key, revisions, Some(kept))
     }
 
+    /// The counterexample for an answer that needs a change of `key` which no update can have made.
+    /// Either a read or a remove missed a key that existed, and needs a removal; or a key was
+    /// removed while it was absent, and needs a write.
     fn unexplained(&self, need: NeededChange, key: &Arc<str>) -> Counterexample {
         let history = self.unseen.history;
         let revision = need.deadline;
@@ -435,7 +447,8 @@ impl StoreReplay<'_> {
         // If a revision was free for the change, the evidence must show that no update was left to
         // make it.
         let mut kept = KeptChanges::default();
-        if self.keep_evidence(need, &mut kept) {
+        let has_free_revision = self.keep_evidence(need, &mut kept);
+        if has_free_revision {
             self.unseen.keep_makers(need.kind, &mut kept);
             for &other in self.assumed.get(&need.kind).into_iter().flatten() {
                 self.keep_evidence(other, &mut kept);
@@ -466,6 +479,7 @@ impl StoreReplay<'_> {
         };
 
         let why = match (need.bounds.past, last) {
+            // Only a remove that found no key has bounds.
             (Some(_), Some(last)) => format!(
                 "{} at revision {} was its last change before that call",
                 named(&last.change),
@@ -489,6 +503,8 @@ impl StoreReplay<'_> {
         excerpt.into_counterexample(format!("{claim}, but {why}{others}"))
     }
 
+    /// The counterexample for the read `op` at `revision`, whose `entry` for `key` is not the key's
+    /// `last` change, or is a removal, or is listed twice.
     fn wrong_entry(
         &self,
         revision: i64,

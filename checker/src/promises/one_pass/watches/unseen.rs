@@ -125,8 +125,9 @@ impl<'a> UnseenChanges<'a> {
         })
     }
 
-    /// Whether a key can have changed unseen at one of these revisions. `kept` gets the
-    /// watches and the updates that rule out the higher ones.
+    /// Whether a key can have changed at one of these revisions without any answer showing it. That
+    /// takes a revision which no known update has, and which no watch of the key covers. `kept`
+    /// collects, for a counterexample, the watches and updates that rule out the revisions tried.
     pub(super) fn has_room(
         &self,
         key: u32,
@@ -147,12 +148,12 @@ impl<'a> UnseenChanges<'a> {
                         .extend(spanning(self.history, watch.op, revision));
                 }
                 revision = watch.first - 1;
-            } else if let Ok(end) = taken.binary_search_by_key(&revision, |full| full.number) {
+            } else if let Ok(end) = taken.binary_search_by_key(&revision, |update| update.number) {
                 // Other updates have made this run of revisions.
                 let run = &taken[run_start(taken, end)..=end];
                 if let Some(kept) = &mut kept {
-                    for full in run.iter().rev().take_while(|full| full.number >= least) {
-                        kept.keep(*full);
+                    for update in run.iter().rev().take_while(|update| update.number >= least) {
+                        kept.keep(*update);
                     }
                 }
                 revision = run[0].number - 1;
