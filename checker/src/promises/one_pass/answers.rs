@@ -21,6 +21,8 @@ fn require_an_answer(inspection: &Inspection<'_>) -> Result<(), Reason> {
     }
 }
 
+/// Checks a generator of unique ids: accuses each operation that was given an id which its key had
+/// given out already.
 pub(super) fn inspect_ids(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     let history = inspection.history;
     inspection.census.begin("ids", &[ANSWERED, REPEATED]);

@@ -77,8 +77,12 @@ fn times_tell_the_order(history: &CompactHistory, slack: u64) -> bool {
 }
 
 impl LeasedLock {
-    /// Gathers the holds and refusals of one lock. `None` if a call belongs to no hold, or its
-    /// process had an unknown outcome before.
+    /// Gathers the holds and refusals of one lock. A hold lasts from a granted acquire to its
+    /// release, or at least until `lease` nanoseconds after the call that acquired or last renewed
+    /// it. Each return counts as `slack` later, for the error of the clocks.
+    ///
+    /// `None` leaves the lock to the search: a call has no time or belongs to no hold, or its
+    /// client had an unknown outcome before.
     fn gather(
         history: &CompactHistory,
         operations: &[u32],
@@ -87,8 +91,8 @@ impl LeasedLock {
     ) -> Option<Self> {
         let mut lock = LeasedLock::default();
         // By client: the index of its present hold.
-        let mut held = FxHashMap::default();
-        let mut unsure = FxHashSet::default();
+        let mut current_holds = FxHashMap::default();
+        let mut had_unknown = FxHashSet::default();
 
         for &op in operations {
             let operation = row(history, op);
@@ -106,18 +110,18 @@ impl LeasedLock {
             let expiry = called.saturating_add(lease);
 
             // After an unknown outcome, a client's releases cannot be paired with its acquires.
-            if unsure.contains(&client) {
+            if had_unknown.contains(&client) {
                 return None;
             }
             if operation.fate == Fate::Unknown {
-                unsure.insert(client);
+                had_unknown.insert(client);
             }
 
             match (operation.action, operation.fate, answer(history, op)) {
                 (Action::Acquire, Fate::Unknown, _) => lock.unknown_acquires.push(called),
                 (Action::Acquire, _, Value::Bool(false)) => lock.refusals.push(span),
                 (Action::Acquire, _, Value::Null | Value::Bool(true) | Value::Int(_)) => {
-                    held.insert(client, lock.holds.len());
+                    current_holds.insert(client, lock.holds.len());
                     lock.holds.push(LeaseHold {
                         token: history.values().integer(operation.answer),
                         granted: span,
@@ -128,9 +132,11 @@ impl LeasedLock {
                     });
                 }
                 (Action::Renew, Fate::Unknown, _) | (Action::Renew, _, Value::Bool(false)) => {}
-                (Action::Renew, ..) => lock.holds[*held.get(&client)?].ended.earliest = expiry,
+                (Action::Renew, ..) => {
+                    lock.holds[*current_holds.get(&client)?].ended.earliest = expiry;
+                }
                 (Action::Release, _, Value::Null | Value::Bool(true)) => {
-                    let ended = &mut lock.holds[held.remove(&client)?].ended;
+                    let ended = &mut lock.holds[current_holds.remove(&client)?].ended;
                     ended.earliest = ended.earliest.min(called);
                     ended.latest = span.latest;
                 }
@@ -140,7 +146,9 @@ impl LeasedLock {
         Some(lock)
     }
 
-    /// Whether the holds fit one after another with rising tokens, and every refusal meets a hold.
+    /// Whether the holds fit one after another with rising fencing tokens, and the lock can have
+    /// been held during every refused acquire. Only one order is tried, so false proves no
+    /// violation.
     fn has_order(mut self, lease: u64) -> bool {
         // Guess the order of the holds: by their tokens, or else by when they were granted.
         if self.holds.iter().all(|hold| hold.token.is_some()) {
@@ -165,25 +173,28 @@ impl LeasedLock {
             free_from = hold.ended.earliest.max(start);
         }
 
-        // Before each hold, and after the last: the first return of a refusal that met no hold.
-        let mut unmet = vec![None; starts.len() + 1];
+        // Find the refusals that overlap no hold. For the gap before each hold, and the one after
+        // the last, keep the earliest return of such a refusal.
+        let mut refused_in_gap = vec![None; starts.len() + 1];
         for refusal in self.refusals {
             let called = refusal.earliest;
             let returned = refusal.latest;
-            let next = starts.partition_point(|&start| start <= returned);
-            if self.holds[..next]
+            let next_hold = starts.partition_point(|&start| start <= returned);
+            if self.holds[..next_hold]
                 .last()
                 .is_none_or(|hold| hold.ended.latest < called)
             {
-                unmet[next] =
-                    Some(unmet[next].map_or(returned, |earliest: u64| earliest.min(returned)));
+                refused_in_gap[next_hold] = Some(
+                    refused_in_gap[next_hold]
+                        .map_or(returned, |earliest: u64| earliest.min(returned)),
+                );
             }
         }
 
         // If an acquire was refused between two known holds, an acquire of unknown outcome must
         // have held the lock, with a lease that expires before the next hold.
         let mut unknown_acquires = self.unknown_acquires.into_iter();
-        for (next, returned) in unmet.into_iter().enumerate() {
+        for (next_hold, returned) in refused_in_gap.into_iter().enumerate() {
             let Some(returned) = returned else {
                 continue;
             };
@@ -191,7 +202,7 @@ impl LeasedLock {
                 return false;
             };
             let expiry = called.saturating_add(lease);
-            if called > returned || starts.get(next).is_some_and(|&start| start < expiry) {
+            if called > returned || starts.get(next_hold).is_some_and(|&start| start < expiry) {
                 return false;
             }
         }

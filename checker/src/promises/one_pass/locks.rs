@@ -15,6 +15,16 @@ use super::excerpt::Excerpt;
 use super::inspection::{Inspection, operations, row};
 use crate::spec::verdict::{Counterexample, Reason};
 
+/// The rules of a lock. Of several broken ones, the first in this order is reported.
+enum LockRule {
+    WithinLimit,
+    ReleasedByHolder,
+    RefusedIfFull,
+}
+
+/// A headline names the holders of a semaphore that has at most this many permits.
+const NAMED_MAX: usize = 5;
+
 const GRANTED: &str = "granted";
 const TOO_MANY: &str = "granted beyond the limit";
 const REFUSED: &str = "refused";
@@ -92,6 +102,9 @@ struct SpanBoundary {
     span: usize,
 }
 
+/// Checks each semaphore or reentrant lock: only a holder releases it, it never has more holders
+/// than permits, and it refuses an acquire only if it may be full. Violations go to `inspection`.
+/// An error says why the history cannot pass even without one.
 pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     let history = inspection.history;
     if operations(history).any(|(_, row)| row.action == Action::Renew) {
@@ -158,6 +171,10 @@ impl LockHolds<'_> {
     }
 
     /// Pairs acquires with releases in each process's own order, which the clock may not show.
+    ///
+    /// Unknown outcomes leave open how many permits a process has, so this makes two lists. The
+    /// `certain` holds can prove that too many were granted, and the `possible` ones can explain a
+    /// refusal.
     fn pair(&mut self, inspection: &mut Inspection<'_>) {
         let history = self.history;
         let false_id = history.values().find(&Value::Bool(false));
@@ -166,6 +183,7 @@ impl LockHolds<'_> {
         for &op in self.operations {
             let operation = row(history, op);
             let holder = holders.entry(history.client(op)).or_default();
+            // The process holds nothing, so a counterexample needs none of its earlier calls.
             if holder.possible.is_empty() && holder.unknown_releases == 0 {
                 holder.first = op;
             }
@@ -180,7 +198,9 @@ impl LockHolds<'_> {
                     }
                     self.refusals.push(RefusedAcquire { op, own });
                     if self.is_reentrant && !holder.certain.is_empty() {
-                        inspection.accuse(2, &|| self.refused_holder(holder.first, op));
+                        inspection.accuse(LockRule::RefusedIfFull as u8, &|| {
+                            self.refused_holder(holder.first, op)
+                        });
                     }
                 }
                 (Action::Acquire, Fate::Unknown) => holder.possible.push(op),
@@ -188,6 +208,7 @@ impl LockHolds<'_> {
                     inspection.census.count(GRANTED, &|| None);
                     holder.granted += 1;
                     holder.possible.push(op);
+                    // An earlier release of unknown outcome may free this permit at once.
                     if holder.granted <= holder.unknown_releases {
                         self.hold_briefly(holder, op, op);
                     }
@@ -201,11 +222,12 @@ impl LockHolds<'_> {
                 }
             }
 
-            // A release of unknown outcome may still free a permit that is granted later.
-            let least = holder.granted.saturating_sub(holder.unknown_releases);
-            if least > holder.certain.len() {
+            // Begin or end a certain hold if their number has changed. A release of unknown outcome
+            // may still free a permit that is granted later.
+            let certainly_held = holder.granted.saturating_sub(holder.unknown_releases);
+            if certainly_held > holder.certain.len() {
                 holder.certain.push(op);
-            } else if least < holder.certain.len() {
+            } else if certainly_held < holder.certain.len() {
                 self.end_certain(holder, Some(op));
             }
         }
@@ -226,7 +248,9 @@ impl LockHolds<'_> {
     /// Notes a successful release, and accuses it if its process can have held nothing.
     fn release(&mut self, holder: &mut HolderState, op: u32, inspection: &mut Inspection<'_>) {
         let Some(&acquire) = holder.possible.first() else {
-            inspection.accuse(1, &|| self.stray_release(holder.first, op));
+            inspection.accuse(LockRule::ReleasedByHolder as u8, &|| {
+                self.stray_release(holder.first, op)
+            });
             return;
         };
 
@@ -294,42 +318,48 @@ impl LockHolds<'_> {
     }
 
     /// Sweeps over the certain holds, and accuses each one that begins while all permits are held.
+    ///
+    /// A hold is certain `from` the return of its acquire `until` the call of its release. If
+    /// `until` comes first, as with equal times, the hold is brief: it is only known to have
+    /// existed at some moment between the two.
     fn count_holders(&self, permits: usize, inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         let client = |span: &HeldSpan| self.history.client(span.acquire);
-        let mut held: FxHashSet<usize> = FxHashSet::default();
+        let mut ongoing: FxHashSet<usize> = FxHashSet::default();
 
         for edge in edges(&self.certain) {
             inspection.check_stop()?;
-            let new = self.certain[edge.span];
-            let is_brief = new.until < new.from;
+            let hold = self.certain[edge.span];
+            let is_brief = hold.until < hold.from;
 
-            // A hold whose exact moment is unknown (`is_brief`) conflicts only with other
-            // processes' holds that last through all its possible moments.
+            // A brief hold conflicts only with other processes' holds that last through all its
+            // possible moments. Its `depth` counts the permits of its own process.
             let others = || {
-                held.iter().map(|&at| self.certain[at]).filter(|span| {
-                    client(span) != client(&new) && (!is_brief || span.until > new.from)
+                ongoing.iter().map(|&at| self.certain[at]).filter(|span| {
+                    client(span) != client(&hold) && (!is_brief || span.until > hold.from)
                 })
             };
             let is_excess = if is_brief {
-                held.len() + new.depth > permits && others().count() + new.depth > permits
+                ongoing.len() + hold.depth > permits && others().count() + hold.depth > permits
             } else {
-                held.len() >= permits
+                ongoing.len() >= permits
             };
 
             // Each hold is judged at its first boundary, which for a brief one is its end.
             let is_first_boundary = edge.is_end == is_brief;
             if is_first_boundary && is_excess {
                 inspection.census.count(TOO_MANY, &|| None);
-                inspection.accuse(0, &|| self.too_many(new, others().collect(), permits));
+                inspection.accuse(LockRule::WithinLimit as u8, &|| {
+                    self.too_many(hold, others().collect(), permits)
+                });
             }
 
             if is_brief {
                 continue;
             }
             if edge.is_end {
-                held.remove(&edge.span);
+                ongoing.remove(&edge.span);
             } else {
-                held.insert(edge.span);
+                ongoing.insert(edge.span);
             }
         }
         Ok(())
@@ -337,6 +367,9 @@ impl LockHolds<'_> {
 
     /// Checks each refused acquire. It is legal only if all permits may have been held at some
     /// moment during the call.
+    ///
+    /// One sweep over the starts and ends of the possible holds counts the permits in two ways: all
+    /// that are `possible`, and only those that an acknowledged acquire was `granted`.
     fn explain_refusals(
         &self,
         permits: usize,
@@ -344,9 +377,9 @@ impl LockHolds<'_> {
     ) -> Result<(), Reason> {
         let history = self.history;
         let edges = edges(&self.possible);
-        let mut all = PermitCounts::default();
+        let mut of_all_clients = PermitCounts::default();
         let mut by_client = FxHashMap::<u64, PermitCounts>::default();
-        let mut past = 0;
+        let mut next_edge = 0;
 
         for &RefusedAcquire { op, own } in &self.refusals {
             inspection.check_stop()?;
@@ -355,42 +388,42 @@ impl LockHolds<'_> {
 
             // Sweep on to the call of the refused acquire.
             while let Some(edge) = edges
-                .get(past)
+                .get(next_edge)
                 .filter(|edge| edge.position < refusal.called)
             {
-                let (holder, by) = self.change_at(edge);
-                all.add(by);
-                by_client.entry(holder).or_default().add(by);
-                past += 1;
+                let (holder, change) = self.change_at(edge);
+                of_all_clients.add(change);
+                by_client.entry(holder).or_default().add(change);
+                next_edge += 1;
             }
 
             // The client's own permits count by the order of its calls, and not by their positions.
-            let by_position = by_client.get(&client).copied().unwrap_or_default();
+            let own_by_position = by_client.get(&client).copied().unwrap_or_default();
             let mut held = PermitCounts {
-                possible: all.possible - by_position.possible + own.possible,
-                granted: all.granted - by_position.granted + own.granted,
+                possible: of_all_clients.possible - own_by_position.possible + own.possible,
+                granted: of_all_clients.granted - own_by_position.granted + own.granted,
             };
 
             // Follow the other clients' holds until the refusal returns.
             let is_full = |held: isize| held.cast_unsigned() >= permits;
             let mut may_be_full = is_full(held.possible);
             let mut is_full_by_grants = is_full(held.granted);
-            for edge in &edges[past..] {
+            for edge in &edges[next_edge..] {
                 if is_full_by_grants || edge.position > refusal.returned {
                     break;
                 }
-                let (holder, by) = self.change_at(edge);
+                let (holder, change) = self.change_at(edge);
                 if holder == client {
                     continue;
                 }
-                held.add(by);
+                held.add(change);
                 may_be_full |= is_full(held.possible);
                 is_full_by_grants |= is_full(held.granted);
             }
 
             inspection.census.count(REFUSED, &|| None);
             if !may_be_full {
-                inspection.accuse(2, &|| self.needless_refusal(op));
+                inspection.accuse(LockRule::RefusedIfFull as u8, &|| self.needless_refusal(op));
             } else if !is_full_by_grants {
                 // Only acquires of unknown outcome explain the refusal.
                 inspection.census.count(EXCUSED, &|| None);
@@ -430,44 +463,52 @@ impl LockHolds<'_> {
         Excerpt::of(self.history, self.noun(), &shown)
     }
 
-    fn too_many(&self, new: HeldSpan, mut others: Vec<HeldSpan>, permits: usize) -> Counterexample {
+    /// The counterexample for a hold, `excess`, that began while all permits were held. `others`
+    /// are the holds of other processes at that time.
+    fn too_many(
+        &self,
+        excess: HeldSpan,
+        mut others: Vec<HeldSpan>,
+        permits: usize,
+    ) -> Counterexample {
         others.sort_unstable_by_key(|span| span.acquire);
         let spans: Vec<_> = others
             .iter()
-            .chain([&new])
+            .chain([&excess])
             .map(|span| (span.first, span.last))
             .collect();
-        let excerpt = self.excerpt(&spans, new.acquire);
+        let excerpt = self.excerpt(&spans, excess.acquire);
 
         // The accused process itself holds the permits that the others do not.
-        let names: Vec<_> = others
+        let holders: Vec<_> = others
             .iter()
-            .chain(std::iter::repeat(&new))
-            .take(permits.min(5))
+            .chain(std::iter::repeat(&excess))
+            .take(permits.min(NAMED_MAX))
             .map(|span| excerpt.process(span.acquire))
             .collect();
         let what = if self.is_reentrant {
-            format!("{} still held it", names[0])
+            format!("{} still held it", holders[0])
         } else if permits == 1 {
-            format!("{} still held its only permit", names[0])
-        } else if permits <= 5 {
+            format!("{} still held its only permit", holders[0])
+        } else if permits <= NAMED_MAX {
             format!(
                 "all its {permits} permits were still held, by {}",
-                names.join(", ")
+                holders.join(", ")
             )
         } else {
             format!("all its {permits} permits were still held")
         };
 
-        let process = excerpt.process(new.acquire);
-        let lock = excerpt.object(new.acquire);
-        let deed = match row(self.history, new.acquire).action {
+        let process = excerpt.process(excess.acquire);
+        let lock = excerpt.object(excess.acquire);
+        // If the acquire has an unknown outcome, it is the release that shows the grant.
+        let deed = match row(self.history, excess.acquire).action {
             Action::Acquire => "acquired",
             _ => "acquired and released",
         };
         let headline = format!(
             "{process} {deed} {lock} {}, but {what}",
-            excerpt.returned(new.acquire)
+            excerpt.returned(excess.acquire)
         );
         excerpt.into_counterexample(headline)
     }

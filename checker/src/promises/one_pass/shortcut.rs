@@ -28,8 +28,9 @@ pub struct Shortcut {
     pub undelivered: Option<Undelivered>,
 }
 
-/// Judges a promise of delivery, or shows that a lease is kept. `None` if that takes an
-/// [`Inquiry`].
+/// Judges a queue's promise of delivery, or shows that a lease is kept, with far less memory than
+/// an [`Inquiry`]. `None` if it takes an inquiry after all: for any other promise, and for a lease
+/// that may be broken.
 pub fn shortcut(
     history: &CompactHistory,
     promise: Promise,
@@ -50,7 +51,7 @@ pub fn shortcut(
 
     // The verdict stays `None` if the promise is kept.
     let mut verdict = None;
-    let mut others = Vec::new();
+    let mut other_promises = Vec::new();
     let mut undelivered = None;
     if let Err(reason) = inspection.reserve(history.len(), BYTES_PER_OPERATION) {
         verdict = Some(Verdict::Undecided(Exhausted::because(reason)));
@@ -62,13 +63,14 @@ pub fn shortcut(
     } else {
         let keys = inspection.operations_by_key();
         let decide = |promise| delivery::decide_keys(history, initial, promise, &keys);
+        // The weaker promise of delivery is reported beside the verdict.
         if promise == Promise::AtLeastOnceAcked {
             let standing = match decide(Promise::AtLeastOnce) {
                 Ok(()) => Standing::Holds,
                 Err(Failure::Broken(_)) => Standing::Broken,
                 Err(Failure::Undecided(_)) => Standing::Undecided,
             };
-            others.push((Promise::AtLeastOnce, standing));
+            other_promises.push((Promise::AtLeastOnce, standing));
         }
         undelivered = delivery::count(history, initial, promise, &keys);
         if let Err(failure) = decide(promise) {
@@ -77,7 +79,7 @@ pub fn shortcut(
     }
 
     let (standing, witness) = linearize(&inspection);
-    others.insert(0, (Promise::Linearizable, standing));
+    other_promises.insert(0, (Promise::Linearizable, standing));
 
     let judgement = Judgement {
         verdict: verdict.unwrap_or(Verdict::Linearizable(witness)),
@@ -89,7 +91,7 @@ pub fn shortcut(
     };
     Some(Shortcut {
         judgement,
-        other_promises: others,
+        other_promises,
         undelivered,
     })
 }
@@ -123,11 +125,11 @@ fn linearize(inspection: &Inspection<'_>) -> (Standing, Witness) {
     let history = inspection.history;
 
     // The mutex model has no renewals, so a history with a lease renewal cannot be linearized.
-    let is_plain = operations(history).all(|(_, row)| row.action != Action::Renew);
-    let is_allowed = inspection
+    let has_no_renewals = operations(history).all(|(_, row)| row.action != Action::Renew);
+    let is_within_budget = inspection
         .reserve(history.len(), BYTES_PER_OPERATION)
         .is_ok();
-    if !is_plain || !is_allowed {
+    if !has_no_renewals || !is_within_budget {
         return (Standing::Undecided, Witness::default());
     }
     let Some(budget) = inspection.circumstances.budget else {

@@ -17,6 +17,13 @@ use crate::sorting::Sorting;
 use crate::spec::values::integer;
 use crate::spec::verdict::Counterexample;
 
+/// The rules of a counter. Of several broken ones, the first in this order is reported.
+enum CounterRule {
+    FinalSum,
+    WithinReach,
+    Agreement,
+}
+
 /// The widest range of possible sums for which the subset sums of a key's unknown additions are
 /// computed. If the range is wider, every number in it passes.
 const SUMS_MAX: i128 = 4_096;
@@ -113,7 +120,9 @@ struct CounterSight {
     most: i128,
 }
 
-/// The answers of all reads, and of the additions that return a value, each with its bounds.
+/// The answers of all reads, and of the additions that return a value, each with the least and the
+/// greatest value that it can have seen. The least has only the negative additions that were
+/// invoked before the answer returned, and the greatest only the positive ones.
 fn sights(of_key: &KeyHistory<'_>, initial: i128) -> Vec<CounterSight> {
     let history = of_key.history;
 
@@ -154,6 +163,8 @@ fn sights(of_key: &KeyHistory<'_>, initial: i128) -> Vec<CounterSight> {
     sights
 }
 
+/// Checks one counter for eventual consistency, and reports the first rule that it breaks to
+/// `inspection`. Fails only if the initial value is no integer.
 pub(super) fn inspect(
     of_key: &KeyHistory<'_>,
     inspection: &mut Inspection<'_>,
@@ -165,7 +176,7 @@ pub(super) fn inspect(
     };
     let added: i128 = of_key.acknowledged().map(|op| amount(history, op)).sum();
     let unknown: Vec<i128> = of_key.unknown().map(|op| amount(history, op)).collect();
-    let ends = CounterEnds::compute(initial + added, &unknown);
+    let possible_ends = CounterEnds::compute(initial + added, &unknown);
     let finals = &of_key.finals;
 
     // If even the first answer is out of reach, the counter may have had another initial value.
@@ -174,14 +185,18 @@ pub(super) fn inspect(
     let starts_elsewhere = sights.first().as_ref().is_some_and(is_impossible);
 
     // Each final read must be the sum of the acknowledged additions and of some unknown ones.
-    if let Some(&read) = finals.iter().find(|&&op| !ends.allow(seen(history, op))) {
-        let name = if seen(history, read) < ends.least {
+    if let Some(&read) = finals
+        .iter()
+        .find(|&&op| !possible_ends.allow(seen(history, op)))
+    {
+        let name = if seen(history, read) < possible_ends.least {
             LOST
         } else {
             NEVER_SENT
         };
         inspection.census.count(name, &|| key(history, read));
-        if inspection.accuse(0, &|| wrong_sum(of_key, read, &ends)) {
+        let rank = CounterRule::FinalSum as u8;
+        if inspection.accuse(rank, &|| wrong_sum(of_key, read, &possible_ends)) {
             inspection.census.may_have_started_filled = starts_elsewhere;
         }
         return Ok(());
@@ -192,7 +207,8 @@ pub(super) fn inspect(
         inspection
             .census
             .count(NEVER_SENT, &|| key(history, sight.op));
-        if inspection.accuse(1, &|| out_of_reach(of_key, sight)) {
+        let rank = CounterRule::WithinReach as u8;
+        if inspection.accuse(rank, &|| out_of_reach(of_key, sight)) {
             inspection.census.may_have_started_filled = starts_elsewhere;
         }
         return Ok(());
@@ -203,12 +219,15 @@ pub(super) fn inspect(
         .iter()
         .any(|&op| seen(history, op) != seen(history, finals[0]))
     {
-        let proofs = seen_in_time(of_key, &sights);
-        let is_late = proofs.is_empty() || may_differ(of_key, ends.sure, &proofs);
-        let name = if is_late { EXCUSED } else { DIVERGED };
+        let seen_earlier = seen_in_time(of_key, &sights);
+        let is_excused =
+            seen_earlier.is_empty() || may_differ(of_key, possible_ends.sure, &seen_earlier);
+        let name = if is_excused { EXCUSED } else { DIVERGED };
         inspection.census.count(name, &|| key(history, finals[0]));
-        if !is_late {
-            inspection.accuse(2, &|| diverged(of_key, &proofs));
+        if !is_excused {
+            inspection.accuse(CounterRule::Agreement as u8, &|| {
+                diverged(of_key, &seen_earlier)
+            });
         }
     }
     Ok(())

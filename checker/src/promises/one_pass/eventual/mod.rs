@@ -74,6 +74,9 @@ impl<'a> KeyHistory<'a> {
     }
 }
 
+/// Checks each set, counter or register for eventual consistency, or each set by Jepsen's
+/// `set-full`. Violations go to `inspection`. An error says why the history cannot pass even
+/// without one, as when a key has no final read.
 pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     let history = inspection.history;
     let promise = inspection.promise;
@@ -91,20 +94,20 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         Promise::SetFull => Ok(FinalStretch::none()),
         _ => FinalStretch::find(inspection),
     };
-    let found = finals.clone().unwrap_or_else(|_| FinalStretch::none());
+    let final_stretch = finals.clone().unwrap_or_else(|_| FinalStretch::none());
 
     let mut sets = sets::SetInspector::default();
-    let mut unread = None;
+    let mut unread_update = None;
     for operations in inspection.operations_by_key() {
         inspection.check_stop()?;
-        let of_key = KeyHistory::gather(history, operations, found);
+        let of_key = KeyHistory::gather(history, operations, final_stretch);
 
-        let acknowledged = of_key.acknowledged().next();
+        let first_acknowledged = of_key.acknowledged().next();
         if of_key.finals.is_empty() {
-            unread = unread.or(acknowledged);
+            unread_update = unread_update.or(first_acknowledged);
         }
         if contents != Contents::Set
-            && let Some(op) = acknowledged
+            && let Some(op) = first_acknowledged
         {
             inspection.census.count("updated", &|| None);
             if of_key.finals.is_empty() {
@@ -141,7 +144,7 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         return Ok(());
     }
 
-    if let Some(op) = unread {
+    if let Some(op) = unread_update {
         return Err(Reason::Untested(format!(
             "the key {} was updated, but has no final read. Read every key at the end",
             plain(&key(history, op).unwrap_or_default())

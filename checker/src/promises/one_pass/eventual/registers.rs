@@ -16,6 +16,13 @@ use crate::promises::one_pass::inspection::{Inspection, answer, key, row};
 use crate::spec::values::canonical;
 use crate::spec::verdict::Counterexample;
 
+/// The rules of a register. Of several broken ones, the first in this order is reported.
+enum RegisterRule {
+    Written,
+    Kept,
+    Agreement,
+}
+
 /// The updates that may have written one value.
 #[derive(Default)]
 struct ValueWriters {
@@ -52,30 +59,14 @@ fn found(history: &CompactHistory, op: u32) -> Option<ValueId> {
     (found != ValueId::ABSENT).then_some(found)
 }
 
+/// Checks one register for eventual consistency, and reports the first rule that it breaks to
+/// `inspection`: every value was written, the writes are not all lost, and the final reads agree.
 pub(super) fn inspect(of_key: &KeyHistory<'_>, inspection: &mut Inspection<'_>) {
     let history = of_key.history;
     let initial_value = inspection.circumstances.initial.map(canonical);
     let initial = history.values().find(&initial_value.unwrap_or_default());
-
-    // For each value, gather its writes, and a read that showed it before the quiet time.
-    let mut writers: FxHashMap<ValueId, ValueWriters> = FxHashMap::default();
-    for op in of_key.unknown().chain(of_key.acknowledged()) {
-        let of_value = writers.entry(written(history, op)).or_default();
-        if of_value.all == 0 || op < of_value.first {
-            of_value.first = op;
-        }
-        of_value.last = op;
-        of_value.all += 1;
-        of_value.unknown += u32::from(row(history, op).fate == Fate::Unknown);
-    }
+    let writers = writers_by_value(of_key, initial);
     let seen = |read: u32| row(history, read).answer;
-    for &read in &of_key.reads {
-        let is_early =
-            row(history, read).returned < of_key.stretch.calm && Some(seen(read)) != initial;
-        if is_early && let Some(of_value) = writers.get_mut(&seen(read)) {
-            of_value.sighting = Some(read);
-        }
-    }
 
     // Each value that was found must be the initial one, or have a write that came in time.
     for &read in of_key
@@ -100,7 +91,9 @@ pub(super) fn inspect(of_key: &KeyHistory<'_>, inspection: &mut Inspection<'_>) 
         }
 
         inspection.census.count(NEVER_SENT, &|| key(history, read));
-        if inspection.accuse(0, &|| invented(history, read, value, write)) {
+        let rank = RegisterRule::Written as u8;
+        if inspection.accuse(rank, &|| invented(history, read, value, write)) {
+            // If even the first read is wrong, the value may be older than the history.
             let is_first = of_key.reads.first().is_none_or(|first| read <= *first);
             inspection.census.may_have_started_filled = is_first;
         }
@@ -115,18 +108,20 @@ pub(super) fn inspect(of_key: &KeyHistory<'_>, inspection: &mut Inspection<'_>) 
         && let Some(write) = of_key.acknowledged().last()
     {
         inspection.census.count(LOST, &|| key(history, read));
-        inspection.accuse(1, &|| forgotten(history, write, read));
+        inspection.accuse(RegisterRule::Kept as u8, &|| {
+            forgotten(history, write, read)
+        });
         return;
     }
 
     // The final reads must agree, except in values that an unknown write may have made late.
-    let mut settled = finals.iter().copied().filter(|&read| {
+    let mut must_agree = finals.iter().copied().filter(|&read| {
         writers
             .get(&seen(read))
             .is_none_or(|of_value| !of_value.may_be_late())
     });
-    if let Some(one) = settled.next()
-        && let Some(other) = settled.find(|&read| seen(read) != seen(one))
+    if let Some(one) = must_agree.next()
+        && let Some(other) = must_agree.find(|&read| seen(read) != seen(one))
     {
         inspection.census.count(DIVERGED, &|| key(history, one));
         let sources = [one, other]
@@ -140,12 +135,42 @@ pub(super) fn inspect(of_key: &KeyHistory<'_>, inspection: &mut Inspection<'_>) 
                 shown.extend(of_value.sighting);
             }
         }
-        inspection.accuse(2, &|| diverged(history, &shown, one, other));
+        inspection.accuse(RegisterRule::Agreement as u8, &|| {
+            diverged(history, &shown, one, other)
+        });
     } else if finals.iter().any(|&read| seen(read) != seen(finals[0])) {
         inspection
             .census
             .count(EXCUSED, &|| key(history, finals[0]));
     }
+}
+
+/// For each value, its writes, and a read that showed it before the quiet time. A read of the
+/// `initial` value proves no write, and does not count.
+fn writers_by_value(
+    of_key: &KeyHistory<'_>,
+    initial: Option<ValueId>,
+) -> FxHashMap<ValueId, ValueWriters> {
+    let history = of_key.history;
+    let mut writers: FxHashMap<ValueId, ValueWriters> = FxHashMap::default();
+    for op in of_key.unknown().chain(of_key.acknowledged()) {
+        let of_value = writers.entry(written(history, op)).or_default();
+        if of_value.all == 0 || op < of_value.first {
+            of_value.first = op;
+        }
+        of_value.last = op;
+        of_value.all += 1;
+        of_value.unknown += u32::from(row(history, op).fate == Fate::Unknown);
+    }
+
+    for &read in &of_key.reads {
+        let seen = row(history, read).answer;
+        let is_early = row(history, read).returned < of_key.stretch.calm && Some(seen) != initial;
+        if is_early && let Some(of_value) = writers.get_mut(&seen) {
+            of_value.sighting = Some(read);
+        }
+    }
+    writers
 }
 
 fn answer_text(history: &CompactHistory, read: u32) -> String {

@@ -165,6 +165,9 @@ impl ElementFate {
 }
 
 impl SetInspector {
+    /// Checks one set, element by element, and reports to `inspection`. Jepsen's `set-full` judges
+    /// an element by the last read alone, and eventual consistency by all final reads. An element
+    /// that those reads have is stable, and the time until reads showed it is measured.
     pub(super) fn inspect(
         &mut self,
         of_key: &KeyHistory<'_>,
@@ -188,9 +191,9 @@ impl SetInspector {
         };
         self.elements = vec![initial_fate; self.initial.len()];
         self.take_updates(of_key);
-        let is_full = inspection.promise == Promise::SetFull;
+        let is_set_full = inspection.promise == Promise::SetFull;
         let has_removes = self.elements.iter().any(ElementFate::may_be_removed);
-        if is_full && (has_removes || !of_key.probes.is_empty()) {
+        if is_set_full && (has_removes || !of_key.probes.is_empty()) {
             let why = "`set-full` knows only adds and reads, and no `remove` or `contains`: \
                        promise \"eventual\"";
             return Err(Reason::NotCovered(why.to_owned()));
@@ -198,7 +201,9 @@ impl SetInspector {
         self.take_reads(of_key, inspection)?;
         self.take_probes(of_key);
 
-        let own = if is_full {
+        // The client of the last read must find what it has just added or read itself, even where
+        // equal times hide that order.
+        let own = if is_set_full {
             own_proofs(of_key)
         } else {
             FxHashMap::default()
@@ -209,7 +214,7 @@ impl SetInspector {
             if element.is_acknowledged && place >= self.initial.len() {
                 inspection.census.count(ACKNOWLEDGED, &|| None);
             }
-            let is_stable = if is_full {
+            let is_stable = if is_set_full {
                 self.judge_by_last_read(place, of_key, &own, inspection)
             } else {
                 self.judge_by_final_reads(place, of_key, inspection)
@@ -241,14 +246,15 @@ impl SetInspector {
         self.initial.get(place).cloned().unwrap_or_else(added)
     }
 
+    /// Sums up the adds and removes of a set in `elements`, with one entry for each element.
     fn take_updates(&mut self, of_key: &KeyHistory<'_>) {
         let history = of_key.history;
-        let yes: Option<ValueId> = history.values().find(&Value::Bool(true));
+        let true_id: Option<ValueId> = history.values().find(&Value::Bool(true));
 
         for &op in &of_key.updates {
             let update = row(history, op);
-            let known = self.place(history, &history.values().get(update.argument));
-            let place = known.unwrap_or_else(|| {
+            let known_place = self.place(history, &history.values().get(update.argument));
+            let place = known_place.unwrap_or_else(|| {
                 self.places[update.argument.at()] = narrow(self.elements.len());
                 self.elements.push(ElementFate {
                     update: op,
@@ -273,7 +279,7 @@ impl SetInspector {
                 (_, Fate::Unknown) => element.has_unknown_remove = true,
                 _ => {
                     element.has_completed_remove = true;
-                    if Some(update.answer) == yes {
+                    if Some(update.answer) == true_id {
                         element.removal = op;
                     }
                 }
@@ -371,76 +377,92 @@ impl SetInspector {
         }
     }
 
-    /// Judges the values that no add explains. `set-full` allows such a value, but not that it
-    /// vanishes again.
+    /// Judges the values that an answer has although no add explains them. Eventual consistency
+    /// forbids them. `set-full` allows such a value, but not that the last read lacks it again.
+    ///
+    /// `own_proofs` has the operations by which the client of the last read itself knew of a value.
     fn judge_inventions(
         &mut self,
         of_key: &KeyHistory<'_>,
-        own: &FxHashMap<Value, u32>,
+        own_proofs: &FxHashMap<Value, u32>,
         inspection: &mut Inspection<'_>,
     ) {
         let history = of_key.history;
-        let is_full = inspection.promise == Promise::SetFull;
+        let is_set_full = inspection.promise == Promise::SetFull;
 
         // Elements of the first read may predate the history, so they are reported last.
         let mut invented = Vec::new();
         for (value, op) in std::mem::take(&mut self.invented) {
-            let is_first = of_key.reads.first().is_none_or(|first| op <= *first);
-            invented.push((is_first, op, value));
+            let may_predate = of_key.reads.first().is_none_or(|first| op <= *first);
+            invented.push((may_predate, op, value));
         }
         invented.sort_unstable();
 
-        let last = if is_full && !invented.is_empty() {
+        let last_read = if is_set_full && !invented.is_empty() {
             of_key.reads.last()
         } else {
             None
         };
-        let last_answer = last.map(|&last| answer(history, last)).unwrap_or_default();
-        let in_last: FxHashSet<&Value> = items(&last_answer).iter().collect();
+        let last_answer = last_read
+            .map(|&last_read| answer(history, last_read))
+            .unwrap_or_default();
+        let in_last_read: FxHashSet<&Value> = items(&last_answer).iter().collect();
 
-        for (is_first, op, value) in invented {
+        for (may_predate, op, value) in invented {
             inspection.census.count(NEVER_SENT, &|| Some(value.clone()));
-            let rank = if is_first { 3 } else { 0 };
-            let proof = own.get(&value).copied().unwrap_or(op);
-            if let Some(&last) = last
-                && !in_last.contains(&value)
-                && history.precedes(proof, last)
+            // Of several violations, the one of the lowest rank is reported.
+            let rank = if may_predate { 3 } else { 0 };
+            let proof = own_proofs.get(&value).copied().unwrap_or(op);
+            if let Some(&last_read) = last_read
+                && !in_last_read.contains(&value)
+                && history.precedes(proof, last_read)
             {
                 inspection.census.count(LOST, &|| Some(value.clone()));
                 inspection.accuse(1, &|| {
-                    self.lost(of_key, &value, [NONE, proof, last], "last")
+                    self.lost(of_key, &value, [NONE, proof, last_read], "last")
                 });
-            } else if !is_full && inspection.accuse(rank, &|| self.never_sent(of_key, op, &value)) {
-                inspection.census.may_have_started_filled = is_first;
+            } else if !is_set_full
+                && inspection.accuse(rank, &|| self.never_sent(of_key, op, &value))
+            {
+                inspection.census.may_have_started_filled = may_predate;
             }
         }
     }
 
-    /// Judges an element by `set-full`, and returns whether it is in the last read.
+    /// Judges the element at `place` by `set-full`, and returns whether it is in the last read. If
+    /// not, it counts as lost or as never read.
+    ///
+    /// A proof is an add or a read that shows that the element was in the set. `own_proofs` has
+    /// those that the client of the last read made just before it.
     fn judge_by_last_read(
         &self,
         place: usize,
         of_key: &KeyHistory<'_>,
-        own: &FxHashMap<Value, u32>,
+        own_proofs: &FxHashMap<Value, u32>,
         inspection: &mut Inspection<'_>,
     ) -> bool {
         let history = of_key.history;
         let element = self.elements[place];
-        let last = of_key.reads.last().copied();
-        if last.is_some_and(|last| element.absent != last) {
+        let last_read = of_key.reads.last().copied();
+        if last_read.is_some_and(|last_read| element.absent != last_read) {
             return true;
         }
 
         // The element is lost only if it was known to be in the set before the last read.
         let value = self.value(history, place);
-        let proof = own.get(&value).copied().unwrap_or(element.proof(history));
+        let proof = own_proofs
+            .get(&value)
+            .copied()
+            .unwrap_or(element.proof(history));
         let is_initial = place < self.initial.len();
-        let name = match last {
-            Some(last) if is_initial || (proof != NONE && history.precedes(proof, last)) => {
+        let category = match last_read {
+            Some(last_read)
+                if is_initial || (proof != NONE && history.precedes(proof, last_read)) =>
+            {
                 let shown = [
                     element.first_add,
                     if is_initial { NONE } else { proof },
-                    last,
+                    last_read,
                 ];
                 inspection.accuse(0, &|| self.lost(of_key, &value, shown, "last"));
                 LOST
@@ -448,12 +470,12 @@ impl SetInspector {
             _ => NEVER_READ,
         };
 
-        inspection.census.count(name, &|| Some(value.clone()));
+        inspection.census.count(category, &|| Some(value.clone()));
         false
     }
 
-    /// Judges an element by eventual consistency. Returns whether it was added for good, and is in
-    /// every final read.
+    /// Judges the element at `place` by eventual consistency. Returns whether it was added for
+    /// good, and is in every final read.
     fn judge_by_final_reads(
         &self,
         place: usize,
@@ -462,23 +484,25 @@ impl SetInspector {
     ) -> bool {
         let history = of_key.history;
         let element = self.elements[place];
-        let [denial, affirmation] = self.probed.get(&place).copied().unwrap_or_default();
-        let is_lacked = (element.present as usize) < of_key.finals.len() || denial.is_some();
-        let is_owed = element.is_acknowledged && !element.may_be_removed();
-        let is_shown = element.present > 0 || affirmation.is_some();
+        // The final answers are those of the final reads, and of any final `contains`.
+        let [contains_false, contains_true] = self.probed.get(&place).copied().unwrap_or_default();
+        let some_lack_it =
+            (element.present as usize) < of_key.finals.len() || contains_false.is_some();
+        let must_be_present = element.is_acknowledged && !element.may_be_removed();
+        let some_have_it = element.present > 0 || contains_true.is_some();
         if element.adds == 0 {
             return false;
         }
 
-        let name = if !is_shown && !is_lacked {
+        let category = if !some_have_it && !some_lack_it {
             NEVER_READ
-        } else if is_shown && element.removal != NONE && element.adds == 1 {
+        } else if some_have_it && element.removal != NONE && element.adds == 1 {
             // A remove has undone the only add.
             inspection.accuse(1, &|| self.reappeared(place, of_key));
             REAPPEARED
-        } else if !is_lacked {
+        } else if !some_lack_it {
             return !element.may_be_removed();
-        } else if is_owed {
+        } else if must_be_present {
             inspection.accuse(0, &|| {
                 let add = if place < self.initial.len() {
                     NONE
@@ -489,22 +513,23 @@ impl SetInspector {
                 self.lost(of_key, &self.value(history, place), shown, "final")
             });
             LOST
-        } else if !is_shown && element.has_completed_remove {
+        } else if !some_have_it && element.has_completed_remove {
             // The element is rightly gone.
             return false;
-        } else if !is_shown && !element.is_acknowledged && element.sighting == NONE {
+        } else if !some_have_it && !element.is_acknowledged && element.sighting == NONE {
             // Nothing shows that its adds ever took effect.
             NEVER_READ
-        } else if is_shown && !element.may_be_late(of_key) {
+        } else if some_have_it && !element.may_be_late(of_key) {
             inspection.accuse(2, &|| self.diverged(place, of_key));
             DIVERGED
         } else {
+            // An update of unknown outcome explains why the element is missing.
             EXCUSED
         };
 
         inspection
             .census
-            .count(name, &|| Some(self.value(history, place)));
+            .count(category, &|| Some(self.value(history, place)));
         false
     }
 
@@ -579,7 +604,8 @@ impl SetInspector {
     }
 
     /// The counterexample for a lost element. `proof` is the add or the read that shows that the
-    /// element was there, and `read` lacks it.
+    /// element was there, and `read` lacks it. `add` is only shown beside them, and may be `NONE`.
+    /// `which` is the headline's word for the read: "last" or "final".
     fn lost(
         &self,
         of_key: &KeyHistory<'_>,
