@@ -37,8 +37,12 @@ const FEW_SOURCES: usize = 8;
 /// whatever came before them.
 type ViewReplay<'a> = Box<dyn Fn(&[u32], bool, u32) -> bool + 'a>;
 
-/// Decides a promise, starting from a likely order of all operations. A session guarantee takes
-/// the operations of one key. Sequential consistency keeps `pairs` instead of sessions, if given.
+/// Decides a promise by finding a view for each operation: the updates that it sees, which must
+/// give its answer. The search starts from a likely `order` of all operations, and repairs one
+/// wrong answer after another.
+///
+/// A session guarantee takes the operations of one key. Sequential consistency keeps the order of
+/// `pairs` instead of the sessions, if they are given.
 pub(super) fn decide(
     attempt: &Attempt<'_>,
     promise: Promise,
@@ -71,17 +75,23 @@ pub(super) fn decide(
         has_flaws: true,
     };
 
+    // If a register's values repeat, a read has too many possible writers to guess among. A search
+    // that interleaves the sessions may find an order sooner.
     let has_sessions = promise == Promise::Sequential && pairs.is_none();
     if has_sessions && attempt.model.contents() == Contents::Value && search.interleaves(&judged)? {
         return Ok(());
     }
 
+    // The forced repairs find most violations, so they all come before the first guess.
     for may_guess in [false, true] {
         while search.has_flaws && search.sweep(&judged, may_guess)? {}
     }
     Ok(search.verify()?)
 }
 
+/// Makes the function that tests a view on the model `B`: whether the updates in `view`, applied in
+/// order, give the answer of `op`. Unless `is_whole`, they are only the end of the view, and must
+/// give the answer whatever came before them.
 fn replay<'a, B: Decode>(
     initial: Option<&Value>,
     all: &'a [Recorded],
@@ -91,33 +101,33 @@ fn replay<'a, B: Decode>(
 
     // Only effects that accumulate are cached. A replay may need many of them, but only one write
     // and one answer.
-    let mut kept = Vec::with_capacity(all.len());
+    let mut cached_effects = Vec::with_capacity(all.len());
     for op in all {
         decode_visible::<B>(op)?;
         let effect = decode_effect(op)?;
         let accumulates = !object.overwrites(&effect, None) && !object.is_pure(&effect, None);
-        kept.push(accumulates.then(|| Box::new(effect)));
+        cached_effects.push(accumulates.then(|| Box::new(effect)));
     }
 
     Ok(Box::new(move |view, is_whole, op| {
-        let effect = |update: u32| match &kept[update as usize] {
+        let effect = |update: u32| match &cached_effects[update as usize] {
             Some(effect) => Some(Cow::Borrowed(&**effect)),
             None => decode_effect(&all[update as usize]).ok().map(Cow::Owned),
         };
 
         // The replay starts at the last overwrite. Without one, it needs the whole view.
-        let first = view.iter().rposition(|&update| {
+        let last_overwrite = view.iter().rposition(|&update| {
             effect(update).is_some_and(|effect| object.overwrites(&effect, None))
         });
         let Ok((input, seen)) = &decode_visible::<B>(&all[op as usize]) else {
             return false;
         };
-        if !is_whole && first.is_none() && !object.overwrites(input, seen.as_ref()) {
+        if !is_whole && last_overwrite.is_none() && !object.overwrites(input, seen.as_ref()) {
             return false;
         }
 
         let mut state = object.init();
-        for &update in &view[first.unwrap_or(0)..] {
+        for &update in &view[last_overwrite.unwrap_or(0)..] {
             let Some(effect) = effect(update) else {
                 return false;
             };
@@ -223,27 +233,33 @@ impl ViewSearch<'_> {
         Ok(step)
     }
 
-    /// The clauses that an answer violates, and edges that are likely to satisfy them. If the
-    /// answer rests on a compare-and-set of unknown outcome, that must have matched too.
+    /// Finds what is wrong with the updates that `op` sees now. Each flaw becomes a clause: a
+    /// choice of edges, one of which must be added to repair it. No clause means that the answer is
+    /// right. For a wrong sum, the second result has edges that are likely to make it right at
+    /// once.
+    ///
+    /// If the answer rests on a compare-and-set of unknown outcome, that must have matched too, so
+    /// it is examined next.
     fn flaws(&mut self, mut op: u32) -> (Vec<Clause>, Vec<ViewEdge>) {
-        let mut unless = Clause::default();
+        let mut hide_the_cas = Clause::default();
         loop {
             let sight = Sight::of(&self.rules, &mut self.graph, op);
+            // On a key that only grows, the operation may not see one that found a larger value.
             if let Some(repairs) = sight.descent() {
-                return (vec![sight.clause(repairs, &unless)], Vec::new());
+                return (vec![sight.clause(repairs, &hide_the_cas)], Vec::new());
             }
 
             // Gather the repairs for each need that is not met, and the write that the answer rests
             // on.
             let mut flaws = Vec::new();
             let mut shortcut = Vec::new();
-            let mut base = None;
+            let mut source_write = None;
             let function = |op: u32| &self.rules.all[op as usize].input.f;
             for need in &self.rules.facts[op as usize].needs {
                 match &**need {
                     Need::Ending(ending) => {
                         flaws.extend(sight.ending(ending));
-                        base = sight.base(ending);
+                        source_write = sight.base(ending);
                     }
                     Need::Sum(sum) => {
                         if let Some(repairs) = sight.sum(sum) {
@@ -252,12 +268,12 @@ impl ViewSearch<'_> {
                         }
                     }
                     Need::Replay => {
-                        let view = sight.updates(true);
+                        let view = sight.seen_updates();
                         let is_right = (self.replay)(&view, true, op);
                         if !is_right {
                             flaws.push(sight.all_repairs());
                         }
-                        base = view.into_iter().rfind(|&update| {
+                        source_write = view.into_iter().rfind(|&update| {
                             !matches!(function(update), Function::Append | Function::Add)
                         });
                     }
@@ -267,18 +283,18 @@ impl ViewSearch<'_> {
             // Go on with an unknown compare-and-set behind a right answer. Hiding it from this
             // operation is one more way to repair its flaws.
             if flaws.is_empty()
-                && let Some(cas) = base
+                && let Some(cas) = source_write
                 && *function(cas) == Function::Cas
                 && answer(&self.rules.all[cas as usize]).is_none()
             {
-                unless = sight.clause(vec![Repair::Hide(cas)], &unless);
+                hide_the_cas = sight.clause(vec![Repair::Hide(cas)], &hide_the_cas);
                 op = cas;
                 continue;
             }
 
             let clauses = flaws
                 .into_iter()
-                .map(|repairs| sight.clause(repairs, &unless))
+                .map(|repairs| sight.clause(repairs, &hide_the_cas))
                 .collect();
             return (clauses, shortcut);
         }
@@ -295,7 +311,7 @@ impl ViewSearch<'_> {
             self.graph.attempt.may_go_on()?;
             let recorded = &self.rules.all[op as usize];
             let gives =
-                |sight: Sight<'_>| (self.replay)(&sight.updates(true), sight.is_whole(), op);
+                |sight: Sight<'_>| (self.replay)(&sight.seen_updates(), sight.is_whole(), op);
             if answer(recorded).is_some_and(|answer| *answer != Answer::default())
                 && !gives(Sight::of(&self.rules, &mut self.graph, op))
                 && !gives(Sight::above(&self.rules, &mut self.graph, op, 0))

@@ -62,7 +62,10 @@ pub(super) struct ViewChoices {
 }
 
 impl ViewChoices {
-    /// Adds an edge of the clause, or takes back a guess in its way.
+    /// Takes one step towards satisfying a clause, which demands one of its edges. If only one edge
+    /// fits the graph, whatever was guessed, it is added as proved. Otherwise the first that fits
+    /// is added as a guess, if `may_guess`. If none fits, the latest guess in the way is taken
+    /// back.
     pub(super) fn settle(
         &mut self,
         graph: &mut ViewGraph<'_>,
@@ -70,28 +73,28 @@ impl ViewChoices {
         may_guess: bool,
     ) -> Result<ClauseStep, Failure> {
         // Look for edges that fit. Two are enough to know that none of them is forced.
-        let mut free = Vec::new();
+        let mut fitting = Vec::new();
         for &edge in &clause.edges {
             if graph.has(edge) {
                 return Ok(ClauseStep::Nothing);
             }
             match self.obstacle(graph, edge) {
                 Some(grounds) => clause.given.extend(grounds),
-                None => free.push(edge),
+                None => fitting.push(edge),
             }
-            if free.len() > 1 {
+            if fitting.len() > 1 {
                 break;
             }
         }
 
         let owner = clause.operations[0];
         let missed = clause.missed;
-        let is_certain = !clause
+        let rests_on_no_guess = !clause
             .given
             .iter()
             .any(|reason| matches!(reason, EdgeReason::Guessed(_)));
-        match free[..] {
-            [only] if is_certain => {
+        match fitting[..] {
+            [only] if rests_on_no_guess => {
                 graph.insert(only, EdgeReason::Proved(self.learn(graph, clause)));
             }
             [first, ..] if may_guess => self.guess(graph, first, owner),
@@ -126,26 +129,28 @@ impl ViewChoices {
         fits
     }
 
-    /// The reasons that rule an edge out: a lemma, or a cycle that the edge would close. Of several
-    /// lemmas it takes the one with the oldest guesses, which backtracks furthest.
+    /// The reasons why `edge` cannot be added, or `None` if it can. It may close a cycle, or
+    /// complete a lemma: a set of guesses that were found to be incompatible. Of several lemmas
+    /// this takes the one with the oldest guesses, which backtracks furthest.
     fn obstacle(&self, graph: &mut ViewGraph<'_>, edge: ViewEdge) -> Option<Vec<EdgeReason>> {
         graph.attempt.visit(8);
-        let Some(&number) = self.numbers.get(&edge) else {
+        // An edge that was never guessed is in no lemma.
+        let Some(&own_guess) = self.numbers.get(&edge) else {
             return graph.cycle(edge);
         };
 
         // A lemma rules the edge out if all its other guesses are in the graph. It is as old as the
         // latest of them.
-        let others = |lemma: u32| {
+        let other_guesses = |lemma: u32| {
             let guesses = self.lemmas[lemma as usize].guesses.iter().copied();
-            guesses.filter(move |&guess| guess != number)
+            guesses.filter(move |&guess| guess != own_guess)
         };
-        let oldest = self.guesses[number as usize]
+        let oldest = self.guesses[own_guess as usize]
             .lemmas
             .iter()
             .filter_map(|&lemma| {
                 let mut latest = 0;
-                for guess in others(lemma) {
+                for guess in other_guesses(lemma) {
                     graph.attempt.visit(1);
                     latest = self.guesses[guess as usize].made?.time.max(latest);
                 }
@@ -156,7 +161,7 @@ impl ViewChoices {
             return graph.cycle(edge);
         };
 
-        let reasons = others(lemma)
+        let reasons = other_guesses(lemma)
             .map(EdgeReason::Guessed)
             .chain([EdgeReason::Proved(lemma)])
             .collect();

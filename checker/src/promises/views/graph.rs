@@ -59,7 +59,8 @@ pub(super) struct ViewGraph<'a> {
 }
 
 impl<'a> ViewGraph<'a> {
-    /// `key_of` numbers the keys of the nodes that are updates.
+    /// A graph without edges, whose nodes start in this `order`. `key_of` gives the number of a
+    /// node's key if the node is an update, and `None` otherwise.
     pub(super) fn new(
         attempt: &'a Attempt<'a>,
         order: Vec<u32>,
@@ -140,9 +141,13 @@ impl<'a> ViewGraph<'a> {
         edges.all(|(edge, _)| self.place(edge.from) < self.place(edge.to))
     }
 
-    /// Walks back from a node, down to a place. Proved edges wait for the promised ones and guessed
-    /// edges for both, so that a path rests on few guesses and its proof names few operations.
-    /// The nodes that are shown to the start itself are reached wherever they are.
+    /// Marks the ancestors of `start` that stand at the place `floor` of the order or later, each
+    /// with its path to `start`. Promised edges are followed first, then proved and then guessed
+    /// ones, so that a path rests on few guesses and its proof names few operations.
+    ///
+    /// With `only_shown` it finds what `start` sees: it follows only the edges that make their
+    /// source visible, and takes those into `start` itself even from below the floor. Without it,
+    /// the walk ends as soon as it reaches the node at the floor.
     pub(super) fn walk(&mut self, start: u32, floor: u32, only_shown: bool) {
         // Forget the last walk, and enter the start by an edge from itself.
         for node in self.reached.drain(..) {
@@ -157,27 +162,27 @@ impl<'a> ViewGraph<'a> {
         self.waiting[0].push_back((first, EdgeReason::Promised));
 
         // The queues are in the order of their priorities.
-        while let Some((edge, ground)) = self.waiting.iter_mut().find_map(VecDeque::pop_front) {
+        while let Some((edge, reason)) = self.waiting.iter_mut().find_map(VecDeque::pop_front) {
             let ViewEdge { from: node, to, .. } = edge;
             if self.has_reached(node) {
                 continue;
             }
-            self.onward[node as usize] = Some((to, ground));
+            self.onward[node as usize] = Some((to, reason));
             self.reached.push(node);
             if !only_shown && self.place(node) == floor {
                 break;
             }
 
             self.attempt.visit(1 + self.incoming[node as usize].len());
-            for &(edge, ground) in &self.incoming[node as usize] {
-                let is_near = self.place(edge.from) >= floor || (only_shown && node == start);
-                if is_near && !self.has_reached(edge.from) && (edge.shows || !only_shown) {
-                    let priority = match ground {
+            for &(edge, reason) in &self.incoming[node as usize] {
+                let is_in_range = self.place(edge.from) >= floor || (only_shown && node == start);
+                if is_in_range && !self.has_reached(edge.from) && (edge.shows || !only_shown) {
+                    let priority = match reason {
                         EdgeReason::Promised => 0,
                         EdgeReason::Proved(_) => 1,
                         EdgeReason::Guessed(_) => 2,
                     };
-                    self.waiting[priority].push_back((edge, ground));
+                    self.waiting[priority].push_back((edge, reason));
                 }
             }
         }

@@ -75,7 +75,9 @@ struct NumberedRegisters {
 }
 
 impl NumberedRegisters {
-    /// `None` if values are appended or added to, or an answer does not fit its call.
+    /// Numbers the keys and values of a history of registers, and reduces each operation to the
+    /// value that it must find and the one that it writes. `None` if values are appended or added
+    /// to, or an answer does not fit its call.
     fn new(initial: &Value, all: &[Recorded]) -> Option<Self> {
         let mut registers = NumberedRegisters::default();
         let mut keys = FxHashMap::default();

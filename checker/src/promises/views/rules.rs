@@ -14,6 +14,10 @@ use crate::promises::needs::OperationFacts;
 use crate::spec::operations::{Recorded, precedes};
 use crate::spec::partition::narrow;
 
+/// The two values of [`ViewEdge::shows`]: what the later node of an edge does with the earlier one.
+const SEES: bool = true;
+const ONLY_FOLLOWS: bool = false;
+
 /// A promise, and the history that it is applied to.
 pub(super) struct PromiseRules<'a> {
     pub(super) promise: Promise,
@@ -81,7 +85,9 @@ impl PromiseRules<'_> {
         sorted
     }
 
-    /// The graph, with its operations as close to the given order as the promise allows.
+    /// The graph of the edges that the promise demands before any answer is looked at, with its
+    /// nodes as close to `order` as those allow. Every edge orders two nodes, and some also make
+    /// the later node see the earlier one, with all that this sees.
     pub(super) fn graph<'a>(
         &self,
         attempt: &'a Attempt<'a>,
@@ -108,38 +114,38 @@ impl PromiseRules<'_> {
             // If the budget runs out here, the missing edges do no harm: the search gives up at its
             // first step.
             for &(first, then) in pairs.iter().take_while(|_| attempt.may_go_on().is_ok()) {
-                link(first, then, true);
+                link(first, then, SEES);
             }
             return graph;
         }
 
         let is_timed = heeds_real_time(self.promise);
-        for (op, before) in (0..).zip(predecessors(self.all)) {
+        for (op, previous) in (0..).zip(predecessors(self.all)) {
             // An update that has an answer takes effect after its view.
             if !spans_keys(self.promise)
                 && !self.facts[op as usize].needs.is_empty()
                 && self.is_update(op)
             {
-                link(self.view(op), op, false);
+                link(self.view(op), op, ONLY_FOLLOWS);
             }
 
             // The promise says what a session passes on from one operation to the next.
-            let Some(before) = before else { continue };
+            let Some(previous) = previous else { continue };
             let (from, to) = match self.promise {
-                Promise::ReadYourWrites => (before, self.view(op)),
-                Promise::MonotonicReads => (self.view(before), self.view(op)),
-                Promise::MonotonicWrites => (before, op),
-                Promise::WritesFollowReads => (self.view(before), op),
+                Promise::ReadYourWrites => (previous, self.view(op)),
+                Promise::MonotonicReads => (self.view(previous), self.view(op)),
+                Promise::MonotonicWrites => (previous, op),
+                Promise::WritesFollowReads => (self.view(previous), op),
                 _ => {
-                    link(before, op, true);
+                    link(previous, op, SEES);
                     continue;
                 }
             };
-            link(self.session(before), self.session(op), true);
-            link(from, self.session(op), true);
-            link(self.session(op), to, true);
+            link(self.session(previous), self.session(op), SEES);
+            link(from, self.session(op), SEES);
+            link(self.session(op), to, SEES);
             if is_timed && matches!(attempt.model.contents(), Contents::Value | Contents::Set) {
-                link(before, op, false);
+                link(previous, op, ONLY_FOLLOWS);
             }
         }
 
@@ -163,7 +169,7 @@ impl PromiseRules<'_> {
         // If the budget runs out here, the missing edges do no harm: the search gives up at its
         // first step.
         for (first, then) in in_real_time(attempt, self.all, updates).unwrap_or_default() {
-            link(first, then, false);
+            link(first, then, ONLY_FOLLOWS);
         }
     }
 }

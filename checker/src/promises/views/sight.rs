@@ -14,6 +14,9 @@ use crate::promises::attempt::MissedOperation;
 use crate::promises::needs::OperationFacts;
 use crate::sorting::Sorting;
 
+/// What the budget is charged for sorting the writes that may explain an answer, for each of them.
+const VISITS_TO_SORT_A_BASE: usize = 16;
+
 /// A change to the updates that an operation sees, or to their order. A list of repairs is
 /// exhaustive: every solution makes one of them.
 #[derive(Clone, Copy)]
@@ -21,6 +24,20 @@ pub(super) enum Repair {
     Show(u32),
     Hide(u32),
     Before(u32, u32),
+}
+
+/// The write that an answer shows, if it shows nothing else and no other write can explain it.
+fn only_source(facts: &OperationFacts) -> Option<u32> {
+    if let [only] = &facts.needs[..]
+        && let Some(ending) = only.as_ending()
+        && ending.tail.is_empty()
+        && !ending.from_start
+        && let [base] = ending.bases[..]
+    {
+        Some(base)
+    } else {
+        None
+    }
 }
 
 /// The updates that one operation sees in the current graph.
@@ -51,7 +68,8 @@ impl<'a> Sight<'a> {
         Sight::above(rules, graph, op, floor)
     }
 
-    /// The updates that `op` sees, from the place `floor` of the order on.
+    /// Finds the updates that `op` sees in the graph as it is now. Those before the place `floor`
+    /// of the order are ignored, which keeps a fresh read cheap in a long history.
     pub(super) fn above(
         rules: &'a PromiseRules<'a>,
         graph: &'a mut ViewGraph<'_>,
@@ -59,6 +77,7 @@ impl<'a> Sight<'a> {
         floor: u32,
     ) -> Self {
         let facts = &rules.facts[op as usize];
+        // Charge the budget, and more so if all updates of the key will be looked at.
         let visited = if floor == 0 {
             facts.key.updates.len()
         } else {
@@ -71,23 +90,13 @@ impl<'a> Sight<'a> {
         if rules.promise != Promise::Sequential {
             // A write that the answer must show may be far back. If no edge shows it directly, it
             // is taken for unseen and gets one, which costs less than the walk to it.
-            let certain = if floor > 0
-                && let [only] = &facts.needs[..]
-                && let Some(ending) = only.as_ending()
-                && ending.tail.is_empty()
-                && !ending.from_start
-                && let [base] = ending.bases[..]
-            {
-                Some(base)
-            } else {
-                None
-            };
-            let first = graph
+            let source = if floor > 0 { only_source(facts) } else { None };
+            let first_other_update = graph
                 .updates(facts.key.number, floor, u32::MAX)
                 .iter()
-                .find(|&&update| Some(update) != certain)
+                .find(|&&update| Some(update) != source)
                 .map_or(u32::MAX, |&update| graph.place(update));
-            graph.walk(rules.view(op), first, true);
+            graph.walk(rules.view(op), first_other_update, true);
         }
 
         Sight {
@@ -139,18 +148,19 @@ impl<'a> Sight<'a> {
         seen
     }
 
-    /// The key's other updates that the operation sees, or does not see if `seen` is false, in
-    /// order.
-    pub(super) fn updates(&self, seen: bool) -> Vec<u32> {
-        let all = &self.facts.key.updates;
-        let mut updates = if seen {
-            self.seen(all)
-        } else {
-            all.iter()
-                .copied()
-                .filter(|&update| !self.sees(update))
-                .collect()
-        };
+    /// The key's other updates that the operation sees, in order.
+    pub(super) fn seen_updates(&self) -> Vec<u32> {
+        self.others_in_order(self.seen(&self.facts.key.updates))
+    }
+
+    /// The key's other updates that the operation does not see, in order.
+    fn unseen_updates(&self) -> Vec<u32> {
+        let all = self.facts.key.updates.iter().copied();
+        self.others_in_order(all.filter(|&update| !self.sees(update)).collect())
+    }
+
+    /// Sorts updates by their places, and leaves out the operation itself.
+    fn others_in_order(&self, mut updates: Vec<u32>) -> Vec<u32> {
         updates.retain(|&update| update != self.op);
         self.graph.attempt.visit(4 * updates.len());
         updates.order_by(|&update| self.place(update));
@@ -163,8 +173,12 @@ impl<'a> Sight<'a> {
         seen.max_by_key(|&base| self.place(base))
     }
 
-    /// Checks that the visible updates end as `need` demands: with one of its base writes, and then
-    /// exactly its tail. Returns the alternative repairs for each mismatch.
+    /// Checks that the visible updates end as `need` demands. Returns a list of alternative repairs
+    /// for each mismatch, and so none if the answer is right.
+    ///
+    /// Take a read of "abc", where "a" was written and "b" and "c" were appended. Every write of
+    /// "a" is a possible *base*, and the two appends are the *tail*. The read must see a base and
+    /// then exactly the tail. Any other visible update after the base is an *intruder*.
     pub(super) fn ending(&self, need: &Ending) -> Vec<Vec<Repair>> {
         // The whole tail must be visible, and in its order.
         let mut flaws = Vec::new();
@@ -210,23 +224,8 @@ impl<'a> Sight<'a> {
             return Vec::new();
         }
 
-        // Try first the candidate write that changes the order least: the nearest one after the
-        // last visible update, or, if there is a tail of appends, before that tail.
-        let newest = match need.tail.first() {
-            Some(&first) => self.place(first),
-            None => seen
-                .iter()
-                .map(|&update| self.place(update))
-                .max()
-                .unwrap_or(0),
-        };
-        let mut bases = need.bases.clone();
-        self.graph.attempt.visit(16 * bases.len());
-        bases.order_by_key(|&base| {
-            let is_on_wrong_side = (self.place(base) < newest) == need.tail.is_empty();
-            (is_on_wrong_side, self.place(base).abs_diff(newest))
-        });
-
+        // Hide the intruder, or let the answer rest on a base that comes after it.
+        let bases = self.nearest_bases(need, &seen);
         let mut repairs = Vec::with_capacity(bases.len() + 1);
         if has_base && let Some(intruder) = intruder {
             repairs.push(Repair::Hide(intruder));
@@ -238,6 +237,29 @@ impl<'a> Sight<'a> {
             });
         }
         vec![repairs]
+    }
+
+    /// The writes on which the answer may be based, beginning with the one that changes the order
+    /// least: the nearest after the last `seen` update or, if appends follow it, before those.
+    fn nearest_bases(&self, need: &Ending, seen: &[u32]) -> Vec<u32> {
+        let wanted_place = match need.tail.first() {
+            Some(&first) => self.place(first),
+            None => seen
+                .iter()
+                .map(|&update| self.place(update))
+                .max()
+                .unwrap_or(0),
+        };
+
+        let mut bases = need.bases.clone();
+        self.graph
+            .attempt
+            .visit(VISITS_TO_SORT_A_BASE * bases.len());
+        bases.order_by_key(|&base| {
+            let is_on_wrong_side = (self.place(base) < wanted_place) == need.tail.is_empty();
+            (is_on_wrong_side, self.place(base).abs_diff(wanted_place))
+        });
+        bases
     }
 
     /// The first of the `seen` updates after `after` that the answer does not show. The tail must
@@ -316,6 +338,9 @@ impl<'a> Sight<'a> {
 
     /// The alternative changes to the visible updates that move their sum towards the answer;
     /// `None` if the sum is right.
+    ///
+    /// If the need has an update `until`, that must be visible, and only the updates before it
+    /// count. An update can then also enter or leave the sum by moving past that one.
     pub(super) fn sum(&self, need: &Sum) -> Option<Vec<Repair>> {
         if let Some(end) = need.until.filter(|&end| !self.sees(end)) {
             return Some(vec![Repair::Show(end)]);
@@ -328,18 +353,19 @@ impl<'a> Sight<'a> {
         // An unseen update helps if its amount has the sign of the shortfall.
         let helps = |op: u32| self.amount(op).signum() == sign;
         let mut repairs: Vec<Repair> = self
-            .updates(false)
+            .unseen_updates()
             .into_iter()
             .filter(|&update| helps(update))
             .map(Repair::Show)
             .collect();
 
         // A seen update can leave the sum if it harms, or enter it if it helps.
-        for op in self.updates(true).into_iter().rev() {
+        for op in self.seen_updates().into_iter().rev() {
             if Some(op) == need.until {
                 continue;
             }
-            match (self.counts(need, op), helps(op)) {
+            let is_in_sum = self.counts(need, op);
+            match (is_in_sum, helps(op)) {
                 (true, false) => {
                     repairs.extend(need.until.map(|end| Repair::Before(end, op)));
                     repairs.push(Repair::Hide(op));
@@ -360,8 +386,8 @@ impl<'a> Sight<'a> {
                 rest == 0
             })
         };
-        let mut seen = self.updates(true);
-        let mut unseen = self.updates(false);
+        let mut seen = self.seen_updates();
+        let mut unseen = self.unseen_updates();
         seen.reverse();
         unseen.retain(|&update| self.counts(need, update) && !self.rules.precedes(self.op, update));
         let shortfall = self.shortfall(need);
@@ -380,9 +406,9 @@ impl<'a> Sight<'a> {
 
     /// Every possible change to the view: hiding, showing or swapping updates.
     pub(super) fn all_repairs(&self) -> Vec<Repair> {
-        let seen = self.updates(true);
+        let seen = self.seen_updates();
         let hidden = seen.iter().rev().map(|&update| Repair::Hide(update));
-        let shown = self.updates(false).into_iter().map(Repair::Show);
+        let shown = self.unseen_updates().into_iter().map(Repair::Show);
         let swapped = seen
             .windows(2)
             .rev()
@@ -407,13 +433,15 @@ impl<'a> Sight<'a> {
         Some(ViewEdge { from, to, shows })
     }
 
-    /// Builds a clause that demands one of `repairs`, the most plausible first, or else an edge of
-    /// `unless`.
+    /// Turns alternative `repairs` into a clause for the search: a list of edges, the most
+    /// plausible first, one of which must be added. The edges of `unless` are further ways out, and
+    /// come last.
     pub(super) fn clause(&self, mut repairs: Vec<Repair>, unless: &Clause) -> Clause {
         self.graph.attempt.visit(16 + 8 * repairs.len());
 
-        // Try the likeliest repairs first: real systems serve stale reads more often than they
-        // reorder updates, and never show future updates.
+        // Repairs that agree with real time get the rank 0. The others follow by likelihood: real
+        // systems serve stale reads (1) more often than they reorder updates (2), and never show
+        // future updates (3).
         repairs.order_by(|repair| match *repair {
             Repair::Hide(node) => {
                 u32::from(self.rules.precedes(self.rules.operation(node), self.op))
@@ -438,6 +466,7 @@ impl<'a> Sight<'a> {
             }
         }
 
+        // If the clause cannot be satisfied, these operations explain the violation.
         clause.missed = match hidden[..] {
             [missed] => Some(MissedOperation {
                 observer: self.op,

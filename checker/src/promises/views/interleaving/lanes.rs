@@ -98,6 +98,9 @@ pub(super) struct SessionLanes<'a> {
 }
 
 impl<'a> SessionLanes<'a> {
+    /// Indexes `ops` for the search, given how many `keys` and `values` they have. The completed
+    /// operations are chained into lanes, which keep the order of each session. An update of
+    /// unknown outcome is in no lane: it is a spare, which the search may use once, or never.
     pub(super) fn new(
         ops: &'a [InterleavedOp],
         keys: usize,
@@ -143,6 +146,7 @@ impl<'a> SessionLanes<'a> {
             durations.push(op.returned - op.called);
         }
 
+        // The search measures how late a lane is in units of the median duration.
         durations.sort_unstable();
         lanes.span += durations.get(durations.len() / 2).unwrap_or(&0);
         lanes.clock.sort_unstable();
@@ -278,7 +282,9 @@ impl<'a> SessionLanes<'a> {
         writer.is_some_and(|writer| writer.called <= reader.returned.saturating_add(self.slack))
     }
 
-    /// Adds the spares that can happen now, and help to meet the demand of `blocked`.
+    /// Adds to `updates` the spares that may give the key of `blocked` the value that this
+    /// operation waits for. A spare is an update of unknown outcome. It must be unused, have been
+    /// called by `deadline`, and be able to happen now.
     fn add_spares(
         &mut self,
         state: &LaneState,
@@ -288,19 +294,19 @@ impl<'a> SessionLanes<'a> {
     ) {
         let mut demands = vec![blocked.demand];
         for tried in 0..SPARES_TRIED {
-            let among = match demands.get(tried) {
+            let candidates = match demands.get(tried) {
                 Some(&ValueDemand::Is(value)) => &self.uses[value as usize].spares,
                 Some(_) => &self.spares_by_key[blocked.key as usize],
                 None => return,
             };
 
             self.looks += 4;
-            for spare in self.unused(state, among, deadline) {
+            for spare in self.unused(state, candidates, deadline) {
                 let op = self.ops[spare as usize];
-                let is_next = op
+                let is_next_in_session = op
                     .follows
                     .is_none_or(|before| self.has_happened(state, before));
-                if !is_next {
+                if !is_next_in_session {
                     continue;
                 }
                 if op.is_legal(&state.values) {
@@ -346,12 +352,20 @@ impl Course for SessionLanes<'_> {
     type State = LaneState;
     type Move = u32;
 
+    /// Offers each update that may happen next, with a price by which the search ranks it. It is
+    /// the next operation of a lane, or a spare (an update of unknown outcome) that unblocks a
+    /// lane.
+    ///
+    /// At `effort` 0, spares are tried only for an operation that is due and that no completed
+    /// write can unblock. Returns the penalty for asking again, if more effort may find more.
     fn offer(
         &mut self,
         state: &LaneState,
         effort: u32,
         offers: &mut Vec<Offer<u32>>,
     ) -> Option<u64> {
+        // Updates keep to real time: the next one was called before any waiting operation returned,
+        // give or take the slack.
         let first_return = self.heads(state).map(|op| op.returned).min()?;
         let deadline = first_return.saturating_add(self.slack);
         let mut updates = Vec::new();
@@ -360,7 +374,7 @@ impl Course for SessionLanes<'_> {
                 continue;
             };
             if !op.is_legal(&state.values) {
-                if effort > 0 || op.called <= deadline && !self.is_awaiting_writer(state, op) {
+                if effort > 0 || (op.called <= deadline && !self.is_awaiting_writer(state, op)) {
                     self.add_spares(state, op, deadline, &mut updates);
                 }
             } else if op.called <= deadline {
@@ -376,11 +390,13 @@ impl Course for SessionLanes<'_> {
             let mut next = state.clone();
             self.apply(&mut next, update, &mut order);
 
-            let old = state.values[op.key as usize];
-            let loss = if op.writes == Some(old) {
+            // Overwriting a value that a waiting operation needs has a price. If nothing can bring
+            // the value back, the update is a dead end.
+            let overwritten = state.values[op.key as usize];
+            let loss = if op.writes == Some(overwritten) {
                 Some(0)
             } else {
-                self.price_of_losing(&next, old)
+                self.price_of_losing(&next, overwritten)
             };
             let Some(loss) = loss else { continue };
             let is_spare = op.returned == NEVER;
