@@ -72,7 +72,9 @@ pub(super) fn occasions(
     occasions
 }
 
-/// Why none of these histories tests a promise about sessions, if none does.
+/// Says why the `parts` of a history could not have broken a promise about sessions, as when no
+/// process reads a key twice under monotonic reads. `None` if one of them tests the promise, or if
+/// the promise is not about sessions.
 pub(super) fn gap<H: Deref<Target = RecordedHistory>>(
     attempt: &Attempt<'_>,
     promise: Promise,

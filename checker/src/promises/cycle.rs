@@ -16,30 +16,36 @@ const OPERATIONS_MAX: usize = 40;
 /// A matrix: `reasons[a][b]` says why operation `a` must come before `b`, if it must.
 type Reasons = Vec<Vec<Option<Why>>>;
 
-/// The shortest cycle that the promise forbids, if the answers show one without a case distinction.
+/// The shortest cycle of "must come before" that the promise forbids, to explain a violation.
+/// `None` if the history is too long, if the promise is not explained by cycles, or if the answers
+/// show none without a case distinction.
 pub(super) fn shortest(
     promise: Promise,
     all: &[Recorded],
     facts: &[OperationFacts],
 ) -> Option<Vec<CycleEdge>> {
-    let is_total = matches!(promise, Promise::Sequential | Promise::Linearizable);
-    if all.len() > OPERATIONS_MAX || !(is_total || promise == Promise::Causal) {
+    let needs_total_order = matches!(promise, Promise::Sequential | Promise::Linearizable);
+    if all.len() > OPERATIONS_MAX || !(needs_total_order || promise == Promise::Causal) {
         return None;
     }
-    let seen = seen(promise, all, facts);
+    let sees = seen(promise, all, facts);
 
-    // An operation must come before each update that is newer than the state that it observed.
-    let mut all_edges = seen.clone();
+    // An operation must come before each update that it missed, because that is newer than the
+    // state that it observed. That state is one of the writes `bases`, or the initial value,
+    // followed by the appends in `tail`.
+    let mut all_edges = sees.clone();
     for (op, ending) in endings(all, facts) {
         for &update in ending.among.iter() {
             if update as usize == op || ending.tail.contains(&update) {
                 continue;
             }
             let is_newer = match ending.bases[..] {
+                // Every update is newer than the initial value.
                 [] => ending.from_start,
                 [base] if !ending.from_start => {
-                    base != update && path(&seen, base as usize, update as usize).is_some()
+                    base != update && path(&sees, base as usize, update as usize).is_some()
                 }
+                // The answer does not tell which write it saw.
                 _ => false,
             };
             if is_newer {
@@ -50,11 +56,11 @@ pub(super) fn shortest(
 
     // A cycle is an edge with a path back. Causal consistency lets two operations miss each other,
     // so there the path may not have another miss.
-    let back = if is_total { &all_edges } else { &seen };
+    let edges_back = if needs_total_order { &all_edges } else { &sees };
     let pairs = (0..all.len()).flat_map(|a| (0..all.len()).map(move |b| (a, b)));
     let cycle = pairs
         .filter(|&(a, b)| all_edges[a][b].is_some())
-        .filter_map(|(a, b)| path(back, b, a))
+        .filter_map(|(a, b)| path(edges_back, b, a))
         .min_by_key(Vec::len)?;
 
     let mut edges = Vec::new();

@@ -143,8 +143,9 @@ impl Decider<'_> {
         self.in_one_order(attempt, all, &witness, &pairs)
     }
 
-    /// Linearizes `moved`, which is `history` with adjusted times. Suspects are numbered as in
-    /// `history`.
+    /// Looks for a linearization of `moved`, which is `history` with the times of its calls
+    /// adjusted to the promise. If there is none, the failure names the operations of the
+    /// counterexample by their numbers in `history`, provided that this decider `explains`.
     fn linearize(
         self,
         attempt: &Attempt<'_>,
@@ -155,14 +156,14 @@ impl Decider<'_> {
         if decision.is_illegal() && !self.explains {
             return Err(Failure::Broken(Suspects::default()));
         }
-        let found = match decision.conclude().verdict {
+        let counterexample = match decision.conclude().verdict {
             Verdict::Linearizable(witness) => return Ok(witness),
             Verdict::Undecided(why) => return Err(why.reason.into()),
-            Verdict::Illegal(found) => found,
+            Verdict::Illegal(counterexample) => counterexample,
         };
 
         // Moving the calls renumbers the operations, but keeps the indices of their invocations.
-        let shown: FxHashSet<u64> = found
+        let suspect_calls: FxHashSet<u64> = counterexample
             .operations
             .operations()
             .iter()
@@ -170,17 +171,17 @@ impl Decider<'_> {
             .collect();
         let operations = (0..)
             .zip(history.operations())
-            .filter(|(_, op)| shown.contains(&op.call.index))
+            .filter(|(_, op)| suspect_calls.contains(&op.call.index))
             .map(|(number, _)| number)
             .collect();
 
         // The sentences about a lease would name processes and releases that were never recorded.
         let headline_applies =
-            found.explanation.is_plain() && !matches!(self.promise, Promise::Lease(_));
+            counterexample.explanation.is_plain() && !matches!(self.promise, Promise::Lease(_));
         Err(Failure::Broken(Suspects {
             operations,
             missed: None,
-            headline: headline_applies.then_some(found.explanation.headline),
+            headline: headline_applies.then_some(counterexample.explanation.headline),
         }))
     }
 }

@@ -141,6 +141,9 @@ struct QueueOperations<'a> {
 }
 
 impl<'a> QueueOperations<'a> {
+    /// Counts how often each value entered and left one queue, whose operations have these
+    /// `numbers`. It also lists the dequeues that returned no element: those of unknown outcome may
+    /// excuse a loss, and those that found the queue empty may prove one.
     fn gather(
         history: &'a CompactHistory,
         initial: Option<&Value>,
@@ -148,14 +151,15 @@ impl<'a> QueueOperations<'a> {
         numbers: &[u32],
     ) -> Result<Self, String> {
         let mut fates = Vec::<ValueFate>::new();
-        let mut places: FxHashMap<ValueId, usize> = FxHashMap::default();
+        let mut place_of_value: FxHashMap<ValueId, usize> = FxHashMap::default();
 
-        // The initial elements are owed like those of completed enqueues.
+        // The initial elements are owed, that is, must be delivered, like those of completed
+        // enqueues.
         let mut elements = starting_elements(initial)?;
         elements.sort_unstable();
         for copies in elements.chunk_by(|a, b| a == b) {
             if let Some(id) = history.values().find(&copies[0]) {
-                places.insert(id, fates.len());
+                place_of_value.insert(id, fates.len());
             }
             fates.push(ValueFate {
                 value: copies[0].clone(),
@@ -181,7 +185,7 @@ impl<'a> QueueOperations<'a> {
                 (_, ValueId::ABSENT) => unknown.push(op),
                 (_, ValueId::NULL) if !is_enqueue => empty.push(op),
                 (fate, id) => {
-                    let place = *places.entry(id).or_insert(fates.len());
+                    let place = *place_of_value.entry(id).or_insert(fates.len());
                     if place == fates.len() {
                         fates.push(ValueFate {
                             value: history.values().get(id),
@@ -222,6 +226,8 @@ impl<'a> QueueOperations<'a> {
         self.history.rows()[op as usize].action == Action::Enqueue
     }
 
+    /// Decides whether the queue invented an element or lost one. If more are missing than dequeues
+    /// of unknown outcome explain, but no empty dequeue proves them gone, it stays undecided.
     fn decide(&self) -> Result<(), Failure> {
         let history = self.history;
 
@@ -232,6 +238,7 @@ impl<'a> QueueOperations<'a> {
                 continue;
             }
 
+            // This is a dequeue, called before any enqueue of its value. One may still overlap it.
             let returned = history.rows()[op as usize].returned;
             let is_added_meanwhile = self.moves[at..]
                 .iter()
@@ -252,40 +259,44 @@ impl<'a> QueueOperations<'a> {
         }
 
         // Each dequeue of unknown outcome may have taken one of the missing elements.
-        let left = self.missing();
-        if left <= self.unknown.len() {
+        let missing = self.missing();
+        if missing <= self.unknown.len() {
             return Ok(());
         }
 
         // With equal times, the last call need not be the one that most enqueues precede.
-        for &end in self.empty.iter().rev().take(ENDS_MAX) {
-            self.loss(end)?;
+        for &empty_dequeue in self.empty.iter().rev().take(ENDS_MAX) {
+            self.loss(empty_dequeue)?;
         }
         Err(Failure::Undecided(Reason::Untested(format!(
-            "no dequeue returned {left} of the elements, which may be lost or still queued. End \
+            "no dequeue returned {missing} of the elements, which may be lost or still queued. End \
              the test with dequeues until one finds the queue empty; a `drain` does not say that \
              it was"
         ))))
     }
 
-    /// Fails if more elements are missing at a final empty dequeue than unknown dequeues can take.
-    fn loss(&self, end: u32) -> Result<(), Failure> {
+    /// Fails if `empty_dequeue`, which found the queue empty in the end, proves a loss: more of the
+    /// elements enqueued before it were never delivered than the dequeues of unknown outcome can
+    /// have taken, at one each.
+    fn loss(&self, empty_dequeue: u32) -> Result<(), Failure> {
         let history = self.history;
-        let excusable = self.unknown.len();
+        let unknown_dequeues = self.unknown.len();
 
         // Only the copies that were in the queue before the empty dequeue can be lost by then.
         let mut owed: Vec<u32> = self.fates.iter().map(|fate| fate.initially).collect();
         for &ElementMove { op, place } in &self.moves {
-            owed[place as usize] += u32::from(self.is_enqueue(op) && history.precedes(op, end));
+            owed[place as usize] +=
+                u32::from(self.is_enqueue(op) && history.precedes(op, empty_dequeue));
         }
 
-        let lost = |place: usize| owed[place].saturating_sub(self.fates[place].delivered) as usize;
-        let places = (0..owed.len()).filter(|&place| lost(place) > 0);
-        let is_proven = places.clone().map(lost).sum::<usize>() > excusable;
+        let lost_copies =
+            |place: usize| owed[place].saturating_sub(self.fates[place].delivered) as usize;
+        let lost_places = (0..owed.len()).filter(|&place| lost_copies(place) > 0);
+        let is_proven = lost_places.clone().map(lost_copies).sum::<usize>() > unknown_dequeues;
         if !is_proven {
             return Ok(());
         }
-        let Some(first) = places.min_by_key(|&place| &self.fates[place].value) else {
+        let Some(first_lost) = lost_places.min_by_key(|&place| &self.fates[place].value) else {
             return Ok(());
         };
 
@@ -295,28 +306,31 @@ impl<'a> QueueOperations<'a> {
         for moved in &self.moves {
             let place = moved.place as usize;
             let fate = &self.fates[place];
-            if place == first || fate.initially > 0 || (excusable > 0 && fate.missing() > 0) {
+            if place == first_lost
+                || fate.initially > 0
+                || (unknown_dequeues > 0 && fate.missing() > 0)
+            {
                 shown.push(moved.op);
             }
         }
-        shown.push(end);
+        shown.push(empty_dequeue);
         shown.extend(&self.unknown);
 
-        let value = short(&self.fates[first].value);
-        let what = match (excusable, self.fates[first].delivered) {
+        let value = short(&self.fates[first_lost].value);
+        let what = match (unknown_dequeues, self.fates[first_lost].delivered) {
             (0, 0) => format!("{value} was enqueued and never delivered"),
             (0, delivered) => format!(
                 "{value} was enqueued {} and delivered only {}",
-                times(owed[first] as usize),
+                times(owed[first_lost] as usize),
                 times(delivered as usize)
             ),
             _ => format!(
                 "{} elements such as {value} were never delivered, and dequeues of unknown \
-                 outcome can have taken only {excusable}",
+                 outcome can have taken only {unknown_dequeues}",
                 self.missing()
             ),
         };
-        let process = history.client(end);
+        let process = history.client(empty_dequeue);
         let headline = format!("{what}, yet p{process} found the queue empty in the end");
         Err(broken(shown, headline))
     }

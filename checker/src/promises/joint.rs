@@ -10,6 +10,9 @@ use super::attempt::{Attempt, predecessors};
 use crate::spec::operations::Recorded;
 use crate::spec::verdict::{Reason, Witness};
 
+/// The memory that is charged to the budget for each pair of the order of real time.
+const BYTES_PER_PAIR: usize = 32;
+
 /// The numbers of two operations, of which the first must come before the second.
 pub(super) type Pair = (u32, u32);
 
@@ -33,7 +36,9 @@ pub(super) fn in_sessions(all: &[Recorded]) -> Vec<Pair> {
         .collect()
 }
 
-/// Pairs from which the order of real time among some operations follows.
+/// The pairs `(a, b)` of `members` in which `a` returned before `b` was called, without those that
+/// follow from others: three calls in a row give `(a, b)` and `(b, c)`, but not `(a, c)`. The
+/// members must be in the order of their calls. Fails if the budget runs out.
 pub(super) fn in_real_time(
     attempt: &Attempt<'_>,
     all: &[Recorded],
@@ -45,20 +50,21 @@ pub(super) fn in_real_time(
     let mut recent = Vec::<u32>::new();
     let mut pairs = Vec::new();
     for member in members {
-        let has_ended = |earlier: &&u32| op(**earlier).returned < Some(op(member).called);
+        let precedes_member = |earlier: &&u32| op(**earlier).returned < Some(op(member).called);
 
-        // An operation that returned before `latest` precedes the member by transitivity.
-        let latest = recent
+        // Take the member's predecessor that was called last. Whatever returned before that call
+        // precedes this member and all later ones by transitivity, and can be forgotten.
+        let latest_call = recent
             .iter()
-            .rfind(has_ended)
+            .rfind(precedes_member)
             .map(|&earlier| op(earlier).called);
-        recent.retain(|&earlier| op(earlier).returned >= latest);
+        recent.retain(|&earlier| op(earlier).returned >= latest_call);
 
-        let known = pairs.len();
-        for &earlier in recent.iter().filter(has_ended) {
+        let pairs_before = pairs.len();
+        for &earlier in recent.iter().filter(precedes_member) {
             pairs.push((earlier, member));
         }
-        attempt.store(32 * (pairs.len() - known));
+        attempt.store(BYTES_PER_PAIR * (pairs.len() - pairs_before));
         attempt.visit(recent.len());
         attempt.may_go_on()?;
 

@@ -197,12 +197,15 @@ impl<'a> Inquiry<'a> {
         )
     }
 
+    /// Prepares a history for all promises. Each key gets a brief attempt at linearizability, which
+    /// either settles its promises about order or yields a likely order to start their search from.
+    /// A malformed history is noted, and leaves those promises undecided.
     fn start(
         model: Model,
         initial: Option<&'a Value>,
         source: HistorySource<'a>,
         budget: &Budget,
-        error: u64,
+        clock_error: u64,
     ) -> Self {
         let history = source.operations().into_owned();
         let operations = history.operations().len();
@@ -217,7 +220,7 @@ impl<'a> Inquiry<'a> {
             ..budget.clone()
         };
         let mut inquiry = Inquiry {
-            total: Attempt::new(model, initial, on_one_thread).with_clock_error(error),
+            total: Attempt::new(model, initial, on_one_thread).with_clock_error(clock_error),
             source,
             operations,
             whole,
@@ -265,7 +268,8 @@ impl<'a> Inquiry<'a> {
         }
     }
 
-    /// Tries briefly to linearize a key, and notes when its operations probably took effect.
+    /// Tries briefly to linearize the key whose operations have these `numbers`. It also notes when
+    /// each of them probably took effect, which is where the searches for weaker promises start.
     fn add_key(&mut self, numbers: Vec<u32>) {
         let operations = self.select(&numbers);
 
@@ -290,8 +294,8 @@ impl<'a> Inquiry<'a> {
 
         // In the likely order, each operation takes effect as early as its call and its
         // predecessors allow.
-        let likely = witness.clone().or_else(|| self.order_of_updates(&key));
-        let order = likely
+        let likely_order = witness.clone().or_else(|| self.order_of_updates(&key));
+        let order = likely_order
             .iter()
             .flat_map(|witness| &witness.partitions)
             .flat_map(|partition| &partition.order);
@@ -525,6 +529,9 @@ impl<'a> Inquiry<'a> {
 
     /// Decides a promise. One that the user asked for gets the whole budget, any other only a brief
     /// attempt.
+    ///
+    /// A brief round over the parts of the history comes first, lest a hard key hide a plainly
+    /// broken one. A second round gives the whole budget to the parts that are still undecided.
     fn find(&self, promise: Promise, is_asked: bool) -> Attempted<'_> {
         if let Err(problem) = promise.fitting(self.total.model) {
             return Err((problem.into(), None));
@@ -539,11 +546,13 @@ impl<'a> Inquiry<'a> {
             return Ok(());
         }
 
+        // If each key is linearizable, it only remains to find one order across the keys.
+        let is_across_keys = promise == Promise::Linearizable && self.is_linearizable();
+
         // A part is a key, or `None` for the whole history. A linearizable key keeps every promise
         // but those of delivery.
-        let is_across = promise == Promise::Linearizable && self.is_linearizable();
         let parts = |with_linearizable: bool| {
-            if spans_keys(promise) || is_across {
+            if spans_keys(promise) || is_across_keys {
                 return vec![None];
             }
             self.keys
@@ -553,18 +562,17 @@ impl<'a> Inquiry<'a> {
                 .collect()
         };
 
-        // Every part gets a brief attempt first, lest a hard key hide a plainly broken one.
-        let mut open = parts(promise.is_of_delivery());
-        let mut found = Ok(());
+        let mut undecided_parts = parts(promise.is_of_delivery());
+        let mut result = Ok(());
         for is_brief in [true, false] {
-            found = Ok(());
-            for key in std::mem::take(&mut open) {
+            result = Ok(());
+            for key in std::mem::take(&mut undecided_parts) {
                 if !is_asked && self.total.is_stopped() {
                     return Err((Reason::Stopped.into(), None));
                 }
 
                 let part = &*self.part(key);
-                let attempt = if is_across {
+                let attempt = if is_across_keys {
                     self.total.within(ACROSS_KEYS_STEPS)
                 } else if is_brief {
                     self.total.briefly(part)
@@ -577,10 +585,10 @@ impl<'a> Inquiry<'a> {
                 match decided {
                     Ok(()) => continue,
                     Err(broken @ Failure::Broken(_)) => return Err((broken, key)),
-                    Err(undecided) => found = Err((undecided, key)),
+                    Err(undecided) => result = Err((undecided, key)),
                 }
-                open.push(key);
-                if !is_asked && open.len() >= HARD_KEYS_MAX {
+                undecided_parts.push(key);
+                if !is_asked && undecided_parts.len() >= HARD_KEYS_MAX {
                     break;
                 }
             }
@@ -589,18 +597,18 @@ impl<'a> Inquiry<'a> {
                 break;
             }
             // A stronger promise that holds saves the long attempt.
-            if is_brief && found.is_err() && self.follows(promise) {
+            if is_brief && result.is_err() && self.follows(promise) {
                 return Ok(());
             }
         }
 
         // A history that could not have broken the promise does not show that it is kept.
-        let all = parts(true).into_iter().map(|key| self.part(key));
-        if let Some(gap) = coverage::gap(&self.total, promise, all)
+        let all_parts = parts(true).into_iter().map(|key| self.part(key));
+        if let Some(gap) = coverage::gap(&self.total, promise, all_parts)
             && !(is_asked && self.follows(promise))
         {
             return Err((Reason::Untested(gap).into(), None));
         }
-        found
+        result
     }
 }

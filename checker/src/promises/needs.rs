@@ -53,6 +53,9 @@ impl OperationFacts {
 
 /// Computes, for each operation that `is_wanted`, the conditions that its answer puts on the
 /// updates it saw. The result has an entry for every operation.
+///
+/// For example, a read of 3 from a register needs a write of 3 as the last update that it sees, and
+/// a read of 3 from a counter needs the adds that it sees to make that sum.
 pub(super) fn facts(
     attempt: &Attempt<'_>,
     all: &[Recorded],
@@ -73,7 +76,8 @@ pub(super) fn facts(
         for &op in updates.iter() {
             facts[op as usize].amount = reader.amount(&all[op as usize])?;
         }
-        let grows = !updates.is_empty() && updates.iter().all(|&op| facts[op as usize].amount > 0);
+        let only_grows =
+            !updates.is_empty() && updates.iter().all(|&op| facts[op as usize].amount > 0);
         let key = Rc::new(KeyFacts {
             number,
             operations: key,
@@ -81,14 +85,14 @@ pub(super) fn facts(
         });
 
         for &op in key.operations.iter().filter(|&&op| is_wanted(op)) {
-            let known = &mut facts[op as usize];
-            known.key = Rc::clone(&key);
-            known.needs = reader.needs(&all[op as usize])?.into();
+            let of_op = &mut facts[op as usize];
+            of_op.key = Rc::clone(&key);
+            of_op.needs = reader.needs(&all[op as usize])?.into();
 
             // On a key that only grows, an exact sum or a whole list shows how far it had grown.
-            let first_need = known.needs.first().map(Rc::as_ref);
-            if grows {
-                known.height = match first_need {
+            let first_need = of_op.needs.first().map(Rc::as_ref);
+            if only_grows {
+                of_op.height = match first_need {
                     Some(Need::Sum(Sum {
                         total,
                         or_less: false,
@@ -101,13 +105,14 @@ pub(super) fn facts(
                 };
             }
 
-            // A shared need counts once: when only the reader and this operation hold it.
+            // Charge the budget for the memory. Operations may share a need, which is charged only
+            // at its first use: when just the reader and this operation hold it.
             if let Some(Need::Ending(ending)) = first_need
-                && Rc::strong_count(&known.needs[0]) <= 2
+                && Rc::strong_count(&of_op.needs[0]) <= 2
             {
-                attempt.store(4 * (ending.bases.len() + ending.tail.len()));
+                attempt.store(size_of::<u32>() * (ending.bases.len() + ending.tail.len()));
             }
-            attempt.store(4 * size_of::<OperationFacts>() + 8 * known.needs.len());
+            attempt.store(4 * size_of::<OperationFacts>() + 8 * of_op.needs.len());
             attempt.may_go_on()?;
         }
     }

@@ -26,7 +26,8 @@ pub(super) struct BrokenPromise {
     pub(super) suspects: Suspects,
 }
 
-/// Shrinks a history in which the decider found these suspects.
+/// Shrinks a history that breaks the decider's promise to a few operations that break it alone,
+/// with the updates that their answers rest on. Returns the whole history if that fails.
 pub(super) fn shrink(
     attempt: &Attempt<'_>,
     decider: Decider<'_>,
@@ -38,6 +39,7 @@ pub(super) fn shrink(
     // The suspects probably break the promise on their own. If not, start from all operations.
     let everything = (0..narrow(all.len())).collect();
     for core in [suspects.operations.clone(), everything] {
+        // The facts name the updates behind each answer. Queues and locks are cut without them.
         let facts = match decider.promise {
             Promise::AtLeastOnce | Promise::AtLeastOnceAcked | Promise::Lease(_) => Ok(Vec::new()),
             _ => facts(&attempt.within(u64::MAX), all, &|op| {
@@ -130,23 +132,26 @@ impl Cutter<'_> {
         })
     }
 
-    /// Marks the holds of a lock that the core is part of, or that may explain its refusals.
+    /// For each operation on a lock, whether an excerpt around the operations `core` must keep it.
+    /// A hold, which is an acquire with its renewals and its release, stays or goes as a whole. It
+    /// stays if it has an operation of the core, or may explain a refused acquire in the core.
     fn whole_holds(&self, core: &[u32]) -> Vec<bool> {
         let refusals = core
             .iter()
             .map(|&op| &self.all[op as usize])
             .filter(|op| is_refusal(op));
-        let from = refusals.clone().map(|op| op.called).min();
-        let until = refusals.filter_map(|op| op.returned).max();
+        let refusals_start = refusals.clone().map(|op| op.called).min();
+        let refusals_end = refusals.filter_map(|op| op.returned).max();
 
         // A hold goes by the number of its acquire. It may explain a refusal if it began before the
         // last refusal returned, and was not released before the first one was called.
         let holds = holds(self.all);
         let mut is_kept = vec![false; self.all.len()];
         for (number, op) in self.all.iter().enumerate() {
-            if holds[number] as usize == number {
-                is_kept[number] = !is_refusal(op) && Some(op.called) <= until;
-            } else if op.returned.is_some() && op.returned < from && !is_renewal(op) {
+            let begins_hold = holds[number] as usize == number;
+            if begins_hold {
+                is_kept[number] = !is_refusal(op) && Some(op.called) <= refusals_end;
+            } else if op.returned.is_some() && op.returned < refusals_start && !is_renewal(op) {
                 is_kept[holds[number] as usize] = false;
             }
         }
@@ -154,8 +159,9 @@ impl Cutter<'_> {
             is_kept[holds[op as usize] as usize] = true;
         }
 
-        // A holder that acquires again and then releases would seem never to have released.
-        let end = core
+        // If the process of a kept hold acquires again, its release belongs to the second hold.
+        // Keep that too, or the process would seem never to have released.
+        let core_end = core
             .iter()
             .filter_map(|&op| self.all[op as usize].returned)
             .max();
@@ -163,7 +169,7 @@ impl Cutter<'_> {
         for (op, &hold) in self.all.iter().zip(&holds) {
             if op.input.f == Function::Release {
                 holders.remove(&op.process);
-            } else if !is_refusal(op) && Some(op.called) < end {
+            } else if !is_refusal(op) && Some(op.called) < core_end {
                 is_kept[hold as usize] |= holders.contains(&op.process);
                 if is_kept[hold as usize] {
                     holders.insert(op.process);

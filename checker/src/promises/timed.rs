@@ -105,13 +105,13 @@ pub(super) fn in_stale_sessions(
                 reads.clear();
             }
         } else {
-            let old = updates.partition_point(|&update| {
-                let due = all[update as usize]
+            let old_enough = updates.partition_point(|&update| {
+                let visible_from = all[update as usize]
                     .end
                     .and_then(|end| end.time?.checked_add(lag));
-                due.is_some() && due < op.call.time
+                visible_from.is_some() && visible_from < op.call.time
             });
-            if let Some(&update) = updates[..old].last() {
+            if let Some(&update) = updates[..old_enough].last() {
                 pairs.push((update, number));
             }
             reads.push(number);
@@ -151,8 +151,10 @@ pub(super) fn holds(all: &[Recorded]) -> Vec<u32> {
     (0..).zip(all).map(hold).collect()
 }
 
-/// One lock's history in which each hold has a process of its own, whose release is invoked when
-/// the lease may expire, at the latest. Renewals postpone that moment, and are left out.
+/// Rewrites the history of a leased lock as that of a plain mutex, which can then be checked for
+/// linearizability. An expiry becomes a release: each hold gets a process of its own, whose release
+/// is invoked at the latest when the lease may expire. Renewals postpone that moment, and are left
+/// out.
 pub(super) fn expiring(
     attempt: &Attempt<'_>,
     history: &RecordedHistory,
@@ -168,22 +170,25 @@ pub(super) fn expiring(
     };
 
     // Give each hold its own process, and move a release that came too late back to the expiry.
-    let mut is_held = vec![false; all.len()];
+    let mut is_unreleased = vec![false; all.len()];
     let mut moved: Vec<MovedCall> = Vec::with_capacity(all.len());
     for (number, hold) in holds(all).into_iter().enumerate() {
         let mut op = all[number].clone();
         let end = expiry(hold as usize);
         op.process = hold.into();
-        is_held[hold as usize] = op.input.f == Function::Acquire && !is_refusal(&op);
+        is_unreleased[hold as usize] = op.input.f == Function::Acquire && !is_refusal(&op);
         let (called, _) = spans[number];
         let to = (end <= called).then_some(end);
         moved.push(MovedCall { op, to });
     }
 
     // A hold that was never released gets a release of unknown outcome at its expiry.
-    let taken: FxHashSet<u64> = all.iter().map(|op| op.call.index).collect();
-    let unused = (0..).filter(|index| !taken.contains(index));
-    for (hold, index) in (0..all.len()).filter(|&hold| is_held[hold]).zip(unused) {
+    let used_indices: FxHashSet<u64> = all.iter().map(|op| op.call.index).collect();
+    let unused_indices = (0..).filter(|index| !used_indices.contains(index));
+    for (hold, index) in (0..all.len())
+        .filter(|&hold| is_unreleased[hold])
+        .zip(unused_indices)
+    {
         let mut release = moved[hold].op.clone();
         open(&mut release);
         release.input.f = Function::Release;
@@ -197,9 +202,8 @@ pub(super) fn expiring(
     Ok(retimed(moved, &spans))
 }
 
-/// A lock's other operations, and when each hold was last renewed, by the index of its acquire. A
-/// renewal that succeeded without a hold becomes a release, which is as impossible. One that
-/// follows an acquire of unknown outcome shows that this was granted by then.
+/// Takes the renewals out of a lock's history, since the mutex model has none. Returns the other
+/// operations, and when each hold was last renewed, by the index of its acquire.
 fn without_renewals(
     history: &RecordedHistory,
     spans: &[Span],
@@ -220,6 +224,8 @@ fn without_renewals(
             continue;
         }
 
+        // A renewal that succeeded without a hold is a violation. A release in its place is just as
+        // impossible, and so preserves that.
         let has_hold = hold as usize != number;
         if !has_hold {
             let mut release = op.clone();
@@ -273,7 +279,9 @@ pub(super) fn untangled(history: &RecordedHistory) -> Option<RecordedHistory> {
     (!tangled.is_empty()).then(|| excerpt(plain.cloned().collect()))
 }
 
-/// Ranks the events anew. A moved call precedes all events of its new moment.
+/// Builds the history in which the calls of `moved` stand at their new times. `spans` has the
+/// recorded times of each call and return. All events are sorted and get new positions; a moved
+/// call precedes all other events of its new moment.
 fn retimed(mut moved: Vec<MovedCall>, spans: &[Span]) -> RecordedHistory {
     let mut events = Vec::new();
     for (number, MovedCall { op, to }) in moved.iter().enumerate() {
@@ -303,13 +311,13 @@ fn retimed(mut moved: Vec<MovedCall>, spans: &[Span]) -> RecordedHistory {
     }
     events.order_by_key(|&event| event);
 
-    // List the operations in the new order of their calls. `places` has their new numbers.
-    let mut places = vec![0; moved.len()];
+    // List the operations in the new order of their calls.
+    let mut new_numbers = vec![0; moved.len()];
     let mut operations = Vec::<Recorded>::new();
     for (position, event) in (0..).zip(events) {
         let number = event.number;
         if event.is_return {
-            operations[places[number] as usize].returned = Some(position);
+            operations[new_numbers[number] as usize].returned = Some(position);
             continue;
         }
 
@@ -317,11 +325,11 @@ fn retimed(mut moved: Vec<MovedCall>, spans: &[Span]) -> RecordedHistory {
         op.called = position;
         // A moved call no longer follows its client's previous one.
         op.after = if event.recorded.is_some() {
-            op.after.map(|before| places[before as usize])
+            op.after.map(|before| new_numbers[before as usize])
         } else {
             None
         };
-        places[number] = narrow(operations.len());
+        new_numbers[number] = narrow(operations.len());
         operations.push(op.clone());
     }
     History::from_operations(operations)

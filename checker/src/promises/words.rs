@@ -82,7 +82,9 @@ pub fn meaning(promise: Promise) -> String {
     format!("The promise \"{promise}\" says that {demand}.")
 }
 
-/// The counterexample, told as `original` recorded it.
+/// Puts a `shrunk` history that breaks the promise into words: a headline, what each process did,
+/// and what the promise demands. The sentences describe the operations as `original` recorded them,
+/// since shrinking strips answers.
 pub(super) fn counterexample(
     attempt: &Attempt<'_>,
     promise: Promise,
@@ -123,25 +125,25 @@ pub(super) fn counterexample(
     for edge in cycle.iter().flatten() {
         chosen.extend((0..all.len()).filter(|&op| all[op].call.index == edge.from));
     }
-    let told = sorted_once(chosen);
+    let named = sorted_once(chosen);
 
     // Take the most specific headline that applies.
-    let unwritten = unwritten(attempt, &words, &facts, &told);
-    let is_to_blame = unwritten.is_none();
+    let unwritten = unwritten(attempt, &words, &facts, &named);
+    let depends_on_promise = unwritten.is_none();
     let headline = suspects
         .headline
         .or(unwritten)
-        .or_else(|| lease_headline(promise, &words, &told))
+        .or_else(|| lease_headline(promise, &words, &named))
         .or_else(|| cycle_headline(cycle.as_deref()?, all, &words))
-        .unwrap_or_else(|| headline(promise, &words, &told, missed));
-    let mut sentences = by_process(all, &words, &told);
-    sentences.push(if is_to_blame {
+        .unwrap_or_else(|| headline(promise, &words, &named, missed));
+    let mut sentences = by_process(all, &words, &named);
+    sentences.push(if depends_on_promise {
         meaning(promise)
     } else {
         "No promise allows an answer that no update can have caused.".to_owned()
     });
 
-    let marked = told.iter().map(|&op| all[op].call.index).collect();
+    let marked = named.iter().map(|&op| all[op].call.index).collect();
     let key = if by_key(all).len() == 1 {
         key_of(&all[0].input)
     } else {
@@ -206,18 +208,19 @@ fn cycle_headline(cycle: &[CycleEdge], all: &[Recorded], words: &Words<'_>) -> O
 }
 
 /// The headline for an answer that rests on a compare-and-set of unknown outcome which cannot have
-/// matched.
+/// matched: a read of 2, say, where only a swap from 1 to 2 writes it and the value was never 1.
+/// `None` if none of the `named` operations has such an answer.
 fn unwritten(
     attempt: &Attempt<'_>,
     words: &Words<'_>,
-    known: &[OperationFacts],
-    told: &[usize],
+    excerpt_facts: &[OperationFacts],
+    named: &[usize],
 ) -> Option<String> {
     // Find an answer whose only source is itself impossible.
-    let (op, cas) = told
+    let (op, cas) = named
         .iter()
-        .find_map(|&op| match known.get(op)?.sources()[..] {
-            [only] if known[only as usize].is_impossible() => Some((op, only as usize)),
+        .find_map(|&op| match excerpt_facts.get(op)?.sources()[..] {
+            [only] if excerpt_facts[only as usize].is_impossible() => Some((op, only as usize)),
             _ => None,
         })?;
     let recorded = words.relaxed(cas);
@@ -226,16 +229,17 @@ fn unwritten(
     }
     let expected = items(recorded.input.value.as_ref()?).first()?;
 
-    // The excerpt lacks the writes that came too late.
+    // The excerpt lacks the writes that came too late, so only the whole history tells whether the
+    // expected value was ever written.
     let whole = words.original();
     let number = whole
         .iter()
         .position(|other| other.call.index == recorded.call.index)?;
-    let in_whole = facts(&attempt.within(u64::MAX), whole, &|other| {
+    let whole_facts = facts(&attempt.within(u64::MAX), whole, &|other| {
         other as usize == number
     })
     .ok()?;
-    let when = if in_whole[number].is_impossible() {
+    let when = if whole_facts[number].is_impossible() {
         "never"
     } else {
         "not yet"
@@ -251,11 +255,12 @@ fn unwritten(
 }
 
 /// The headline for two grants of a lock: a token did not increase, or a lease had not expired.
-fn lease_headline(promise: Promise, words: &Words<'_>, told: &[usize]) -> Option<String> {
+/// `None` unless the `named` operations have exactly two acquires, which show one of these.
+fn lease_headline(promise: Promise, words: &Words<'_>, named: &[usize]) -> Option<String> {
     let Promise::Lease(lease) = promise else {
         return None;
     };
-    let [first, then] = acquires(words, told)[..] else {
+    let [first, then] = acquires(words, named)[..] else {
         return None;
     };
     let [earlier, later] = [first, then].map(|op| words.relaxed(op));
@@ -276,19 +281,19 @@ fn lease_headline(promise: Promise, words: &Words<'_>, told: &[usize]) -> Option
     }
 
     // Only a renewal shows that an acquire of unknown outcome was granted.
-    let shown_by = |acquire: usize| {
+    let proof_of_grant = |acquire: usize| {
         let recorded = words.relaxed(acquire);
         if recorded.returned.is_some() {
             return Some(acquire);
         }
-        told.iter().copied().find(|&op| {
+        named.iter().copied().find(|&op| {
             let renewal = words.relaxed(op);
             op > acquire && renewal.process == recorded.process && has_renewed(renewal)
         })
     };
-    let one = shown_by(first)?;
-    let other = shown_by(then)?;
-    takeover_headline(lease, words, told, [one.min(other), one.max(other)])
+    let one = proof_of_grant(first)?;
+    let other = proof_of_grant(then)?;
+    takeover_headline(lease, words, named, [one.min(other), one.max(other)])
 }
 
 fn acquires(words: &Words<'_>, told: &[usize]) -> Vec<usize> {
@@ -298,37 +303,39 @@ fn acquires(words: &Words<'_>, told: &[usize]) -> Vec<usize> {
         .collect()
 }
 
-/// The headline for two operations that had a lock, where `then` contradicts the lease of `first`.
+/// The headline for a lock that passed from one process to another, as the operations `first` and
+/// `then` show. Either it was taken before the holder's lease expired, or the holder still renewed
+/// its lease afterwards. `None` if the `named` operations show neither.
 fn takeover_headline(
     lease: Duration,
     words: &Words<'_>,
-    told: &[usize],
+    named: &[usize],
     [first, then]: [usize; 2],
 ) -> Option<String> {
-    let [earlier, later] = [first, then].map(|op| words.relaxed(op));
+    let [hold, takeover] = [first, then].map(|op| words.relaxed(op));
 
     // The lease runs from the holder's last renewal before the takeover, or from its acquire.
-    let (late, timely): (Vec<&Recorded>, Vec<&Recorded>) = told
+    let (late_renewals, timely_renewals): (Vec<&Recorded>, Vec<&Recorded>) = named
         .iter()
         .map(|&op| words.relaxed(op))
-        .filter(|op| op.process == earlier.process && has_renewed(op))
-        .partition(|op| later.returned < Some(op.called));
-    let mut expiry = timely.last().unwrap_or(&earlier).call;
+        .filter(|op| op.process == hold.process && has_renewed(op))
+        .partition(|op| takeover.returned < Some(op.called));
+    let mut expiry = timely_renewals.last().unwrap_or(&hold).call;
     let lease_nanos = u64::try_from(lease.as_nanos()).ok()?;
     expiry.time = Some(expiry.time?.checked_add(lease_nanos)?);
 
-    let release = told
+    let release = named
         .iter()
         .filter(|&&op| op > first)
         .map(|&op| words.relaxed(op))
-        .find(|op| op.input.f == Function::Release && op.process == earlier.process);
-    let is_held = release.is_none_or(|release| release.called > later.returned.unwrap_or(0));
+        .find(|op| op.input.f == Function::Release && op.process == hold.process);
+    let is_held = release.is_none_or(|release| release.called > takeover.returned.unwrap_or(0));
 
     let taker = words.process(then);
     let lock = words.it(then);
     let holder = words.process(first);
-    let had_it = words.moment(&later.end?);
-    if is_held && later.end?.time < expiry.time {
+    let had_it = words.moment(&takeover.end?);
+    if is_held && takeover.end?.time < expiry.time {
         return Some(format!(
             "{taker} had {lock} by {had_it}, but the lease of {holder} lasted until {}, and \
              {holder} had not released it",
@@ -337,26 +344,28 @@ fn takeover_headline(
     }
 
     // The takeover itself was allowed, but the old holder may not renew its lease after it.
-    if earlier.returned >= Some(later.called) {
+    if hold.returned >= Some(takeover.called) {
         return None;
     }
-    let renewal = late.first()?;
+    let renewal = late_renewals.first()?;
     Some(format!(
         "{holder} renewed its lease of {lock} at {}, but {taker} had taken it over by {had_it}",
         words.moment(&renewal.call)
     ))
 }
 
+/// The headline if no more specific one applies. It blames an operation that `missed` an update, or
+/// a needless refusal of a lock, and otherwise just lists the `named` operations.
 fn headline(
     promise: Promise,
     words: &Words<'_>,
-    told: &[usize],
+    named: &[usize],
     missed: Option<MissedOperation>,
 ) -> String {
     // Blame the operation that missed an update only if it is the last one shown. An earlier one
     // may be wrong only given a later one.
     if let Some(miss) = missed
-        && told.last() == Some(&(miss.observer as usize))
+        && named.last() == Some(&(miss.observer as usize))
     {
         return format!(
             "{}, but had to come after {}",
@@ -365,7 +374,7 @@ fn headline(
         );
     }
 
-    if let [only] = acquires(words, told)[..]
+    if let [only] = acquires(words, named)[..]
         && is_refusal(words.relaxed(only))
     {
         return format!(
@@ -374,6 +383,6 @@ fn headline(
         );
     }
 
-    let deeds: Vec<String> = told.iter().map(|&op| words.deed_at(op)).collect();
+    let deeds: Vec<String> = named.iter().map(|&op| words.deed_at(op)).collect();
     format!("\"{promise}\" cannot explain that {}", deeds.join(", and "))
 }

@@ -36,7 +36,9 @@ const EXAMPLES_MAX: u64 = 3;
 /// An example of more operations than this lists first those whose answers matter.
 const SHORT_EXAMPLE_MAX: usize = 8;
 
-/// Judges the five promises. `suspects` are operations on one key that contradict linearizability.
+/// Finds out, within a small budget, which weaker promises a history keeps: sequential consistency
+/// and the four session guarantees. `suspects` are operations on one key that contradict
+/// linearizability.
 pub(crate) fn guarantees(
     model: Model,
     initial: Option<&Value>,
@@ -114,6 +116,8 @@ struct Attempts {
 }
 
 impl BriefCheck<'_> {
+    /// Judges one promise, and takes its steps from the shared budget. A violation in any part
+    /// breaks it. It holds only if the whole history was decided, and could have broken it.
     fn answer(&mut self, promise: Promise) -> Answer {
         let inquiry = self.inquiry;
         let mut attempts = Attempts::default();
@@ -156,11 +160,12 @@ impl BriefCheck<'_> {
             self.keys.iter().collect()
         };
         let tested = coverage::occasions(&inquiry.total, promise, &parts);
-        let is_shown = self.follows_from_sequential && !heeds_real_time(promise)
+        let follows_from_sequential = self.follows_from_sequential && !heeds_real_time(promise);
+        let is_meaningful = follows_from_sequential
             || coverage::gap(&inquiry.total, promise, parts.iter().copied()).is_none();
         let why = if !self.is_whole {
             Doubt::TooLong
-        } else if tested == 0 || !is_shown {
+        } else if tested == 0 || !is_meaningful {
             Doubt::NothingToTest
         } else if attempts.is_undecided || inquiry.problem.is_some() {
             Doubt::TooLong
@@ -172,16 +177,22 @@ impl BriefCheck<'_> {
 
     /// Whether a part of the history is shown to keep the promise. A hard part gets only half of
     /// the steps that are left, lest it hide a plainly broken one.
+    ///
+    /// The steps, a lack of a result, and any violation are noted in `attempts`.
     fn keeps(&self, promise: Promise, part: &RecordedHistory, attempts: &mut Attempts) -> bool {
         let inquiry = self.inquiry;
-        let left = self.steps.saturating_sub(attempts.steps);
-        if left == 0 {
+        let steps_left = self.steps.saturating_sub(attempts.steps);
+        if steps_left == 0 {
             attempts.is_undecided = true;
             return false;
         }
 
-        let is_all = part.operations().len() == inquiry.whole.operations().len();
-        let attempt = inquiry.total.within(if is_all { left } else { left / 2 });
+        let is_only_part = part.operations().len() == inquiry.whole.operations().len();
+        let attempt = inquiry.total.within(if is_only_part {
+            steps_left
+        } else {
+            steps_left / 2
+        });
         let decided = inquiry.decider(promise, false).decide(&attempt, part);
         attempts.steps += attempt.steps();
         let suspects = match decided {
@@ -194,7 +205,8 @@ impl BriefCheck<'_> {
         };
         attempts.broken_keys += 1;
 
-        // Of the first few broken keys, keep a direct example, or else the shortest.
+        // Shrink only the first few broken keys. The best example is a direct one, of just two
+        // calls by one process, or else the shortest.
         let best = attempts.example.as_ref();
         if best.is_none_or(|best| !best.direct) && attempts.broken_keys <= EXAMPLES_MAX {
             let example = self.example(promise, part, suspects);
@@ -207,6 +219,9 @@ impl BriefCheck<'_> {
         false
     }
 
+    /// Shrinks a `part` that breaks the promise to an example for the report. It has the operations
+    /// whose answers break the promise and, unless two of them speak for themselves, the updates
+    /// that are the sources of those answers.
     fn example(&self, promise: Promise, part: &RecordedHistory, suspects: Suspects) -> Example {
         let decider = self.inquiry.decider(promise, false);
         let BrokenPromise {
@@ -215,15 +230,16 @@ impl BriefCheck<'_> {
             ..
         } = shrink(&self.inquiry.total, decider, part, suspects);
 
-        // Shrinking takes the answers from updates; a person is told what was recorded.
-        let processes: FxHashMap<u64, u64> = shrunk
+        // Shrinking strips the answers from updates, so look up each kept operation as it was
+        // recorded.
+        let kept_processes: FxHashMap<u64, u64> = shrunk
             .operations()
             .iter()
             .map(|op| (op.call.index, op.process))
             .collect();
         let mut operations = Vec::new();
         for op in self.history.operations() {
-            if let Some(&process) = processes.get(&op.call.index) {
+            if let Some(&process) = kept_processes.get(&op.call.index) {
                 operations.push(Recorded {
                     process,
                     ..op.clone()
@@ -234,7 +250,7 @@ impl BriefCheck<'_> {
             [_] => key_of(&operations[0].input),
             _ => None,
         };
-        let (needed, sources): (Vec<_>, Vec<_>) = operations
+        let (violating, sources): (Vec<_>, Vec<_>) = operations
             .iter()
             .cloned()
             .partition(|op| core.contains(&op.call.index));
@@ -242,7 +258,7 @@ impl BriefCheck<'_> {
         // An example is direct if one process made two calls on a key, and the second saw an older
         // version. If the promise ignores real time, only the initial value is known to be older.
         let knows_older = heeds_real_time(promise) || (spans_keys(promise) && sources.is_empty());
-        let direct = match &needed[..] {
+        let direct = match &violating[..] {
             [first, then] => {
                 knows_older
                     && first.process == then.process
@@ -253,9 +269,9 @@ impl BriefCheck<'_> {
         };
 
         if direct {
-            operations = needed;
+            operations = violating;
         } else if operations.len() > SHORT_EXAMPLE_MAX {
-            operations = [needed, sources].concat();
+            operations = [violating, sources].concat();
         }
         Example {
             key,

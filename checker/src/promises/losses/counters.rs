@@ -14,6 +14,9 @@ pub(super) fn only_increments(history: &CompactHistory) -> bool {
 }
 
 /// Counts the losses of a counter as amounts, since a sum does not say which adds are in it.
+///
+/// If the acknowledged adds make 10 and the highest final read is 7, then 3 are lost. With a
+/// decrement by 2 of unknown outcome, 1 is lost and 2 are excused.
 pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     let integer = |id| key.history.values().integer(id).map(i128::from);
     let adds: Vec<_> = key
@@ -42,18 +45,20 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
         .map(|read| integer(read.answer))
         .collect::<Option<Vec<i128>>>()
         .unwrap_or_default();
-    let (Some(lowest), Some(highest)) = (sums.iter().min(), sums.iter().max()) else {
+    let (Some(lowest_read), Some(highest_read)) = (sums.iter().min(), sums.iter().max()) else {
         return tally;
     };
 
     // The final reads must lie in `least..=most`. Decrements of unknown outcome can excuse a
-    // further shortfall of `doubtful`.
+    // further shortfall of `excusable`.
     let mut least = initial;
     let mut most = initial;
     let mut checked = 0;
-    let mut doubtful = 0;
-    let mut unknown = 0;
+    let mut excusable = 0;
+    let mut unknown_decrements = 0;
     for (row, amount) in adds {
+        // An add that returned before the final reads is in all of them. Any other may or may not
+        // be, and so moves only one bound.
         if row.returned < reads.since {
             least += amount;
             most += amount;
@@ -61,18 +66,22 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
         } else if amount >= 0 {
             most += amount;
         } else if row.fate == Fate::Unknown {
-            doubtful -= amount;
-            unknown += 1;
+            excusable -= amount;
+            unknown_decrements += 1;
         } else {
             least += amount;
         }
     }
 
     tally.checked = positive(checked);
-    tally.lost = positive(least - doubtful - highest);
-    tally.excused = positive(least - highest) - tally.lost;
-    tally.unknown = if tally.excused > 0 { unknown } else { 0 };
-    tally.surplus = positive(lowest - most);
+    tally.lost = positive(least - excusable - highest_read);
+    tally.excused = positive(least - highest_read) - tally.lost;
+    tally.unknown = if tally.excused > 0 {
+        unknown_decrements
+    } else {
+        0
+    };
+    tally.surplus = positive(lowest_read - most);
 
     // An amount that only early reads lack may have come back unread, so it is unchecked.
     if !reads.can_show_loss {

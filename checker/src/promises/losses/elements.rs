@@ -6,13 +6,14 @@ use testimony_core::compact::{Action, Fate, Row, ValueId};
 use super::key::{FinalReads, KeyOperations, LossTally, returned};
 use crate::spec::values::{canonical, items};
 
-/// An add is lost if no final read has its element, and no remove can have come after it.
+/// Counts the lost adds of one set. An add is lost if no final read has its element, and no remove
+/// can have come after it. It is excused if only a remove of unknown outcome can have.
 pub(super) fn count_set(key: &KeyOperations<'_>) -> LossTally {
     let mut tally = LossTally::of(key.completed(Action::Add).count());
     let Some(reads) = key.final_reads(1) else {
         return tally;
     };
-    let shown: FxHashSet<ValueId> = reads
+    let final_elements: FxHashSet<ValueId> = reads
         .rows
         .iter()
         .flat_map(|read| elements(key, read))
@@ -20,13 +21,13 @@ pub(super) fn count_set(key: &KeyOperations<'_>) -> LossTally {
         .collect();
 
     // By element: the last return of a completed remove, and how many removes have no outcome.
-    let mut removed = FxHashMap::default();
-    let mut unknown = FxHashMap::default();
+    let mut last_removes = FxHashMap::default();
+    let mut unknown_removes = FxHashMap::default();
     for (_, row) in key.rows().filter(|(_, row)| key.removes(row)) {
         if row.fate == Fate::Unknown {
-            *unknown.entry(row.argument).or_insert(0) += 1;
+            *unknown_removes.entry(row.argument).or_insert(0) += 1;
         } else {
-            let last = removed.entry(row.argument).or_insert(0);
+            let last = last_removes.entry(row.argument).or_insert(0);
             *last = row.returned.max(*last);
         }
     }
@@ -35,13 +36,14 @@ pub(super) fn count_set(key: &KeyOperations<'_>) -> LossTally {
     let adds = key.completed(Action::Add);
     for (number, add) in adds.filter(|(_, add)| add.returned < reads.since) {
         tally.checked += 1;
-        let is_removed = removed.get(&add.argument) >= Some(&add.called);
-        if is_removed || shown.contains(&add.argument) {
+        let may_be_removed = last_removes.get(&add.argument) >= Some(&add.called);
+        if may_be_removed || final_elements.contains(&add.argument) {
             continue;
         }
-        match unknown.get_mut(&add.argument) {
+        match unknown_removes.get_mut(&add.argument) {
             Some(removes) => {
                 tally.excused += 1;
+                // These removes count once, however many adds they excuse.
                 tally.unknown += std::mem::take(removes);
             }
             None => tally.lose(number, &reads),

@@ -52,7 +52,9 @@ fn final_reads<'a>(key: &KeyOperations<'a>) -> Option<FinalReads<'a>> {
     key.final_reads(if key.setting.has_final_reads { 1 } else { 2 })
 }
 
-/// A write is lost if every final read returns a value from before it.
+/// Counts the lost writes of one register. A write is lost if every final read returns a value from
+/// before it. It is only excused if a write of unknown outcome has a final value, since that may
+/// have taken effect late and overwritten it.
 fn count_writes(key: &KeyOperations<'_>) -> LossTally {
     let writes = || key.rows().filter(|(_, row)| written(key, row).is_some());
     let acknowledged = || writes().filter(|(_, row)| row.fate.happened());
@@ -71,24 +73,26 @@ fn count_writes(key: &KeyOperations<'_>) -> LossTally {
 
     // Find the writes behind the final values. A value that neither they nor the initial value
     // explain says nothing about losses.
-    let shown: FxHashSet<ValueId> = reads.rows.iter().map(|read| returned(read)).collect();
-    let makers: Vec<(u32, &Row)> = writes()
-        .filter(|(_, row)| written(key, row).is_some_and(|value| shown.contains(&value)))
+    let final_values: FxHashSet<ValueId> = reads.rows.iter().map(|read| returned(read)).collect();
+    let final_writes: Vec<(u32, &Row)> = writes()
+        .filter(|(_, row)| written(key, row).is_some_and(|value| final_values.contains(&value)))
         .collect();
     let initial = canonical(key.setting.initial.unwrap_or(&Value::Null));
-    let made = makers.iter().filter_map(|(_, row)| written(key, row));
+    let made = final_writes.iter().filter_map(|(_, row)| written(key, row));
     let explained: FxHashSet<ValueId> = made.chain(key.history.values().find(&initial)).collect();
-    if !shown.is_subset(&explained) {
+    if !final_values.is_subset(&explained) {
         return tally;
     }
 
-    let (known, unknown): (Vec<(u32, &Row)>, Vec<_>) =
-        makers.into_iter().partition(|(_, row)| row.fate.happened());
-    let newest = known.iter().map(|(_, row)| row.returned).max();
+    let (completed_final, unknown_final): (Vec<(u32, &Row)>, Vec<_>) = final_writes
+        .into_iter()
+        .partition(|(_, row)| row.fate.happened());
+    let last_final_return = completed_final.iter().map(|(_, row)| row.returned).max();
 
-    // A final value proves that its write took effect, and nothing is excused if the client was
-    // still waiting for it. Null proves nothing: lost data looks the same.
-    let waited_until = unknown
+    // A final value proves that its write of unknown outcome took effect. So that write counts like
+    // a completed one for as long as its client waited for it. A final null proves nothing: lost
+    // data looks the same.
+    let waited_until = unknown_final
         .iter()
         .filter(|(_, row)| written(key, row) != Some(ValueId::NULL))
         .map(|(number, _)| key.history.operation(*number as usize).end)
@@ -97,16 +101,16 @@ fn count_writes(key: &KeyOperations<'_>) -> LossTally {
 
     for (number, write) in acknowledged().filter(|(_, row)| row.returned < reads.since) {
         tally.checked += 1;
-        let may_have_survived =
-            newest >= Some(write.called) || waited_until > Some(key.history.index(number as usize));
-        if may_have_survived {
+        let is_final_or_overwritten = last_final_return >= Some(write.called)
+            || waited_until > Some(key.history.index(number as usize));
+        if is_final_or_overwritten {
             continue;
         }
-        if unknown.is_empty() {
+        if unknown_final.is_empty() {
             tally.lose(number, &reads);
         } else {
             tally.excused += 1;
-            tally.unknown = unknown.len() as u64;
+            tally.unknown = unknown_final.len() as u64;
         }
     }
     tally

@@ -30,6 +30,10 @@ struct Survivors {
 
 /// The writes that a restart may have lost, if there are any. `calm` is the time from the kill
 /// until a fault begins that can make a read stale. O(n).
+///
+/// A write from before the kill is a survivor if an answer after the kill shows its value. The
+/// writes that count as lost are newer than all survivors, on keys where a read then returned an
+/// old value.
 pub fn lost_in_restart(
     history: &CompactHistory,
     setting: Setting<'_>,
@@ -42,14 +46,14 @@ pub fn lost_in_restart(
 
     let keys = by_key(history, setting);
     let survivors: Vec<_> = keys.iter().map(|key| Survivors::find(key, calm)).collect();
-    let latest = survivors
+    let last_surviving_call = survivors
         .iter()
         .flatten()
         .filter_map(|of_key| of_key.called)
         .max();
 
     let mut sum = LossTally::default();
-    let mut readers = FxHashSet::default();
+    let mut old_readers = FxHashSet::default();
     for (key, survivors) in keys.iter().zip(&survivors) {
         let writes = key
             .rows()
@@ -66,10 +70,11 @@ pub fn lost_in_restart(
 
             // A write before the kill is missing if no survivor can have overwritten it, and no
             // later write to any key has survived.
-            let is_before =
+            let is_before_kill =
                 return_time(history, number as usize).is_some_and(|end| end < calm.start);
-            if is_before && survivors.returned < Some(write.called) && latest < Some(write.returned)
-            {
+            let may_be_overwritten = survivors.returned >= Some(write.called);
+            let has_later_survivor = last_surviving_call >= Some(write.returned);
+            if is_before_kill && !may_be_overwritten && !has_later_survivor {
                 tally.lost += 1;
                 tally.example.get_or_insert([number, read]);
             }
@@ -79,22 +84,23 @@ pub fn lost_in_restart(
             && let Some(survivors) = survivors
         {
             let reads = survivors.old_reads.iter();
-            readers.extend(reads.map(|&read| history.process(read as usize)));
+            old_readers.extend(reads.map(|&read| history.process(read as usize)));
         }
         tally.checked = tally.lost;
         sum = sum.and(tally);
     }
 
     // One client may just have asked a node that lags after its restart.
-    if readers.len() < 2 {
+    if old_readers.len() < 2 {
         return None;
     }
     Some(Losses::of(history, Updates::Writes, sum))
 }
 
 impl Survivors {
-    /// Finds the survivors of a key; `None` if appends or adds give it values that no argument
-    /// names.
+    /// Finds the writes to a key that survived the kill at the start of `calm`, and the reads
+    /// during `calm` that returned a value from before the kill. `None` if appends or adds give the
+    /// key values that no argument names.
     fn find(key: &KeyOperations<'_>, calm: &Range<u64>) -> Option<Self> {
         if key
             .rows()
@@ -104,28 +110,29 @@ impl Survivors {
         }
 
         // The values that answers have shown since the kill.
-        let is_after = |&(number, _): &(u32, &Row)| {
+        let is_after_kill = |&(number, _): &(u32, &Row)| {
             call_time(key.history, number as usize) >= Some(calm.start)
         };
         let seen: FxHashSet<ValueId> = key
             .rows()
-            .filter(is_after)
+            .filter(is_after_kill)
             .filter_map(|(_, row)| shown(row))
             .collect();
 
         // A write from before the kill has survived if its value is among them.
         let initial = canonical(key.setting.initial.unwrap_or(&Value::Null));
-        let mut old: FxHashSet<ValueId> = key.history.values().find(&initial).into_iter().collect();
+        let mut old_values: FxHashSet<ValueId> =
+            key.history.values().find(&initial).into_iter().collect();
         let mut survivors = Survivors::default();
-        let mut made_again = FxHashMap::default();
+        let mut first_new_writes = FxHashMap::default();
         for (number, row) in key.rows() {
             let Some(value) = written(key, row) else {
                 continue;
             };
-            if is_after(&(number, row)) {
-                made_again.entry(value).or_insert(row.called);
+            if is_after_kill(&(number, row)) {
+                first_new_writes.entry(value).or_insert(row.called);
             } else if seen.contains(&value) {
-                old.insert(value);
+                old_values.insert(value);
                 let end = if row.fate.happened() {
                     row.returned
                 } else {
@@ -137,13 +144,13 @@ impl Survivors {
         }
 
         // A read of an old value says nothing if a new write may have made that value again.
-        for (number, read) in key.completed(Action::Read).filter(is_after) {
+        for (number, read) in key.completed(Action::Read).filter(is_after_kill) {
             let value = returned(read);
-            let is_new = made_again
+            let may_be_new = first_new_writes
                 .get(&value)
                 .is_some_and(|called| *called <= read.returned);
             let is_in_calm = return_time(key.history, number as usize) < Some(calm.end);
-            if old.contains(&value) && !is_new && is_in_calm {
+            if old_values.contains(&value) && !may_be_new && is_in_calm {
                 survivors.old_reads.push(number);
             }
         }
