@@ -14,6 +14,9 @@ const WEAKEST: [Level; 2] = [Level::ConsistentView, Level::RepeatableRead];
 type Audit = Operation<Call, Answer>;
 
 /// Judges the reads of all balances, `audits`, in a history of `count` operations.
+///
+/// A wrong read refutes every level that implies one of [`WEAKEST`]. The verdict is a violation if
+/// such a level was asked for, or none at all.
 pub(super) fn assess(audits: &[Audit], count: usize, question: &Question) -> (Verdict, Assessment) {
     let found = contradiction(audits, count, question);
     let is_broken =
@@ -112,6 +115,9 @@ fn wrong_account(audit: &Audit, question: &Question) -> Option<(&'static str, St
         })
 }
 
+/// The evidence for the first read of all balances that is wrong: an account is missing or has a
+/// forbidden debt, or the balances do not add up to the total. `None` if all `audits` are right.
+/// `count` is the number of operations in the history.
 fn contradiction(audits: &[Audit], count: usize, question: &Question) -> Option<Contradiction> {
     // Unless the total is stated, the first read sets it.
     let first = audits.first()?;

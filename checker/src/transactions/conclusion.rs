@@ -16,7 +16,11 @@ const SHARED_MAX: usize = 4;
 /// Runs work that cannot change the verdict, and gives it a budget.
 pub(super) type AfterVerdict<'a> = &'a dyn Fn(&mut dyn FnMut(&Budget));
 
-/// The verdict and, if `surveys`, a contradiction for each of the weakest broken levels.
+/// Turns the results for all isolation levels into a verdict, with a shrunk contradiction if it is
+/// a violation. With `surveys`, each of the other weakest broken levels gets a contradiction too.
+/// Those that the answer does not need are found under the budget that `after_verdict` gives.
+///
+/// The verdict becomes undecided if its evidence does not hold up.
 pub(super) fn conclude(
     ladder: &Ladder<'_>,
     surveys: bool,
@@ -24,14 +28,14 @@ pub(super) fn conclude(
     after_verdict: AfterVerdict<'_>,
 ) -> (Verdict, Assessment) {
     // The verdict is about the level that fares worst among those that were asked for.
-    let worst = [Standing::Broken, Standing::Undecided, Standing::Holds]
+    let worst_asked = [Standing::Broken, Standing::Undecided, Standing::Holds]
         .into_iter()
         .find_map(|standing| {
             let mut asked = ladder.question.levels.iter().copied();
             asked.find(|&level| ladder.standing(level) == standing)
         });
     let mut assessment = Assessment {
-        asked: worst,
+        asked: worst_asked,
         levels: ladder
             .levels()
             .into_iter()
@@ -43,23 +47,24 @@ pub(super) fn conclude(
     };
 
     // If that level is broken, the weakest broken level that it implies is explained first.
-    let judged = worst.unwrap_or(Level::ReadUncommitted);
+    let judged = worst_asked.unwrap_or(Level::ReadUncommitted);
     let refuted = (ladder.standing(judged) == Standing::Broken).then_some(judged);
-    let weakest = refuted.map(|refuted| {
-        let mut edge = assessment.broken_at.iter().copied();
-        edge.find(|&level| ladder.implies(refuted, level))
+    let explained_first = refuted.map(|refuted| {
+        let mut weakest_broken = assessment.broken_at.iter().copied();
+        weakest_broken
+            .find(|&level| ladder.implies(refuted, level))
             .unwrap_or(refuted)
     });
     let others = assessment
         .broken_at
         .iter()
         .copied()
-        .filter(|&level| surveys && Some(level) != weakest);
+        .filter(|&level| surveys && Some(level) != explained_first);
 
     let mut explained = Vec::new();
-    for level in weakest.into_iter().chain(others) {
+    for level in explained_first.into_iter().chain(others) {
         // If no level was asked for, each broken level is a part of the answer.
-        let is_needed = Some(level) == weakest || worst.is_none();
+        let is_needed = Some(level) == explained_first || worst_asked.is_none();
         let mut result = Ok(());
         if is_needed {
             result = explain_level(ladder, level, budget, &mut explained);
@@ -71,7 +76,7 @@ pub(super) fn conclude(
             });
         }
         if let Err(problem) = result {
-            return withdrawn(Reason::EvidenceFailed(problem), worst);
+            return withdrawn(Reason::EvidenceFailed(problem), worst_asked);
         }
     }
     for ExplainedLevel { contradiction, .. } in explained {
@@ -83,7 +88,7 @@ pub(super) fn conclude(
         && let Some(found) = assessment.contradictions.first()
         && let Some(doubt) = doubt(ladder, asked, found)
     {
-        return withdrawn(doubt, worst);
+        return withdrawn(doubt, worst_asked);
     }
 
     assessment.anomalies = anomalies(ladder, &assessment.contradictions);

@@ -78,8 +78,9 @@ impl<'a> LevelDecider<'a> {
         attribution::order(self.history, level, &order, &decide, meter)
     }
 
-    /// Like [`decide`](Self::decide), but ignores the reads that found nothing and may have seen
-    /// any of several versions.
+    /// Finds an order of commits that keeps the level, or the suspects of a violation. It looks
+    /// only at the steps, which are the reads and writes whose version is known. A read that found
+    /// nothing and may have seen any of several versions is left to [`decide`](Self::decide).
     fn decide_steps(&self, level: Level, meter: &mut Meter<'_>) -> Result<Vec<u32>, Setback> {
         let rule = level.rule();
         let precedence = level.precedence();
@@ -109,8 +110,8 @@ impl<'a> LevelDecider<'a> {
         // The certain dependencies must have no cycle. Rules above read committed demand more.
         meter.note(Algorithm::DependencyGraph);
         let mut graph = dependencies::certain(versions, level);
-        let guess = likely::times(versions, &graph);
-        let mut order = cycles::sort(&graph, &guess)?;
+        let likely_times = likely::times(versions, &graph);
+        let mut order = cycles::sort(&graph, &likely_times)?;
         match rule {
             Rule::ReadUncommitted | Rule::ReadCommitted => {}
             Rule::MonotonicView | Rule::ReadAtomic | Rule::Causal => {

@@ -47,22 +47,24 @@ impl Eraser {
     /// Erases from the answers of `part` what no transaction of `part` wrote. A list loses such
     /// elements, a predicate read loses such rows, and a read of such a register value is dropped.
     /// So is a read that found nothing, if the part lacks a write that may be the cause.
+    ///
+    /// This lets a part of a history be judged alone: a violation that remains is one of the whole.
     pub(super) fn erase(&self, part: &[Transaction]) -> Vec<Transaction> {
         let mut writes = PartWrites::default();
-        let mut kept = FxHashSet::default();
+        let mut kept_values = FxHashSet::default();
         for transaction in part {
             for write in transaction.input.iter().filter(|micro| !micro.verb.reads()) {
-                kept.insert((&write.key, &write.value));
+                kept_values.insert((&write.key, &write.value));
                 let of_key = writes.entry(&write.key).or_default();
                 of_key.push((transaction.call.index, &write.value));
             }
         }
-        kept.extend(self.garbage.as_ref().map(|(key, value)| (key, value)));
+        kept_values.extend(self.garbage.as_ref().map(|(key, value)| (key, value)));
 
         let mut erased = Vec::with_capacity(part.len());
         for transaction in part {
             let micros = transaction.input.iter().filter_map(|micro| {
-                let value = self.erase_value(transaction, micro, &kept, &writes)?;
+                let value = self.erase_value(transaction, micro, &kept_values, &writes)?;
                 Some(Micro::new(micro.verb, micro.key.clone(), value))
             });
             erased.push(transaction.with(micros.collect(), transaction.outcome.clone()));
@@ -70,17 +72,20 @@ impl Eraser {
 
         // Predicate reads come last, since they keep the first values only of the keys that are
         // left.
-        let first = self.first_values_of(&erased, false);
-        kept.extend(&first);
+        let first_values = self.first_values_of(&erased, false);
+        kept_values.extend(&first_values);
         for (reader, erased) in part.iter().zip(&mut erased) {
             erased.input.retain_mut(|micro| {
-                micro.verb != Verb::Select || self.erase_rows(reader, micro, &kept, &writes, &first)
+                micro.verb != Verb::Select
+                    || self.erase_rows(reader, micro, &kept_values, &writes, &first_values)
             });
         }
         erased
     }
 
-    /// The value that a micro-operation keeps, or `None` if it is dropped. Only plain reads change.
+    /// The value of a micro-operation once all writes but the `kept` pairs of key and value are
+    /// gone, or `None` if it must be dropped. Only plain reads change: a read of `[1, 2, 3]`
+    /// becomes `[1, 3]` without the append of 2.
     fn erase_value(
         &self,
         reader: &Transaction,
@@ -88,24 +93,25 @@ impl Eraser {
         kept: &FxHashSet<(&Value, &Value)>,
         writes: &PartWrites<'_>,
     ) -> Option<Value> {
-        let first = self.first_values.get(&micro.key);
-        if micro.verb != Verb::Read || first == Some(&micro.value) {
+        let first_value = self.first_values.get(&micro.key);
+        if micro.verb != Verb::Read || first_value == Some(&micro.value) {
             return Some(micro.value.clone());
         }
 
         match &micro.value {
             Value::Null => {
+                // A read that found nothing stays only with every write that may be the cause.
                 let is_explained = self
                     .needs_of(reader, micro)
                     .all(|cause| cause.is_among(writes));
                 is_explained.then_some(Value::Null)
             }
             Value::List(elements) if !self.registers.contains(&micro.key) => {
-                let left = elements.iter().filter(|&element| {
+                let remaining = elements.iter().filter(|&element| {
                     kept.contains(&(&micro.key, element))
-                        || matches!(first, Some(Value::List(all)) if all.contains(element))
+                        || matches!(first_value, Some(Value::List(all)) if all.contains(element))
                 });
-                Some(Value::list(left.cloned()))
+                Some(Value::list(remaining.cloned()))
             }
             value if kept.contains(&(&micro.key, value)) => Some(value.clone()),
             _ => None,
@@ -123,20 +129,20 @@ impl Eraser {
         writes: &PartWrites<'_>,
         first: &FirstValues,
     ) -> bool {
-        let (rows, gone): (Vec<_>, Vec<_>) = select
+        let (rows, dropped_rows): (Vec<_>, Vec<_>) = select
             .rows()
             .unwrap_or_default()
             .into_iter()
             .partition(|(key, value)| kept.contains(&(key, value)));
 
-        // The read would be blamed for leaving out one of these keys, if a value of it still
-        // matches.
-        let mut lacking = self
+        // Nothing is left to explain why the answer lacks these keys. The read would be blamed for
+        // that if one of their remaining values matches.
+        let mut unexplained_keys = self
             .needs_of(reader, select)
             .filter(|cause| !cause.is_among(writes))
             .map(|cause| &cause.key)
-            .chain(gone.iter().map(|(key, _)| key));
-        let can_stay = !lacking.any(|key| {
+            .chain(dropped_rows.iter().map(|(key, _)| key));
+        let can_stay = !unexplained_keys.any(|key| {
             writes
                 .get(key)
                 .into_iter()
@@ -146,7 +152,7 @@ impl Eraser {
                 .any(|value| select.selects(key, value))
         });
 
-        if !gone.is_empty() {
+        if !dropped_rows.is_empty() {
             *select = select.with_rows(rows);
         }
         can_stay

@@ -55,6 +55,7 @@ pub(super) fn contradiction(
         dependencies,
     } = account(&columns, level);
     sentences.extend(words::circumstances(&columns));
+    // In SQL a delete that finds no row writes nothing. Say so if the level would then hold.
     let rests_on_deletes =
         oracle::minds_deletes(level) && oracle::holds_as_in_sql(&first_values, &part, level);
     if rests_on_deletes {
@@ -62,19 +63,19 @@ pub(super) fn contradiction(
     }
 
     // The headline adds Elle's names, unless they only repeat ours.
-    let mut others = anomalies.clone();
-    others.retain(|other| {
+    let mut other_names = anomalies.clone();
+    other_names.retain(|other| {
         other.replace('-', " ").trim_end_matches('s') != name.trim_end_matches('s')
     });
-    let known_as = if others.is_empty() {
+    let known_as = if other_names.is_empty() {
         String::new()
     } else {
-        format!(" ({})", others.join(", "))
+        format!(" ({})", other_names.join(", "))
     };
 
     // The dependencies form a cycle if each leads to the next, and the last to the first.
-    let mut joints = dependencies.iter().zip(dependencies.iter().cycle().skip(1));
-    let is_cycle = !dependencies.is_empty() && joints.all(|(a, b)| a.to == b.from);
+    let mut neighbours = dependencies.iter().zip(dependencies.iter().cycle().skip(1));
+    let is_cycle = !dependencies.is_empty() && neighbours.all(|(a, b)| a.to == b.from);
     let cycle = if is_cycle {
         let edges = dependencies.iter().map(|dependency| CycleEdge {
             from: columns.index(dependency.from),

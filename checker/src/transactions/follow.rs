@@ -123,6 +123,9 @@ impl Follower {
         completed
     }
 
+    /// Enters the call or the end of a transaction into the window of recent ones. `None` if the
+    /// follower must give up and leave the history to a full check, as for a malformed transaction
+    /// or a delete.
     fn take(&mut self, event: Paired) -> Option<()> {
         self.now = self.now.checked_add(1).filter(|now| *now < Position::MAX)?;
 
@@ -168,11 +171,12 @@ impl Follower {
 
                 ended.outcome = match outcome {
                     Outcome::Completed(answer) => {
-                        let told = micros_of(&call, Some(&answer)).ok();
+                        let answered = micros_of(&call, Some(&answer)).ok();
                         // Give up if the answer has more micro-operations than the call. While the
                         // transaction was open, reads of its unannounced writes would look like
                         // garbage.
-                        ended.input = told.filter(|micros| micros.len() <= ended.input.len())?;
+                        ended.input =
+                            answered.filter(|micros| micros.len() <= ended.input.len())?;
                         if ended.input.iter().any(Micro::deletes) {
                             return None;
                         }
@@ -248,7 +252,8 @@ impl Follower {
         }
     }
 
-    /// Judges the window as it was at a position.
+    /// Judges the window of recent transactions as it was at the position `then`. It starts from
+    /// the `settled` state that the older transactions left, if that is still known.
     fn judge(&self, then: Position) -> WindowFinding {
         // As long as the state before the window is known, strict serializability can be proved.
         if let Some(settled) = &self.settled {
@@ -259,16 +264,18 @@ impl Follower {
                 .flat_map(|transaction| &mut transaction.input)
                 .filter(|micro| micro.verb.reads());
 
-            // A violation is certain unless it rests on a guess about that state.
-            let is_certain = match reads.try_for_each(|read| settled.rebase(read)) {
+            // Restate the reads as if the keys had started empty, and decide the window alone. A
+            // violation is certain unless that state is a guess, as it may be after blind writes,
+            // whose order no read shows.
+            let is_certain_violation = match reads.try_for_each(|read| settled.rebase(read)) {
                 Err(mismatch) => !mismatch.rests_on_a_guess,
                 Ok(()) => match decide(&part, Level::StrictSerializable) {
                     WindowFinding::Violation => !self.has_blind_writes || settled.keys() == 0,
                     WindowFinding::Nothing => false,
-                    strict => return strict,
+                    holds => return holds,
                 },
             };
-            if is_certain && self.level == Level::StrictSerializable {
+            if is_certain_violation && self.level == Level::StrictSerializable {
                 return WindowFinding::Violation;
             }
         }
@@ -317,6 +324,9 @@ impl Follower {
 
     /// Moves the prefix of `order` that no later transaction can precede from the window into the
     /// settled state.
+    ///
+    /// That keeps the window short. `order` is a strictly serializable order of the window, and
+    /// `columns` has the same transactions under the same numbers.
     fn settle(&mut self, columns: &Transactions, order: &[u32]) {
         let Some(settled) = &mut self.settled else {
             return;
@@ -352,7 +362,7 @@ impl Follower {
         }
 
         // Transactions without an effect leave the window whatever the order is.
-        let mut is_gone: Vec<bool> = self
+        let mut leaves_window: Vec<bool> = self
             .window
             .iter()
             .map(|transaction| match transaction.outcome {
@@ -373,11 +383,11 @@ impl Follower {
             for micro in &self.window[at].input {
                 settled.apply(micro);
             }
-            is_gone[at] = true;
+            leaves_window[at] = true;
         }
 
-        let mut is_gone = is_gone.into_iter();
-        self.window.retain(|_| is_gone.next() == Some(false));
+        let mut leaves_window = leaves_window.into_iter();
+        self.window.retain(|_| leaves_window.next() == Some(false));
     }
 
     /// The first violation, if one was found.

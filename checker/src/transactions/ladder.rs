@@ -82,17 +82,21 @@ impl<'a> Ladder<'a> {
 
     /// Decides the levels that were asked for. If `surveys`, it also makes a brief attempt at all
     /// others.
+    ///
+    /// The `levels` are sorted from the weakest to the strongest, which is the goal if none was
+    /// asked for. A glance is the small budget of a brief attempt.
     pub(super) fn climb(&mut self, surveys: bool, budget: &Budget) {
         let levels = self.levels();
+        let strongest = levels[levels.len() - 1];
         let asked = match &self.question.levels[..] {
-            [] => &levels[levels.len() - 1..],
+            [] => std::slice::from_ref(&strongest),
             asked => asked,
         };
 
         // The rows that queries left out become reads only if an order without them is not enough.
         let history = self.decider.history;
         if history.deferred_rows() > 0 {
-            self.attempt(levels[levels.len() - 1], glance(history), budget);
+            self.attempt(strongest, glance(history), budget);
             let are_all_kept = levels
                 .iter()
                 .all(|&level| self.standing(level) == Standing::Holds);
@@ -106,7 +110,7 @@ impl<'a> Ladder<'a> {
 
         // Sessions and real time narrow a search, so a stronger form is often the easier one.
         for &level in levels.iter().rev() {
-            let is_strongest = levels.last() == Some(&level);
+            let is_strongest = level == strongest;
             let is_stronger_form = asked
                 .iter()
                 .any(|&other| level.rule() == other.rule() && level.implies(other));

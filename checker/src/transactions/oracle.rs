@@ -68,7 +68,8 @@ pub(super) fn holds_as_in_sql(first: &FirstValues, all: &[Transaction], level: L
     }
 }
 
-/// Tries every order of commits; `None` if there are too many. Writers of the keys in `free` may
+/// Whether some order of commits keeps the level, if the keys start with the values `first`. It
+/// tries every order, and returns `None` if there are too many. Writers of the keys in `free` may
 /// overlap at any level.
 fn search(
     first: &FirstValues,
@@ -113,11 +114,13 @@ fn search(
     oracle.extend()
 }
 
-/// The writes and the answered reads, each with the place of its statement. A predicate reads each
-/// row that it found, and null from each that it left out although one of its values matches.
+/// Splits the transaction `of` into reads and writes of single keys, each with the index of the
+/// statement that it comes from. A query reads each row that it found. It also reads null from each
+/// row that it left out although some value of that row in the history matches.
 fn by_rows(of: &Transaction, all: &[Transaction], first: &FirstValues) -> Vec<(Micro, usize)> {
     let mut micros = Vec::new();
     for (at, micro) in of.input.iter().enumerate() {
+        // Only a completed transaction has answers, and a failed write of null adds no version.
         let is_void = match of.outcome {
             Outcome::Completed(()) => false,
             Outcome::Unknown => micro.verb.reads(),
@@ -265,30 +268,32 @@ impl Oracle<'_> {
     /// Whether the order so far can be completed so that it keeps the level; `None` if the tries
     /// run out.
     fn extend(&mut self) -> Option<bool> {
-        let rest: Vec<usize> = (0..self.all.len())
+        let uncommitted: Vec<usize> = (0..self.all.len())
             .filter(|transaction| !self.order.contains(transaction))
             .collect();
         let all = self.all;
 
         // Only completed transactions have to commit. Those of unknown outcome may.
-        let owed = || {
-            rest.iter()
+        let must_commit = || {
+            uncommitted
+                .iter()
                 .copied()
                 .filter(|&transaction| all[transaction].outcome == Outcome::Completed(()))
         };
-        if owed().next().is_none() {
+        if must_commit().next().is_none() {
             return Some(true);
         }
 
-        for &next in &rest {
+        for &next in &uncommitted {
             if all[next].outcome == Outcome::Failed {
                 continue;
             }
             self.tries = self.tries.checked_sub(1)?;
-            if owed().any(|other| self.precedes(other, next)) {
+            if must_commit().any(|other| self.precedes(other, next)) {
                 continue;
             }
 
+            // The answers of `next` may fit several sets of earlier commits, so each is tried.
             for past in self.admit(next)? {
                 self.pasts[next] = past;
                 self.order.push(next);
@@ -325,14 +330,18 @@ impl Oracle<'_> {
 
     /// Each possible set of transactions that `next` must see if it commits next; empty if it
     /// cannot commit now. `None` if there are too many choices.
+    ///
+    /// Each read may have seen any state of its key that gives its answer. A choice picks one state
+    /// for every read, and is judged by the commits that those states include and miss. All these
+    /// sets have a bit for each transaction.
     fn admit(&mut self, next: usize) -> Option<Vec<Subset>> {
         let rule = self.level.rule();
         let micros = &self.micros[next];
 
         // Read uncommitted demands only that the commits follow the order of the appends.
         if rule == Rule::ReadUncommitted {
-            let is_first = self.earlier(&|other| self.appends_before(next, other)) == 0;
-            return Some(if is_first { vec![0] } else { Vec::new() });
+            let is_in_order = self.earlier(&|other| self.appends_before(next, other)) == 0;
+            return Some(if is_in_order { vec![0] } else { Vec::new() });
         }
 
         // Each choice holds the commits seen by earlier statements, seen by all reads, and missed.
@@ -342,9 +351,10 @@ impl Oracle<'_> {
             if !read.verb.reads() {
                 continue;
             }
-            let is_new = statement != Some(self.statements[next][at]);
+            let starts_statement = statement != Some(self.statements[next][at]);
             statement = Some(self.statements[next][at]);
 
+            // Repeatable read lets a query miss rows.
             let is_phantom = rule == Rule::RepeatableRead
                 && read.verb == Verb::Select
                 && read.value == Value::Null;
@@ -353,17 +363,18 @@ impl Oracle<'_> {
             views.retain(|view| view.has_own_writes || may_miss_own || is_phantom);
 
             // Combine each choice so far with each state that this read may have seen.
-            let mut longer = Vec::new();
-            for (before, saw, missed) in choices {
-                let before = if is_new { saw } else { before };
+            let mut extended = Vec::new();
+            for (saw_earlier, saw, missed) in choices {
+                let saw_earlier = if starts_statement { saw } else { saw_earlier };
                 for view in &views {
-                    let owed = if is_phantom { 0 } else { view.missed };
-                    if rule != Rule::MonotonicView || owed & before == 0 {
-                        longer.push((before, saw | view.saw, missed | owed));
+                    let read_missed = if is_phantom { 0 } else { view.missed };
+                    // In a monotonic view, no read misses what an earlier statement saw.
+                    if rule != Rule::MonotonicView || read_missed & saw_earlier == 0 {
+                        extended.push((saw_earlier, saw | view.saw, missed | read_missed));
                     }
                 }
             }
-            choices = sorted_once(longer);
+            choices = sorted_once(extended);
 
             // Each further choice costs a try.
             let more = u32::try_from(choices.len().saturating_sub(1)).ok()?;
@@ -378,6 +389,8 @@ impl Oracle<'_> {
 
     /// The transactions that the level requires `next` to see, given that its reads `saw` some
     /// commits. `None` if its reads `missed` one of them.
+    ///
+    /// All these sets have a bit for each transaction.
     fn past(&self, next: usize, saw: Subset, missed: Subset) -> Option<Subset> {
         let rule = self.level.rule();
         let micros = &self.micros[next];
@@ -391,6 +404,7 @@ impl Oracle<'_> {
                 .any(|write| !written(&self.micros[other], &write.key).is_empty())
         });
 
+        // Under a transitive rule, seeing a commit means seeing all that it had to see.
         let with_pasts = |set: Subset| {
             let members = self.order.iter().filter(|&member| set >> member & 1 == 1);
             members.fold(set, |all, &member| all | self.pasts[member])
@@ -415,13 +429,14 @@ impl Oracle<'_> {
         (past & missed == 0).then_some(past)
     }
 
-    /// Every state of its key that gives the answer of read `at` of transaction `of`. The states
-    /// are those after each commit, followed by those after the transaction's own writes.
-    fn views(&self, of: usize, at: usize) -> Vec<View> {
-        let read = &self.micros[of][at];
-        let shown = self.shown(read);
+    /// Every state of its key that gives the answer of read `at` of `reader`, as the commits that
+    /// the read then saw and those that it missed. The states are those after each commit, followed
+    /// by those after the transaction's own writes.
+    fn views(&self, reader: usize, at: usize) -> Vec<View> {
+        let read = &self.micros[reader][at];
+        let answer = self.shown(read);
         let is_register = self.is_register(&read.key);
-        let own = written(&self.micros[of][..at], &read.key);
+        let own_writes = written(&self.micros[reader][..at], &read.key);
 
         // A change is the bit of its writer, or 0 for an own write, with the values written.
         let writes = |writer: usize| written(&self.micros[writer], &read.key);
@@ -431,7 +446,7 @@ impl Oracle<'_> {
             .map(|&writer| (1 << writer, writes(writer)));
         let mut changes = committed
             .filter(|(_, values)| !values.is_empty())
-            .chain(own.iter().map(|value| (0, vec![*value])));
+            .chain(own_writes.iter().map(|value| (0, vec![*value])));
 
         let mut state = self.first_state(&read.key);
         let mut views = Vec::new();
@@ -439,15 +454,16 @@ impl Oracle<'_> {
         let mut missed = self.earlier(&|writer| !writes(writer).is_empty());
         loop {
             let change = changes.next();
-            let gives_answer = state == shown
+            // A read that found nothing also fits a deleted row, or one that its query rejects.
+            let gives_answer = state == answer
                 || (is_register
-                    && shown.is_empty()
-                    && state.iter().all(|value| self.hides(of, at, value)));
+                    && answer.is_empty()
+                    && state.iter().all(|value| self.hides(reader, at, value)));
             if gives_answer {
                 views.push(View {
                     saw,
                     missed,
-                    has_own_writes: own.is_empty() || change.is_none(),
+                    has_own_writes: own_writes.is_empty() || change.is_none(),
                 });
             }
 

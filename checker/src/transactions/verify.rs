@@ -45,8 +45,11 @@ pub(super) fn is_proof(rule: Rule) -> bool {
     matches!(rule, Rule::Snapshot | Rule::Serializable)
 }
 
-/// Says what is wrong with an order, if anything is. O(n), and a look at each deferred row. Those
-/// can be many, so the budget's stop flag is then heeded.
+/// Confirms an `order` that was found for `level`, by executing it on a simple database. The error
+/// names the first transaction that does not fit.
+///
+/// It takes O(n), and a look at each row that a query left out and that has no step of its own.
+/// Such deferred rows can be many, so the budget's stop flag is then heeded.
 pub(super) fn verify(
     history: &Transactions,
     level: Level,

@@ -61,8 +61,12 @@ struct AttributionSearch<'a, 'b> {
     meter: &'a mut Meter<'b>,
 }
 
-/// Finds an order that also explains the reads which found nothing and may have seen several
-/// versions. It starts from `relaxed`, which explains all other reads.
+/// Finds an order that also explains the open reads: those that found nothing, and may have seen
+/// any of several versions, as after two deletes of a key. `relaxed` is an order that explains all
+/// other reads.
+///
+/// The search chooses a version for each open read, lets `decide` judge the history with those
+/// choices, and changes a choice whenever that is refuted.
 pub(super) fn order(
     history: &Transactions,
     level: Level,
@@ -72,7 +76,8 @@ pub(super) fn order(
 ) -> Result<Vec<u32>, Setback> {
     meter.note(Algorithm::VersionSearch);
 
-    // Under snapshot isolation the order has each transaction twice, and its start counts.
+    // Rank the transactions, so that each read can try the nearest writers first. Under snapshot
+    // isolation the order has each transaction twice, and its start counts.
     let mut ranks = vec![NONE; history.spans().len()];
     let mut starts = Vec::new();
     for &transaction in relaxed {
@@ -82,13 +87,14 @@ pub(super) fn order(
         }
     }
 
-    // A transaction of unknown outcome that no answer shows would be near its call.
-    let mut before = 0;
+    // The order lacks a transaction of unknown outcome that no answer shows. It would be near its
+    // call, so it shares the rank of the one called before it.
+    let mut previous_rank = 0;
     for rank in &mut ranks {
         if *rank == NONE {
-            *rank = before;
+            *rank = previous_rank;
         }
-        before = *rank;
+        previous_rank = *rank;
     }
 
     let mut search = AttributionSearch {
@@ -223,12 +229,14 @@ impl AttributionSearch<'_, '_> {
         }
     }
 
-    /// Finds the choices behind the refutation of some transactions or of all, and changes one.
+    /// Learns from a failed trial. The versions now chosen for the reads that found nothing have
+    /// made the transactions `refuted` break the level; `None` stands for the whole history. This
+    /// narrows those choices down to a few that cannot all be right, and changes one of them.
     fn learn(&mut self, suspects: &[Vec<u32>], refuted: Option<&[u32]>) -> Result<(), Setback> {
         // Try the suspects and their writers alone, and fall back on all that were refuted.
-        let near = self.with_writers(suspects.first().map_or(&[][..], Vec::as_slice));
-        let mut reads = self.open_reads(near.iter().copied());
-        let mut members = Some(&near[..]);
+        let around_suspects = self.with_writers(suspects.first().map_or(&[][..], Vec::as_slice));
+        let mut reads = self.open_reads(around_suspects.iter().copied());
+        let mut members = Some(&around_suspects[..]);
         if !self.is_refuted(members, &reads)? {
             members = refuted;
             reads = match refuted {
@@ -238,12 +246,12 @@ impl AttributionSearch<'_, '_> {
         }
 
         // Drop ever shorter runs of the reads, as long as the rest is still refuted.
-        let mut length = reads.len();
-        while length > 1 {
-            length = length.min(reads.len()).div_ceil(2);
+        let mut run_length = reads.len();
+        while run_length > 1 {
+            run_length = run_length.min(reads.len()).div_ceil(2);
             let mut start = 0;
-            while start < reads.len() && reads.len() > length {
-                let end = reads.len().min(start + length);
+            while start < reads.len() && reads.len() > run_length {
+                let end = reads.len().min(start + run_length);
                 let fewer = [&reads[..start], &reads[end..]].concat();
                 if self.is_refuted(members, &fewer)? {
                     reads = fewer;
@@ -263,7 +271,7 @@ impl AttributionSearch<'_, '_> {
         let suspects = reads
             .iter()
             .map(|&read| self.history.absences()[read].transaction)
-            .chain(members.unwrap_or(&near).iter().copied())
+            .chain(members.unwrap_or(&around_suspects).iter().copied())
             .collect();
         self.avoid(ChoiceConflict { choices, suspects })
     }
@@ -292,25 +300,31 @@ impl AttributionSearch<'_, '_> {
         conflicts.find(|conflict| conflict.choices.iter().rev().all(is_made))
     }
 
-    /// Changes choices until they avoid this conflict and all known ones.
+    /// Records a conflict, which is a set of choices that cannot all be right. Then it changes the
+    /// versions chosen for reads until no known conflict applies. Fails if that is impossible,
+    /// which proves the level broken.
+    ///
+    /// Each conflict is filed under its last read. So the reads are mended in ascending order, and
+    /// a read with no version left sends the search back to an earlier one.
     fn avoid(&mut self, conflict: ChoiceConflict) -> Result<(), Setback> {
-        let mut from = self.file(conflict)?;
-        while let Some((&read, known)) = self.conflicts.range(from..).next() {
-            let known = known.len();
-            self.meter.spend(known);
-            from = read + 1;
+        let mut next_read = self.file(conflict)?;
+        while let Some((&read, conflicts)) = self.conflicts.range(next_read..).next() {
+            let conflict_count = conflicts.len();
+            self.meter.spend(conflict_count);
+            next_read = read + 1;
             if self.against(read, self.seen[read]).is_none() {
                 continue;
             }
 
             // A conflict forbids this read's version, so take the nearest one that none forbids.
             let causes = self.nearest_causes(read)?;
-            self.meter.spend(known * known.min(causes.len()));
-            if let Some(&free) = causes
+            self.meter
+                .spend(conflict_count * conflict_count.min(causes.len()));
+            if let Some(&allowed) = causes
                 .iter()
                 .find(|&&version| self.against(read, version).is_none())
             {
-                self.seen[read] = free;
+                self.seen[read] = allowed;
                 continue;
             }
 
@@ -326,7 +340,7 @@ impl AttributionSearch<'_, '_> {
                 choices.extend(reason.choices.iter().filter(|choice| choice.read != read));
                 suspects.extend(&reason.suspects);
             }
-            from = self.file(ChoiceConflict {
+            next_read = self.file(ChoiceConflict {
                 choices: sorted_once(choices),
                 suspects: sorted_once(suspects),
             })?;

@@ -48,13 +48,15 @@ pub(super) fn topological(graph: &Graph, times: &[u32]) -> Option<Vec<u32>> {
     (order.len() == in_degree.len()).then_some(order)
 }
 
-/// The edges of some cycles, those with the fewest transactions first.
+/// The edges of up to [`KEPT`] cycles, those with the fewest transactions first, as candidates for
+/// a small counterexample. A breadth-first search from each commit looks for a way back to it that
+/// is no longer than the best so far.
 pub(super) fn short_cycles(graph: &Graph) -> Vec<Vec<u32>> {
     let components = components(graph);
     let mut walk = BreadthFirst::of(graph);
     let mut cycles = Vec::new();
     // How many other transactions the shortest cycle so far has, and how many more are as short.
-    let mut most = u32::MAX;
+    let mut fewest_others = u32::MAX;
     let mut ties = 0;
 
     let commits = graph
@@ -67,30 +69,32 @@ pub(super) fn short_cycles(graph: &Graph) -> Vec<Vec<u32>> {
             continue;
         }
 
-        // Each cycle is found from its first commit. Junctions add nothing to its length.
-        let found = walk.path(graph, start, FROM, |_, node, price| {
+        // Each cycle is found from its lowest commit. A helper node, which no transaction owns,
+        // adds nothing to its length.
+        let found = walk.path(graph, start, FROM, |_, node, others_passed| {
             if node == start {
                 EdgeAction::Arrive
             } else if node < start || !is_inside(node) {
                 EdgeAction::Skip
             } else if graph.owner(node).is_none() {
                 EdgeAction::Free
-            } else if price < most {
+            } else if others_passed < fewest_others {
                 EdgeAction::Paid
             } else {
                 EdgeAction::Skip
             }
         });
         if let Some(cycle) = found {
+            // Each transaction is listed twice, as the end of one edge and the start of the next.
             let others = number(graph.owners(&cycle).len() / 2 - 1);
-            ties = if others < most { 0 } else { ties + 1 };
+            ties = if others < fewest_others { 0 } else { ties + 1 };
             cycles.insert(ties.min(cycles.len()), cycle);
             cycles.truncate(KEPT);
-            most = others;
+            fewest_others = others;
         }
 
         // No cycle is shorter than one of two transactions.
-        if walk.steps > STEPS || (most == 1 && ties >= KEPT) {
+        if walk.steps > STEPS || (fewest_others == 1 && ties >= KEPT) {
             break;
         }
     }

@@ -92,7 +92,9 @@ fn link_in_time(graph: &mut Graph, history: &Transactions, members: &[u32]) {
     }
 }
 
-/// Write dependencies, from the order of elements alone.
+/// Adds the write dependencies that lists show: a read of `[1, 2]` puts the writer of 1 before the
+/// writer of 2. A forked key, whose reads disagree about the order, shows none. `members` are the
+/// transactions that count as committed.
 fn link_elements(graph: &mut Graph, versions: &Versions<'_>, rule: Rule, members: &[u32]) {
     let history = versions.history;
     let spines = &versions.spines;
@@ -101,16 +103,16 @@ fn link_elements(graph: &mut Graph, versions: &Versions<'_>, rule: Rule, members
     let mut last_writers = vec![NONE; spines.ends.len()];
     for key in (0..spines.ends.len()).filter(|&key| !spines.is_forked[key]) {
         let mut version = spines.ends[key];
-        let mut later = NONE;
+        let mut next_writer = NONE;
         while history.writer(version) != NONE {
             let writer = history.writer(version);
             if versions.takes_part(writer, rule) {
-                if later == NONE {
+                if next_writer == NONE {
                     last_writers[key] = writer;
                 } else {
-                    graph.link(writer, later);
+                    graph.link(writer, next_writer);
                 }
-                later = writer;
+                next_writer = writer;
             }
             version = history.previous(version);
         }
@@ -131,7 +133,8 @@ fn link_elements(graph: &mut Graph, versions: &Versions<'_>, rule: Rule, members
     }
 }
 
-/// Write dependencies between versions, and their anti-dependencies if asked.
+/// Adds an edge from the writer of each version to the transaction that replaced it. `with_anti`
+/// also adds the anti-dependencies: each reader of a version comes before the one that replaced it.
 fn link_versions(graph: &mut Graph, versions: &Versions<'_>, with_anti: bool) {
     let history = versions.history;
 
@@ -149,23 +152,23 @@ fn link_versions(graph: &mut Graph, versions: &Versions<'_>, with_anti: bool) {
         }
     }
 
-    // A write whose position no answer shows must follow all versions that are known to succeed the
-    // initial one directly.
-    let mut ends = vec![None; history.keys().len()];
+    // Each key has a chain of versions from its initial one, each known to replace the one before.
+    // A write whose position no answer shows cannot be inside that chain, so it follows its end.
+    let mut chain_ends = vec![None; history.keys().len()];
     for access in versions.unplaced() {
         let key = access.key as usize;
-        let (last, all_read) = *ends[key].get_or_insert_with(|| {
+        let (last, after_readers) = *chain_ends[key].get_or_insert_with(|| {
             let last = versions.last_of_chain(history.keys()[key].initial);
             // The junction saves an edge from each reader to each of these writes.
-            let all_read = graph.junction();
+            let after_readers = graph.junction();
             if with_anti {
                 for reader in versions.readers(last) {
-                    graph.link(graph.start(reader), all_read);
+                    graph.link(graph.start(reader), after_readers);
                 }
             }
-            (last, all_read)
+            (last, after_readers)
         });
         graph.link(history.writer(last), graph.start(access.transaction));
-        graph.link(all_read, access.transaction);
+        graph.link(after_readers, access.transaction);
     }
 }

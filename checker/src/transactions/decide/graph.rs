@@ -159,8 +159,12 @@ impl BreadthFirst {
         }
     }
 
-    /// The edges of a cheap path, last first, along edges that have `start` at this end. `choose`
-    /// gets an edge, the node behind it and the price so far.
+    /// Searches from `start` until `choose` says that an edge arrives, and returns the edges of
+    /// that path, last first. `None` if no edge arrives. The search follows edges forwards if `end`
+    /// is [`FROM`], and backwards if it is [`TO`].
+    ///
+    /// `choose` gets an edge, the node behind it, and the price so far, which is the number of paid
+    /// edges. Cheaper paths are tried first.
     pub(super) fn path(
         &mut self,
         graph: &Graph,

@@ -46,17 +46,20 @@ struct TransactionReplay<'a> {
     order: Vec<u32>,
 }
 
-/// A serial order that explains every answer, unless the replay stalls.
+/// Looks for a serial order that explains every answer, in linear time. It executes the
+/// transactions in the order of their calls, and lets one wait while its keys are not as it found
+/// them. `None` if that stalls, which leaves the decision to the dependency graph.
 pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<Vec<u32>> {
+    // Reads that disagree about the order of a list have no serial order.
     if history.has_odd_answers() {
         return None;
     }
 
     let mut replay = TransactionReplay::new(history);
     // By client: its last completed transaction.
-    let mut last = vec![NONE; history.sessions()];
+    let mut last_of_client = vec![NONE; history.sessions()];
     // The transactions that had to wait, the earliest return first.
-    let mut due = BinaryHeap::new();
+    let mut waiters = BinaryHeap::new();
     let mut committed = 0;
 
     for (transaction, span) in (0..).zip(history.spans()) {
@@ -65,10 +68,10 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
         }
         committed += 1;
 
-        while let Some(&Reverse((returned, waiter))) = due.peek()
+        while let Some(&Reverse((returned, waiter))) = waiters.peek()
             && returned < span.called
         {
-            due.pop();
+            waiters.pop();
             // Real time puts the waiter before this transaction.
             if !replay.has_happened[waiter as usize] {
                 return None;
@@ -76,15 +79,15 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
         }
 
         // If the level heeds sessions, a transaction waits for its client's previous one.
-        let before = last[history.client(transaction)];
+        let previous = last_of_client[history.client(transaction)];
         if span.returned != NEVER {
-            last[history.client(transaction)] = transaction;
+            last_of_client[history.client(transaction)] = transaction;
         }
-        let is_early = replay.has_happened.get(before as usize) == Some(&false);
-        if is_early && precedence != Precedence::Free {
+        let previous_waits = replay.has_happened.get(previous as usize) == Some(&false);
+        if previous_waits && precedence != Precedence::Free {
             replay
                 .followers
-                .entry(before)
+                .entry(previous)
                 .or_default()
                 .push(transaction);
         } else {
@@ -96,7 +99,7 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
             replay.attempt(woken)?;
         }
         if precedence == Precedence::RealTime && !replay.has_happened[transaction as usize] {
-            due.push(Reverse((span.returned, transaction)));
+            waiters.push(Reverse((span.returned, transaction)));
         }
     }
 
@@ -105,6 +108,7 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
 }
 
 impl<'a> TransactionReplay<'a> {
+    /// The replay before any transaction has happened, with each key at its initial version.
     fn new(history: &'a Transactions) -> Self {
         let count = history.spans().len();
         let versions = history.versions();
@@ -119,6 +123,7 @@ impl<'a> TransactionReplay<'a> {
             slots[step.version as usize].left += u32::from(step.reads());
         }
 
+        // An append that no read shows must not slip in between two elements that a read shows.
         let mut is_followed = vec![false; versions.len()];
         for version in versions.iter().filter(|version| version.previous != NONE) {
             is_followed[version.previous as usize] = true;
@@ -151,7 +156,11 @@ impl<'a> TransactionReplay<'a> {
         }
     }
 
-    /// Lets a transaction happen, or wait. `None` when the tries are used up.
+    /// Executes a transaction if all its steps can happen now. Otherwise it waits for the version
+    /// that is in its way. `None` if the replay has used up its tries and must give up.
+    ///
+    /// The waiters of a version are a linked list, which starts at the `waiting` of its slot and
+    /// goes on through `behind`.
     fn attempt(&mut self, transaction: u32) -> Option<()> {
         let steps = self.history.steps(transaction);
         self.tries = self.tries.checked_sub(steps.len())?;
@@ -159,9 +168,9 @@ impl<'a> TransactionReplay<'a> {
         // If a step has to wait for a version, roll back the earlier steps and join its waiters.
         self.undo.clear();
         if let Err(awaited) = steps.iter().try_for_each(|step| self.take(*step)) {
-            for (step, &found) in steps.iter().zip(&self.undo).rev() {
-                self.current[step.key()] = found;
-                self.slots[found as usize].left += u32::from(step.reads());
+            for (step, &version_before) in steps.iter().zip(&self.undo).rev() {
+                self.current[step.key()] = version_before;
+                self.slots[version_before as usize].left += u32::from(step.reads());
             }
             let waiting = &mut self.slots[awaited as usize].waiting;
             self.behind[transaction as usize] = std::mem::replace(waiting, transaction);
@@ -173,8 +182,8 @@ impl<'a> TransactionReplay<'a> {
 
         // Wake the waiters of each version that the transaction touched, and its client's next
         // transactions.
-        for (step, &found) in steps.iter().zip(&self.undo) {
-            for version in [found, step.version] {
+        for (step, &version_before) in steps.iter().zip(&self.undo) {
+            for version in [version_before, step.version] {
                 let mut waiter = std::mem::replace(&mut self.slots[version as usize].waiting, NONE);
                 while waiter != NONE {
                     self.woken.push(waiter);

@@ -30,10 +30,11 @@ pub(crate) fn reads(history: &Transactions) -> impl Iterator<Item = (u32, Step)>
 }
 
 impl Spines {
-    /// Finds the spines, and notes the flaws that it meets. O(n) in the number of steps and
-    /// versions.
+    /// Finds the spine of each key: the longest list that was read, of which all other answers must
+    /// be prefixes. A key is forked if they are not, as with `[1, 2]` and `[1, 3]`. Anomalies that
+    /// show on the way go to `flaws`. O(n) in the number of steps and versions.
     pub(super) fn find(history: &Transactions, flaws: &mut Flaws) -> Self {
-        let count = history.versions().len();
+        let version_count = history.versions().len();
         let mut spines = Spines {
             is_committed: history
                 .numbers()
@@ -41,18 +42,19 @@ impl Spines {
                 .collect(),
             is_forked: vec![false; history.keys().len()],
             ends: history.keys().iter().map(|key| key.initial).collect(),
-            places: vec![NONE; count],
-            witnesses: vec![NONE; count],
+            places: vec![NONE; version_count],
+            witnesses: vec![NONE; version_count],
         };
         for key in history.keys() {
             spines.places[key.initial as usize] = 0;
         }
 
-        let mut fresh = Vec::new();
+        let mut new_elements = Vec::new();
         for (reader, read) in reads(history) {
             let key = read.key();
             let mut version = read.version;
-            if version as usize >= count {
+            // A number beyond all versions stands for a list whose order contradicts another read.
+            if version as usize >= version_count {
                 spines.take_odd(history, reader, read, flaws);
                 continue;
             }
@@ -60,16 +62,16 @@ impl Spines {
             // Go back through the elements that no earlier read has shown. The list has forked
             // unless they continue its longest answer.
             while spines.places.get(version as usize) == Some(&NONE) {
-                fresh.push(version);
+                new_elements.push(version);
                 version = history.previous(version);
             }
-            if !fresh.is_empty() && history.keys()[key].is_list {
+            if !new_elements.is_empty() && history.keys()[key].is_list {
                 spines.is_forked[key] |= spines.ends[key] != version;
                 spines.ends[key] = read.version;
             }
 
-            let known = spines.places.get(version as usize).copied().unwrap_or(0);
-            for (place, version) in (known + 1..).zip(fresh.drain(..).rev()) {
+            let known_length = spines.places.get(version as usize).copied().unwrap_or(0);
+            for (place, version) in (known_length + 1..).zip(new_elements.drain(..).rev()) {
                 spines.places[version as usize] = place;
                 spines.see(history, reader, key, version, flaws);
             }

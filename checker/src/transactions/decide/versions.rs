@@ -49,7 +49,9 @@ enum WriteStage {
 }
 
 impl<'a> Versions<'a> {
-    /// Recovers the versions and their flaws. O(n log m) for n steps in transactions of m steps.
+    /// Works out which version of each key every committed transaction read, wrote and replaced,
+    /// and notes the anomalies that show on a single key. With `allows_phantoms`, the rows that a
+    /// query left out do not count as read. O(n log m) for n steps in transactions of m steps.
     pub(super) fn recover(history: &'a Transactions, allows_phantoms: bool) -> Self {
         let mut flaws = Flaws::default();
         let count = history.versions().len();
@@ -90,7 +92,9 @@ impl<'a> Versions<'a> {
         versions
     }
 
-    /// Goes through the steps of a transaction on one key.
+    /// Sums up a transaction's `steps` on one key: the version that it `found` there, the last one
+    /// that it `made`, and the one that its first write `replaced`. Each is `NONE` if the steps do
+    /// not show it. Notes a flaw where the steps contradict each other.
     fn follow(&mut self, transaction: u32, steps: &[Step]) -> Access {
         let history = self.history;
         let key = steps[0].key();
@@ -146,7 +150,9 @@ impl<'a> Versions<'a> {
         }
     }
 
-    /// Stores an access, and notes a flaw if another transaction has replaced the same version.
+    /// Stores what one transaction did with one key: it `found` a version unless that is `NONE`,
+    /// and likewise `made` one. Notes a flaw if another writer has read or replaced the same
+    /// version.
     fn enter(&mut self, mut access: Access) {
         let Access {
             transaction,
@@ -175,7 +181,8 @@ impl<'a> Versions<'a> {
         // replaced.
         if access.replaced != NONE {
             let rival = std::mem::replace(&mut self.next[access.replaced as usize], made);
-            if rival != NONE || (found != NONE && found != access.replaced) {
+            let changed_since_read = found != NONE && found != access.replaced;
+            if rival != NONE || changed_since_read {
                 let other = history.writer(if rival == NONE {
                     access.replaced
                 } else {

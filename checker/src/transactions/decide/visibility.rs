@@ -25,7 +25,10 @@ struct VisibilityEdges<'a> {
     causes: Option<&'a Graph>,
 }
 
-/// An order of the nodes of a graph of read committed that also keeps the level.
+/// Decides a level that says which writers a read must see: monotonic view, read atomic or causal
+/// consistency. If such a writer wrote the key, it must precede the version that was read. These
+/// edges are added to `graph`, which has those of read committed. Returns an order of its nodes, or
+/// the suspects of a violation.
 pub(super) fn order(
     versions: &Versions<'_>,
     level: Level,
@@ -134,16 +137,19 @@ impl VisibilityEdges<'_> {
         path.unwrap_or_else(|| vec![writer, reader])
     }
 
-    /// Each read sees the writers that the transaction's other reads saw: all of them, or for a
-    /// monotonic view the earlier ones. Returns the steps that it took.
+    /// Requires that `reader` sees other transactions whole: if it read x from a writer that also
+    /// wrote y, its read of y must not be older than that write. Read atomic demands this of all
+    /// its reads, and a monotonic view only of the later ones. Returns the steps to charge to the
+    /// budget.
     fn see_writers(&mut self, reader: u32, rule: Rule) -> Result<usize, Setback> {
         let versions = self.versions;
         let history = self.versions.history;
 
         // By read: its key and the version that it found, without the reader's own writes.
         let mut found = Vec::new();
-        // By read: the first read that comes after it. The rows of one query have no order.
-        let mut later = Vec::new();
+        // By read, for a monotonic view only: the first read that comes after it. The rows of one
+        // query have no order.
+        let mut next_reads = Vec::new();
         for statement in history.steps(reader).chunk_by(|a, b| a.shares_a_query(*b)) {
             for read in statement.iter().filter(|step| step.reads()) {
                 let mut version = read.version;
@@ -155,27 +161,28 @@ impl VisibilityEdges<'_> {
                 }
             }
             if rule == Rule::MonotonicView {
-                later.resize(found.len(), found.len());
+                next_reads.resize(found.len(), found.len());
             }
         }
         if found.len() < 2 {
             return Ok(1);
         }
 
-        let mut by_key: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
+        let mut reads_by_key: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
         for (at, &(key, _)) in found.iter().enumerate() {
-            by_key.entry(key).or_default().push(at);
+            reads_by_key.entry(key).or_default().push(at);
         }
 
         // Hold each writer that a read saw against the reads that must see it too.
-        let mut seen = FxHashSet::default();
+        let mut seen_writers = FxHashSet::default();
         let mut steps = 0;
         for (at, &(_, mut version)) in found.iter().enumerate() {
-            let from = later.get(at).copied().unwrap_or(0);
+            let must_see_from = next_reads.get(at).copied().unwrap_or(0);
+            // A read of a list has seen the writer of each element.
             while let Some(element) = history.versions().get(version as usize) {
                 version = element.previous;
                 steps += 1;
-                if element.writer == NONE || !seen.insert(element.writer) {
+                if element.writer == NONE || !seen_writers.insert(element.writer) {
                     continue;
                 }
 
@@ -183,14 +190,17 @@ impl VisibilityEdges<'_> {
                 let writes = versions.of_transaction(element.writer);
                 if writes.len() < found.len() {
                     for write in writes {
-                        let reads = by_key.get(&(write.key as usize)).into_iter().flatten();
-                        for &read in reads.filter(|&&read| read >= from) {
+                        let reads = reads_by_key
+                            .get(&(write.key as usize))
+                            .into_iter()
+                            .flatten();
+                        for &read in reads.filter(|&&read| read >= must_see_from) {
                             let (_, version) = found[read];
                             self.require(write, reader, version)?;
                         }
                     }
                 } else {
-                    for &(key, version) in &found[from..] {
+                    for &(key, version) in &found[must_see_from..] {
                         if let Some(write) = versions.access(element.writer, key) {
                             self.require(write, reader, version)?;
                         }
@@ -219,8 +229,10 @@ impl VisibilityEdges<'_> {
         Ok(())
     }
 
-    /// Each read sees, of every session, the last write among its causes. One session at a time
-    /// needs no vector clocks, which thousands of crashed clients would make huge.
+    /// Requires that no read misses a write that causally precedes it, which means that a path in
+    /// `causes` leads from the writer to the reader. It is enough to require the last such write of
+    /// each session. Taking one session at a time needs no vector clocks, which thousands of
+    /// crashed clients would make huge.
     fn see_causes(&mut self, causes: &Graph, meter: &mut Meter<'_>) -> Result<(), Setback> {
         let versions = self.versions;
         let history = self.versions.history;
@@ -239,7 +251,7 @@ impl VisibilityEdges<'_> {
                 .push(write);
         }
 
-        // For each node, a bound: the current session's transactions with lower numbers causally
+        // For each node its horizon: the current session's transactions with lower numbers causally
         // precede the node.
         let mut horizons = vec![0; sorted.len()];
         for (session, writes) in (0..).zip(&writes).filter(|(_, writes)| !writes.is_empty()) {
@@ -261,7 +273,7 @@ impl VisibilityEdges<'_> {
                 horizons[node as usize] = horizon;
             }
 
-            // The last write below a reader's bound needs no edge if it is already a cause of the
+            // The last write below a reader's horizon needs no edge if it is already a cause of the
             // version that was read.
             for read in &versions.accesses {
                 if read.found == NONE {
@@ -269,11 +281,11 @@ impl VisibilityEdges<'_> {
                 }
                 let horizon = |node: u32| horizons.get(node as usize).copied().unwrap_or(0);
                 let writes = writes.get(&read.key).map_or(&[][..], Vec::as_slice);
-                let seen =
+                let preceding =
                     writes.partition_point(|write| write.transaction < horizon(read.transaction));
-                let known = horizon(history.writer(read.found));
-                if let Some(write) = writes[..seen].last()
-                    && write.transaction >= known
+                let writer_horizon = horizon(history.writer(read.found));
+                if let Some(write) = writes[..preceding].last()
+                    && write.transaction >= writer_horizon
                 {
                     self.require(write, read.transaction, read.found)?;
                 }

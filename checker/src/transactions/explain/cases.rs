@@ -19,20 +19,23 @@ struct CauseCase {
     premises: Vec<String>,
 }
 
-/// Explains a violation case by case. The result has the sentences of all cases, and the name and
-/// the dependencies of the last. `tell` explains a history without open reads.
+/// Explains a violation that depends on open reads: those that found nothing, and may have seen any
+/// of several versions. Each choice of versions is a case, which `tell` explains. The result has
+/// the sentences of all cases, and the name and the dependencies of the last.
+///
+/// `None` if there is no open read, there are too many cases, or `tell` cannot explain one.
 pub(super) fn account(
     history: &Transactions,
     level: Level,
     tell: &dyn Fn(&Transactions) -> Option<Account>,
 ) -> Option<Account> {
-    let open: Vec<_> = history
+    let open_reads: Vec<_> = history
         .absences()
         .iter()
         .enumerate()
         .filter(|(_, absence)| absence.step.version == NONE)
         .collect();
-    if open.is_empty() {
+    if open_reads.is_empty() {
         return None;
     }
 
@@ -43,7 +46,7 @@ pub(super) fn account(
         seen: vec![NONE; history.absences().len()],
         premises: Vec::new(),
     }];
-    for &(read, absence) in &open {
+    for &(read, absence) in &open_reads {
         let reader = t(absence.transaction);
         let key = absence.step.key();
         let possible = causes.of(absence);
@@ -58,7 +61,7 @@ pub(super) fn account(
             format!("{said}.")
         });
 
-        let mut longer = Vec::new();
+        let mut split_cases = Vec::new();
         for case in &cases {
             for &version in &possible {
                 let mut case = case.clone();
@@ -67,18 +70,18 @@ pub(super) fn account(
                     NONE => format!("{reader} saw the key as it was at first"),
                     _ => format!("{reader} saw that {}", wrote_version(history, key, version)),
                 });
-                longer.push(case);
+                split_cases.push(case);
             }
         }
-        cases = longer;
+        cases = split_cases;
     }
 
     // Every case must lead to a contradiction. A single case needs no premises.
     let mut last = None;
-    let is_one = cases.len() == 1;
+    let is_single_case = cases.len() == 1;
     for CauseCase { seen, premises } in cases {
         let mut told = tell(&history.seeing(&seen))?;
-        if is_one {
+        if is_single_case {
             sentences.append(&mut told.sentences);
         } else {
             let premises = premises.join(" and ");

@@ -15,7 +15,9 @@ use crate::transactions::decide::versions::Versions;
 /// The most pairs of unordered writes that an explanation argues about.
 const PAIRS_MAX: usize = 60;
 
-/// Tells a cycle that the level forbids, after the orders of writes that it relies on.
+/// Explains a violation by a cycle of dependencies that the level forbids; `None` if it finds none.
+/// The cycle may rely on lemmas, which are told first. A lemma orders two writes whose order no
+/// answer shows, because the other order would close a cycle too.
 pub(super) fn account(versions: &Versions<'_>, level: Level) -> Option<Account> {
     let facts = Facts::of(versions, level);
     let rule = level.rule();

@@ -77,14 +77,15 @@ impl<'a> Facts<'a> {
         facts
     }
 
-    /// Adds the dependencies that one read shows.
+    /// Adds to `facts` the dependencies that one read of the transaction `reader` shows, each with
+    /// its sentence. `at` is the read's index among all reads.
     fn shown_by(&self, reader: u32, read: Step, at: usize, facts: &mut Vec<Fact>) {
         let history = self.versions.history;
         let shown = history.elements(read);
         let is_list = history.keys()[read.key()].is_list;
 
         // A write that the read does not show has its place after all that it shows.
-        let place = |write: Step| {
+        let place_in_answer = |write: Step| {
             shown
                 .iter()
                 .take_while(|version| **version != write.version)
@@ -96,6 +97,7 @@ impl<'a> Facts<'a> {
             .copied()
             .filter(|write| write.key() == read.key());
 
+        // Where the level allows phantoms, a row that a query missed orders nothing.
         let mut note = |from, to, why, text| {
             if why != Why::Missed || self.is_binding(read) {
                 facts.push(Fact {
@@ -113,11 +115,11 @@ impl<'a> Facts<'a> {
         } else {
             ""
         };
-        let source = t(reader) + query;
+        let reader_name = t(reader) + query;
 
         for write in writes.clone() {
             let writer = self.writer(write);
-            let what = wrote(history, write);
+            let write_text = wrote(history, write);
             let replaced = self
                 .versions
                 .access(writer, read.key())
@@ -125,15 +127,19 @@ impl<'a> Facts<'a> {
 
             // The read comes after a write that it shows. It comes before one that is certainly
             // newer than its answer.
-            if place(write) < shown.len() {
+            let is_shown = place_in_answer(write) < shown.len();
+            if is_shown {
                 let text = if read.is_left_out() {
-                    format!("{}, so it saw that {what}", did(history, reader, read))
+                    format!(
+                        "{}, so it saw that {write_text}",
+                        did(history, reader, read)
+                    )
                 } else {
-                    format!("{source} saw that {what}")
+                    format!("{reader_name} saw that {write_text}")
                 };
                 note(writer, reader, Why::ReadsFrom, text);
             } else if is_list || shown.is_empty() {
-                let text = format!("{source} did not see that {what}");
+                let text = format!("{reader_name} did not see that {write_text}");
                 note(reader, writer, Why::Missed, text);
             } else if replaced == read.version {
                 let text = self.overwritten(reader, read, write);
@@ -144,9 +150,12 @@ impl<'a> Facts<'a> {
             if !is_list {
                 continue;
             }
-            for later in writes.clone().filter(|later| place(write) < place(*later)) {
+            for later in writes
+                .clone()
+                .filter(|later| place_in_answer(write) < place_in_answer(*later))
+            {
                 let text = format!(
-                    "{what} before {} appended {}, as {source}'s read of {} shows",
+                    "{write_text} before {} appended {}, as {reader_name}'s read of {} shows",
                     t(self.writer(later)),
                     value(&history.value(later.version)),
                     value(&history.micro(read).value)
@@ -172,6 +181,8 @@ impl<'a> Facts<'a> {
         !(read.is_left_out() && self.level.rule() == Rule::RepeatableRead)
     }
 
+    /// The fact that the level orders two transactions by their session or by real time, or `None`
+    /// if it does not. `from` must have been called before `to`.
     fn precedes(&self, from: u32, to: u32) -> Option<Fact> {
         let history = self.versions.history;
         let precedence = self.level.precedence();

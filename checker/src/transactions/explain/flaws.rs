@@ -7,12 +7,13 @@ use crate::spec::explanation::Why;
 use crate::transactions::assessment::Dependency;
 use crate::transactions::decide::flaw::{Flaw, Kind};
 
-/// Tells a flaw of an erased history.
+/// Explains an anomaly that shows on a single key and needs no cycle, such as a read of an aborted
+/// write. The history must be shrunk, since every transaction on that key gets a sentence.
 pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
     let (name, gist) = headline(history, flaw);
     let mut sentences = Vec::new();
     let mut dependencies = Vec::new();
-    let mut depend = |from, to, why| {
+    let mut add_dependency = |from, to, why| {
         let dependency = Dependency {
             from,
             to,
@@ -43,7 +44,7 @@ pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
         }
         for read in steps.filter(|step| step.reads()) {
             for element in history.elements(*read) {
-                depend(history.writer(element), transaction, Why::ReadsFrom);
+                add_dependency(history.writer(element), transaction, Why::ReadsFrom);
             }
         }
     }
@@ -51,8 +52,8 @@ pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
     // Some flaws need a conclusion, or advice in case the recording is at fault.
     match (flaw.kind, &flaw.suspects[..]) {
         (Kind::LostUpdate, &[one, other]) => {
-            depend(one, other, Why::Missed);
-            depend(other, one, Why::Missed);
+            add_dependency(one, other, Why::Missed);
+            add_dependency(other, one, Why::Missed);
             sentences.push("Whichever wrote second did not see the other's write.".to_owned());
         }
         (Kind::Aborted, _) => sentences.push(
@@ -90,6 +91,7 @@ fn is_loss(history: &Transactions, flaw: &Flaw) -> bool {
         || (!is_list && history.value(flaw.version) == Value::Null)
 }
 
+/// The name of a flaw's anomaly, and the clause that follows it in the headline.
 fn headline(history: &Transactions, flaw: &Flaw) -> (&'static str, String) {
     let one = t(flaw.suspects[0]);
     let other = || t(flaw.suspects[1]);

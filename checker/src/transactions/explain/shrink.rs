@@ -37,7 +37,9 @@ struct TransactionShrinker<'a> {
     spent: u64,
 }
 
-/// The smallest history that any of the lists of suspects leads to, and its first values.
+/// Finds a small history that still breaks the level, and returns it with its keys' first values.
+/// Each list of `suspects` is completed by the transactions that its answers depend on, and then
+/// reduced. The smallest result wins.
 pub(super) fn shrink(
     versions: &Versions<'_>,
     level: Level,
@@ -69,8 +71,9 @@ pub(super) fn shrink(
         spent: 0,
     };
 
-    // First try without the writes that may explain reads which found nothing. If the violation
-    // does not depend on those reads, its proof is then far shorter.
+    // Add as little to the suspects as will do, since the proof is then far shorter. Chains are the
+    // earlier writers of the registers that they read. Causes are the writes that may explain their
+    // reads which found nothing.
     let ways = [(false, false), (true, false), (false, true), (true, true)];
     let mut best: Option<Vec<Transaction>> = None;
     for (with_chains, with_causes) in ways {
@@ -105,14 +108,17 @@ pub(super) fn shrink(
 }
 
 impl TransactionShrinker<'_> {
-    /// Adds the writers of what the suspects read, and a reader of what they wrote. The order of a
-    /// register's versions may also need the whole chain that leads to them, and an open read
-    /// all its causes.
+    /// The suspects and the transactions needed to show their violation, sorted: the writers of
+    /// what they read, and a reader of what they wrote.
+    ///
+    /// `with_chains` also follows each register back through the versions that its writers had
+    /// read, which shows their order. `with_causes` adds the writers that may explain why a read
+    /// found nothing.
     fn with_witnesses(&self, suspects: &[u32], with_chains: bool, with_causes: bool) -> Vec<u32> {
         let versions = self.versions;
         let history = self.versions.history;
         let mut members = suspects.to_vec();
-        let mut met = FxHashSet::default();
+        let mut visited_versions = FxHashSet::default();
 
         for &suspect in suspects.iter().filter(|&&suspect| suspect != NONE) {
             if with_causes {
@@ -139,7 +145,7 @@ impl TransactionShrinker<'_> {
                 // found.
                 while let Some(read) = history.versions().get(version as usize)
                     && read.writer != NONE
-                    && met.insert(version)
+                    && visited_versions.insert(version)
                 {
                     members.push(read.writer);
                     let access = versions.access(read.writer, step.key());
@@ -157,6 +163,9 @@ impl TransactionShrinker<'_> {
         members
     }
 
+    /// Copies the transactions `members` out of the history, for shrinking. On the way it tells the
+    /// eraser what that cannot see in a part alone: which keys are registers, and which writes may
+    /// explain each read that found nothing.
     fn extract(&mut self, members: &[u32]) -> Vec<Transaction> {
         let history = self.versions.history;
         let spines = &self.versions.spines;
@@ -170,7 +179,6 @@ impl TransactionShrinker<'_> {
         for &member in members {
             let mut transaction = history.transaction(member);
 
-            // Tell the eraser which writes may explain each read that found nothing.
             let mut needs = FxHashMap::<_, Vec<_>>::default();
             for (_, absence) in history.absences_of(member) {
                 let read = (transaction.call.index, history.asked(absence));
@@ -183,7 +191,8 @@ impl TransactionShrinker<'_> {
                 if !history.keys()[step.key()].is_list {
                     self.eraser.registers.insert(history.name(step.key()));
                 }
-                // Without its retry, a failed attempt would be blamed for the retry's element.
+                // A failed write may share its value with a retry, which then counts as the writer.
+                // In a part without the retry, the failed write would be blamed for that value.
                 let is_retried = !step.reads() && history.writer(step.version) != member;
                 if is_retried {
                     let name = history.name(step.key());

@@ -76,7 +76,8 @@ pub(super) fn found_nothing(history: &Transactions, reader: u32, read: Step) -> 
     }
 }
 
-/// The first values of an erased history, and why its unknown outcomes count.
+/// The closing sentences of a counterexample: what its keys held at first, and why each of its
+/// transactions of unknown outcome is taken into account.
 pub(super) fn circumstances(history: &Transactions) -> Vec<String> {
     let mut sentences = Vec::new();
 

@@ -58,7 +58,8 @@ impl<'a> RankedGraph<'a> {
         path
     }
 
-    /// Adds an edge that closes no cycle.
+    /// Adds an edge that closes no cycle, and returns its number. If the edge points backwards in
+    /// the topological order, the nodes between its ends are reordered (Pearce and Kelly).
     pub(super) fn add(&mut self, [from, to]: [u32; 2], cause: u32) -> u32 {
         let between = self.rank(to)..self.rank(from);
         if between.is_empty() {
@@ -69,6 +70,7 @@ impl<'a> RankedGraph<'a> {
         // Within these ranks, the ancestors of `from` move before the descendants of `to`.
         let mut ranks = Vec::new();
         for (start, end) in [(from, TO), (to, FROM)] {
+            // This walk has no goal. It only collects the nodes that it reaches.
             self.walk.path(self.graph, start, end, |_, node, _| {
                 if between.contains(&self.ranks[node as usize]) {
                     EdgeAction::Free
@@ -76,9 +78,9 @@ impl<'a> RankedGraph<'a> {
                     EdgeAction::Skip
                 }
             });
-            let known = ranks.len();
+            let group_start = ranks.len();
             ranks.extend(self.walk.reached.iter().map(|&node| self.rank(node)));
-            ranks[known..].sort_unstable();
+            ranks[group_start..].sort_unstable();
         }
 
         // The moved nodes share out the ranks that they had, so all others keep theirs.
