@@ -115,6 +115,7 @@ impl<'a> Findings<'a> {
         counted: Counted,
         judge: &dyn Fn(&[Recorded]) -> Guarantees,
     ) -> Examination {
+        // Unless versions were counted, Δ is reported only as a lower bound.
         if counted != Counted::Versions {
             self.delta.at_least(0, false);
         }

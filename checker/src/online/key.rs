@@ -91,7 +91,8 @@ impl<M: Follow> Key<M> {
         numbers.called(op)
     }
 
-    /// An operation ends.
+    /// Checks the outcome of the operation `op`, which ends with the event `at`. The fast path
+    /// judges it if it can. Otherwise the key goes over to the search for good.
     pub(super) fn end(
         &mut self,
         machine: &mut Machine<M>,
@@ -100,7 +101,7 @@ impl<M: Follow> Key<M> {
         at: EndEvent,
         limits: &StreamLimits,
     ) {
-        let mut illegal = false;
+        let mut needs_confirming = false;
         if let Key::Fast(fast) = self {
             match fast.end(op, &outcome) {
                 Judged::Legal => {
@@ -109,7 +110,7 @@ impl<M: Follow> Key<M> {
                     }
                     return;
                 }
-                Judged::Illegal => illegal = true,
+                Judged::Illegal => needs_confirming = true,
                 Judged::NotCovered => {}
             }
         }
@@ -125,10 +126,11 @@ impl<M: Follow> Key<M> {
                 watch.condemn(at);
             }
             Number::Done => {}
+            // The operation hung until it was forgotten, so its outcome cannot be checked.
             Number::Gone => numbers.late |= !matches!(outcome, Outcome::Unknown),
         }
 
-        if illegal {
+        if needs_confirming {
             confirm(watch, machine, at, limits);
         }
     }

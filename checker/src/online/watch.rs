@@ -199,7 +199,8 @@ impl<M: Follow> Watch<M> {
         op
     }
 
-    /// An operation ends.
+    /// Records the outcome of the operation `op`, and lets the search go on as far as outcomes are
+    /// known. Does nothing once the key is illegal or given up.
     pub(super) fn end(
         &mut self,
         machine: &mut Machine<M>,
@@ -308,13 +309,16 @@ impl<M: Follow> Watch<M> {
         Ok(())
     }
 
+    /// Enters the call of `op` into the frontier, with only what was known at the event `known_at`.
+    /// An operation that had completed by then must take effect, one that had failed cannot, and
+    /// any other may.
     fn play_call(
         &self,
         machine: &mut Machine<M>,
         frontier: &mut Frontier,
         op: u64,
         tracked: &Tracked<M::Input, M::Output>,
-        limit: EventId,
+        known_at: EventId,
     ) {
         let mut place = Place {
             op,
@@ -323,8 +327,8 @@ impl<M: Follow> Watch<M> {
         };
 
         match &tracked.fate {
-            Fate::Failed if tracked.ended <= limit => {}
-            Fate::Completed(output) if tracked.ended <= limit => {
+            Fate::Failed if tracked.ended <= known_at => {}
+            Fate::Completed(output) if tracked.ended <= known_at => {
                 place.until = tracked.ended;
                 let label = machine.label_at(&tracked.input, place, Some(output));
                 let link = Link {
@@ -334,7 +338,6 @@ impl<M: Follow> Watch<M> {
                 };
                 frontier.call(machine, link, label, tracked.ended);
             }
-            // The outcome was not known at the event `limit`, so the operation is optional.
             Fate::Open | Fate::Unknown | Fate::Failed | Fate::Completed(_) => {
                 let label = machine.label_at(&tracked.input, place, None);
                 frontier.call_optional(machine, tracked.after, label);
@@ -429,6 +432,9 @@ impl<M: Follow> Watch<M> {
         self.forget();
     }
 
+    /// Finds the event that made the history illegal, once the search has run out of
+    /// configurations. It replays prefixes of the held events from the checkpoint, and gives the
+    /// key up if that exceeds a limit or finds them all legal.
     fn first_illegal(&self, machine: &mut Machine<M>, limits: &StreamLimits) -> WatchState {
         let ends: Vec<(EventId, Origin)> = self
             .events
@@ -439,29 +445,29 @@ impl<M: Follow> Watch<M> {
             })
             .collect();
 
-        // Bisect: the prefixes that end before `legal` are legal, and those from `illegal` on are
-        // not. The longest is probed first, to confirm that there is a violation.
-        let mut legal = 0;
-        let mut illegal = ends.len();
-        let mut known_illegal = false;
-        while legal < illegal {
-            let middle = if known_illegal {
-                legal + (illegal - legal) / 2
+        // Bisect over the indices of `ends`. The longest prefix is probed first, to confirm that
+        // there is a violation.
+        let mut legal_below = 0;
+        let mut illegal_from = ends.len();
+        let mut is_confirmed = false;
+        while legal_below < illegal_from {
+            let middle = if is_confirmed {
+                legal_below + (illegal_from - legal_below) / 2
             } else {
                 ends.len() - 1
             };
-            let (limit, _) = ends[middle];
-            match self.probe(machine, self.checkpoint.clone(), 0, limit, limits) {
+            let (prefix_end, _) = ends[middle];
+            match self.probe(machine, self.checkpoint.clone(), 0, prefix_end, limits) {
                 Err(Trouble::TooMany) => return WatchState::GivenUp(Reason::Steps),
                 Err(Trouble::Dead) => {
-                    illegal = middle;
-                    known_illegal = true;
+                    illegal_from = middle;
+                    is_confirmed = true;
                 }
-                Ok(()) => legal = middle + 1,
+                Ok(()) => legal_below = middle + 1,
             }
         }
 
-        match ends.get(illegal) {
+        match ends.get(illegal_from) {
             Some(&(at, origin)) => WatchState::Illegal(at, origin),
             None => WatchState::GivenUp(Reason::EvidenceFailed(
                 "a violation was not confirmed from the last checkpoint".to_owned(),

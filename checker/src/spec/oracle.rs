@@ -56,7 +56,11 @@ pub(crate) fn within<M: Model>(
     Some(true)
 }
 
-/// Whether the operations of `part` that are not in `done` can follow in some order.
+/// Whether the operations of `part` that are not yet done can follow from `state` in some order.
+/// Bit `n` of `done` stands for the operation `part[n]`.
+///
+/// `tried` keeps the search from visiting a configuration twice. Once it has `most_states` entries
+/// the search gives up, and a result of false proves nothing.
 fn has_order<M: Model>(
     model: &M,
     operations: &[Operation<M::Input, M::Output>],

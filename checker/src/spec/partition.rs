@@ -49,30 +49,30 @@ pub(crate) struct Asked<J, P> {
     pub(crate) seen: Option<P>,
 }
 
-/// Cuts a history by key, smallest key first. `key_of` gives the key of an operation, `asked` what
-/// it means; an error of either ends the cut.
+/// Cuts a history by key, smallest key first, and leaves out the failed operations. `decode` puts
+/// an operation's call and answer into the model's terms; its first error is returned.
 pub(crate) fn split<I, O, J, P, E>(
     history: &History<I, O>,
     key_of: impl Fn(&I) -> Option<Value>,
-    asked: impl Fn(&Operation<I, O>) -> Result<Asked<J, P>, E>,
+    decode: impl Fn(&Operation<I, O>) -> Result<Asked<J, P>, E>,
 ) -> Result<Vec<Partition<J, P>>, E> {
     let operations = history.operations();
     let (mut parts, places) = parts(operations, key_of);
 
     // Only `after` links need each operation's number within its partition.
-    let linked = operations.iter().any(|op| op.after.is_some());
-    let mut local: Vec<u32> = vec![0; if linked { operations.len() } else { 0 }];
+    let has_links = operations.iter().any(|op| op.after.is_some());
+    let mut numbers_in_part: Vec<u32> = vec![0; if has_links { operations.len() } else { 0 }];
 
     for (number, operation) in operations.iter().enumerate() {
-        let Asked { input, seen } = asked(operation)?;
+        let Asked { input, seen } = decode(operation)?;
         if matches!(operation.outcome, Outcome::Failed) {
             continue;
         }
 
         let part = &mut parts[places.part_of(number)].ops;
-        let after = predecessor(operations, &places, number).map(|before| local[before]);
-        if linked {
-            local[number] = narrow(part.len());
+        let after = predecessor(operations, &places, number).map(|before| numbers_in_part[before]);
+        if has_links {
+            numbers_in_part[number] = narrow(part.len());
         }
         let completed = matches!(operation.outcome, Outcome::Completed(_));
         part.push(Op {
@@ -96,15 +96,15 @@ fn parts<I, O, J, P>(
     key_of: impl Fn(&I) -> Option<Value>,
 ) -> (Vec<Partition<J, P>>, Places) {
     // Number the keys as they appear, and count their operations.
-    let mut places: FxHashMap<Option<Value>, u32> = FxHashMap::default();
+    let mut key_numbers: FxHashMap<Option<Value>, u32> = FxHashMap::default();
     let mut keys: Vec<KeyCount> = Vec::new();
     let mut place_of: Vec<u32> = Vec::with_capacity(operations.len());
     for operation in operations {
         let key = key_of(&operation.input);
         // An operation with the key of the previous one needs no lookup in the map.
-        let place = match place_of.last() {
+        let key_number = match place_of.last() {
             Some(&previous) if keys[previous as usize].key == key => previous,
-            _ => *places.entry(key).or_insert_with_key(|key| {
+            _ => *key_numbers.entry(key).or_insert_with_key(|key| {
                 keys.push(KeyCount {
                     key: key.clone(),
                     operations: 0,
@@ -112,18 +112,18 @@ fn parts<I, O, J, P>(
                 narrow(keys.len() - 1)
             }),
         };
-        keys[place as usize].operations += 1;
-        place_of.push(place);
+        keys[key_number as usize].operations += 1;
+        place_of.push(key_number);
     }
 
-    let mut order: Vec<usize> = (0..keys.len()).collect();
-    order.order_by_key(|&key| &keys[key].key);
+    let mut sorted_keys: Vec<usize> = (0..keys.len()).collect();
+    sorted_keys.order_by_key(|&key| &keys[key].key);
     let mut rank = vec![0; keys.len()];
-    for (place, &key) in order.iter().enumerate() {
-        rank[key] = place;
+    for (partition, &key) in sorted_keys.iter().enumerate() {
+        rank[key] = partition;
     }
 
-    let parts = order
+    let parts = sorted_keys
         .iter()
         .map(|&key| Partition {
             stall: None,

@@ -97,39 +97,45 @@ impl<'a> Arrivals<'a> {
         }
     }
 
-    /// The elements missing from answer `number`, whose call was at `asked`.
-    fn lacking(&mut self, shown: &Shown, number: u32, asked: Moment) -> Option<Lack> {
-        let effect = |entry: u32| self.key.entries[entry as usize].effect;
+    /// The elements that an answer lacks although they had arrived, that is, were certainly
+    /// present, when it was `called`. `None` if it lacks none.
+    ///
+    /// `answer` is a number from 1 on that no other answer has. It marks the answer's entries in
+    /// `met`, which therefore needs no clearing.
+    fn lacking(&mut self, shown: &Shown, answer: u32, called: Moment) -> Option<Lack> {
+        let arrival = |entry: u32| self.key.entries[entry as usize].effect;
         let lack = |entry: u32, elements: u64| Lack {
-            since: effect(entry),
+            since: arrival(entry),
             by: self.key.entries[entry as usize].effect_by,
             elements,
         };
 
         // An answer that lists all elements is stale since the first arrival that it omits.
         if let Some(all) = &shown.all {
-            let present = self.entries.partition_point(|&(moment, _)| moment < asked);
-            let known = all.iter().filter(|&&entry| effect(entry) < asked).count();
+            let arrived = self.entries.partition_point(|&(moment, _)| moment < called);
+            let listed = all.iter().filter(|&&entry| arrival(entry) < called).count();
             for &entry in all {
-                self.met[entry as usize] = number;
+                self.met[entry as usize] = answer;
             }
-            let &(_, first) = self.entries[..present]
+            let &(_, first) = self.entries[..arrived]
                 .iter()
-                .find(|(_, entry)| self.met[*entry as usize] != number)?;
-            return Some(lack(first, (present - known) as u64));
+                .find(|(_, entry)| self.met[*entry as usize] != answer)?;
+            return Some(lack(first, (arrived - listed) as u64));
         }
 
         // An answer that denies one element is stale if that element had arrived.
         if let Some((entry, false)) = shown.one {
-            return (effect(entry) < asked).then(|| lack(entry, 1));
+            return (arrival(entry) < called).then(|| lack(entry, 1));
         }
 
         // Otherwise the answer only bounds a log's length, and lacks the arrivals beyond that.
-        let initial = self.key.log?;
-        let present = self.elements.partition_point(|&(moment, _)| moment < asked);
-        let elements = (initial + present as u64).checked_sub(shown.most)?;
-        let first = usize::try_from(shown.most.checked_sub(initial)?).ok()?;
-        let &(since, by) = self.elements[..present].get(first)?;
+        let initial_length = self.key.log?;
+        let arrived = self
+            .elements
+            .partition_point(|&(moment, _)| moment < called);
+        let elements = (initial_length + arrived as u64).checked_sub(shown.most)?;
+        let first = usize::try_from(shown.most.checked_sub(initial_length)?).ok()?;
+        let &(since, by) = self.elements[..arrived].get(first)?;
         Some(Lack {
             since,
             by,

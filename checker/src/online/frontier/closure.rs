@@ -214,12 +214,14 @@ impl<'f> Closure<'f> {
         }
     }
 
-    /// Applies an open or optional operation for each input in `needs`, trying every choice, and
-    /// records the resulting configurations.
+    /// Lets the updates happen that an open read `needs` for its answer, such as an add for each
+    /// new element that it found in a set. Several operations may have a needed input, so each
+    /// choice is tried from the configuration `row`, and each result is recorded.
     fn meet(&mut self, row: &[u32], needs: &[MachineLabel]) {
-        let Some((&need, others)) = needs.split_first() else {
+        let Some((&need, other_needs)) = needs.split_first() else {
             // Every need is met, so the reads that have become legal can happen.
             let mut row = row.to_vec();
+            // No optional operation still waits to be followed by one that it matters to.
             row[0] = NONE;
             absorb(self.slots, self.machine, &mut row);
             self.reach(&row);
@@ -234,22 +236,23 @@ impl<'f> Closure<'f> {
                 && self.machine.asks(slot.label, need)
                 && may_happen(row, number, slot.after)
                 && self.goes_first(row, slot)
-                && let Some(mut after) = self.after(row, slot.label)
+                && let Some(mut next_row) = self.after(row, slot.label)
             {
-                rows::set(&mut after, number);
-                self.meet(&after, others);
+                rows::set(&mut next_row, number);
+                self.meet(&next_row, other_needs);
             }
         }
 
-        // An optional operation may meet it too.
+        // An optional operation, whose outcome is unknown, may meet the need too. Those that are
+        // alike form a class, and a row only counts how many of them it has used.
         let classes = self.classes;
         for (number, class) in classes.iter().enumerate() {
             if self.machine.asks(class.label, need)
                 && self.is_left(row, number, class)
-                && let Some(mut after) = self.after(row, class.label)
+                && let Some(mut next_row) = self.after(row, class.label)
             {
-                after[self.place_of(number)] += 1;
-                self.meet(&after, others);
+                next_row[self.place_of(number)] += 1;
+                self.meet(&next_row, other_needs);
             }
         }
     }

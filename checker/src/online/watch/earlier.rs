@@ -8,8 +8,9 @@ use crate::online::follow::{Earlier, Fate, Follow};
 use crate::sorting::Sorting;
 
 impl<M: Follow> Watch<M> {
-    /// An object on which some operations have been called, given in the order of their calls. They
-    /// are numbered from 0, and make a legal history, which ended with the event `legal`.
+    /// Starts the search of a key from the `earlier` operations that its fast path hands over, in
+    /// the order of their calls. They are numbered from 0, and are known to make a legal history up
+    /// to the event `legal`.
     pub(crate) fn resume(earlier: Vec<Earlier<M>>, legal: EventId) -> Self {
         let mut watch = Watch::new();
         watch.legal = legal;
@@ -36,7 +37,7 @@ impl<M: Follow> Watch<M> {
             });
         }
 
-        // A write and its return may have one time.
+        // A write and its return may have the same time, and then the call goes first.
         events.order_by_key(|(time, event)| (*time, matches!(event, HeldEvent::End { .. })));
         watch
             .events
