@@ -118,6 +118,9 @@ impl<'a> Pairing<'a> {
         Ok(())
     }
 
+    /// Opens the operation that `process` invokes with the event at `index`. Returns the step by
+    /// which the call gets its position later. Fails if the process has an open call already, or if
+    /// the model has no such call.
     fn call(
         &mut self,
         index: usize,
@@ -133,6 +136,7 @@ impl<'a> Pairing<'a> {
 
         let operation = index32(self.operations.len());
         let caller = self.processes.call(process, operation);
+        // A client that goes on after an unknown outcome gets a warning.
         if caller.later {
             let line = self.recording.line(index);
             self.oddities.fresh_process(process, line);
@@ -160,7 +164,9 @@ impl<'a> Pairing<'a> {
         })
     }
 
-    /// Ends an operation, which returns unless its outcome is unknown.
+    /// Gives the open operation of `process` the outcome of the event at `index`. Returns the step
+    /// by which its return gets a position later, or `None` for an unknown outcome, which never
+    /// returns.
     fn end(
         &mut self,
         index: usize,
@@ -173,11 +179,11 @@ impl<'a> Pairing<'a> {
         let open = operation as usize;
 
         // The completion must match its invocation, and have its answer in the right field.
-        let asked = &self.recording.events[self.invocations[open]];
+        let call_event = &self.recording.events[self.invocations[open]];
         let invocation = Invocation {
-            f: &asked.f,
+            f: &call_event.f,
             call: &self.operations[open].input,
-            unused: asked.value.as_ref(),
+            unused: call_event.value.as_ref(),
             line: self.recording.line(self.invocations[open]),
         };
         self.with_place(index, same_call(self.model, event, process, &invocation))?;

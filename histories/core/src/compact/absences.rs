@@ -148,9 +148,11 @@ impl Transactions {
         history
     }
 
-    /// Like [`Transactions::seeing`], but restricted to the ascending `members` and their
-    /// registers. Reads of other transactions' writes are left out. The result has no values or
-    /// origins.
+    /// A small history in which to try out choices for the reads that found nothing. It has only
+    /// the transactions `members`, which must be ascending, and only their registers. Each
+    /// ambiguous read saw the version that `seen` has at its index, as in [`Transactions::seeing`].
+    ///
+    /// Reads of other transactions' writes are left out. The result has no values or origins.
     #[must_use]
     pub fn part_seeing(&self, members: &[u32], seen: &[u32]) -> Self {
         let mut part = Transactions {
@@ -161,8 +163,8 @@ impl Transactions {
         };
 
         // The part numbers its keys and versions anew, in the order of their first use.
-        let mut keys = FxHashMap::default();
-        let mut versions = FxHashMap::default();
+        let mut new_keys = FxHashMap::default();
+        let mut new_versions = FxHashMap::default();
         for &member in members {
             let first_step = index32(part.steps.len());
             for step in self.steps_seeing(member, seen) {
@@ -176,13 +178,13 @@ impl Transactions {
                     Err(_) => continue,
                 };
 
-                let initial = *versions
+                let initial = *new_versions
                     .entry(key.initial)
                     .or_insert_with(|| part.blank(NONE));
-                let version = *versions
+                let version = *new_versions
                     .entry(step.version)
                     .or_insert_with(|| part.blank(writer));
-                let key = *keys.entry(step.key()).or_insert_with(|| {
+                let key = *new_keys.entry(step.key()).or_insert_with(|| {
                     part.keys.push(Key { initial, ..key });
                     index32(part.keys.len() - 1)
                 });
@@ -212,6 +214,9 @@ impl Transactions {
 
     /// Finds the version of each read that found nothing, or removes the read from the steps if
     /// several versions fit. `pending` must be sorted by step, and the steps by transaction.
+    ///
+    /// A read of null from a key that starts empty and is deleted once, for example, may have seen
+    /// either state. Such a read is kept only in `absences`, for the checker to choose its version.
     pub(crate) fn explain_absences(&mut self, pending: &[PendingAbsence]) {
         if pending.is_empty() {
             return;
@@ -220,12 +225,12 @@ impl Transactions {
         let writes = self.writes_by_key();
         let mut classes = FxHashMap::default();
         let mut pending = pending.iter().peekable();
-        let mut steps = std::mem::take(&mut self.steps).into_iter().enumerate();
+        let mut old_steps = std::mem::take(&mut self.steps).into_iter().enumerate();
         for transaction in self.numbers() {
-            let first = self.steps.len();
+            let first_step = self.steps.len();
             let count = self.spans[transaction as usize].steps as usize;
             let mut own_writes = Vec::new();
-            for (at, mut step) in steps.by_ref().take(count) {
+            for (at, mut step) in old_steps.by_ref().take(count) {
                 if !step.reads() {
                     own_writes.push(step);
                 }
@@ -234,12 +239,13 @@ impl Transactions {
                     pending.next_if(|read| read.step == at)
                 {
                     let key = step.key();
+                    // Reads of one key with one predicate share a class, which lists their causes.
                     let class = *classes
                         .entry((key, predicate))
                         .or_insert_with(|| self.class(key, predicate, &writes[key]));
                     let mut absence = Absence {
                         transaction,
-                        place: index32(self.steps.len() - first),
+                        place: index32(self.steps.len() - first_step),
                         step,
                         class,
                     };
@@ -259,8 +265,8 @@ impl Transactions {
             }
 
             let span = &mut self.spans[transaction as usize];
-            span.first_step = index32(first);
-            span.steps = index32(self.steps.len() - first);
+            span.first_step = index32(first_step);
+            span.steps = index32(self.steps.len() - first_step);
         }
     }
 

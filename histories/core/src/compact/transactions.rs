@@ -365,7 +365,8 @@ impl Transactions {
                 .map(|step| self.micro(*step))
                 .collect();
 
-            // Open reads have no steps. Inserting the last first keeps the other places valid.
+            // A read of null that several versions could explain has no step. Inserting the last
+            // one first keeps the places of the others valid.
             for (_, open) in self.open_reads(number).rev() {
                 let read = Micro::new(Verb::Read, self.name(open.step.key()), Value::Null);
                 micros.insert(open.place as usize, read);

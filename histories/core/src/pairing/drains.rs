@@ -108,8 +108,8 @@ impl Drains {
         drains.map(taken).map(index32).collect()
     }
 
-    /// How many elements of each queue no dequeue certainly took. An element that was delivered
-    /// twice does not make up for another one.
+    /// How many elements of each queue no dequeue certainly took. A drain of unknown outcome may
+    /// have taken that many.
     fn left(&self, operations: &[Op], initial: Option<&Value>) -> FxHashMap<Option<Value>, usize> {
         let mut queues: FxHashMap<&Option<Value>, Copies> = FxHashMap::default();
         let mut drains = self.0.iter().peekable();
@@ -145,6 +145,8 @@ impl Drains {
         let mut left = FxHashMap::default();
         for (key, copies) in queues {
             let enqueued: usize = copies.values().map(|counts| counts[ENQUEUED]).sum();
+            // An element that was delivered twice does not make up for another one. Only a value
+            // that was never enqueued counts with all its deliveries.
             let taken = copies
                 .values()
                 .map(|&[came, went]| if came == 0 { went } else { went.min(came) })
@@ -229,7 +231,8 @@ impl Unfolded {
         self.operations.push(operation);
     }
 
-    /// Adds the `taken` dequeues that stand for a drain, each linked after the one before it.
+    /// Replaces a drain by `taken` dequeues, one for each element. All of them last as long as the
+    /// drain did, and each is linked after the one before it, which keeps the elements in order.
     fn drain(&mut self, drain: &Op, taken: u32) {
         let mut after = drain.after;
         let first = self.operations.len();
@@ -270,6 +273,7 @@ impl Unfolded {
             self.operations.push(dequeue);
         }
 
+        // An operation that was linked after the drain now follows its last completed dequeue.
         self.last.push(after);
     }
 

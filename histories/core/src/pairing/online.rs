@@ -200,7 +200,8 @@ impl OnlinePairing {
             completed: Vec::new(),
         });
 
-        // A process has no number at its first call, and after an unknown outcome.
+        // A process gets a new number at its first call, and after an unknown outcome, since that
+        // call may still take effect. With a mutex or transactions it keeps the file's number.
         let number = *client.number.get_or_insert_with(|| {
             if are_lasting(self.model) {
                 return process;
@@ -236,7 +237,9 @@ impl OnlinePairing {
         })
     }
 
-    /// The end of an operation, which may be `tied` to a call of the same process.
+    /// Closes the open operation of `process` with the outcome of this event. `tied` says that
+    /// other events have the same time. The process's next call may be among them, and must then be
+    /// linked after this operation, since the times do not show that order.
     fn end(
         &mut self,
         placed: &PlacedEvent,

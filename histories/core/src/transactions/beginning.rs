@@ -144,14 +144,9 @@ pub(super) fn texts(key: &Value) -> impl Iterator<Item = Value> + use<> {
 /// that value from an absent key, reads of it are rewritten to null instead.
 fn start_all_as(initial: &Value, transactions: &mut [Transaction], first_values: &mut FirstValues) {
     let is_list = matches!(initial, Value::List(_));
-    let is_empty = *initial == Value::list([]);
 
     let can_be_null = first_values.is_empty()
-        && !micros(transactions).any(|micro| match micro.verb {
-            Verb::Write if micro.value == *initial => true,
-            Verb::Append => is_list && !is_empty,
-            verb => !is_empty && (verb == Verb::Select || micro.deletes()),
-        });
+        && !micros(transactions).any(|micro| differs_from_absence(initial, micro));
     if can_be_null {
         for read in transactions
             .iter_mut()
@@ -176,6 +171,17 @@ fn start_all_as(initial: &Value, transactions: &mut [Transaction], first_values:
         if !exempt.contains(&key) {
             first_values.entry(key).or_insert_with(|| initial.clone());
         }
+    }
+}
+
+/// Whether it matters to a micro-operation that its key starts as `initial`, rather than absent.
+fn differs_from_absence(initial: &Value, micro: &Micro) -> bool {
+    let is_list = matches!(initial, Value::List(_));
+    let is_empty = matches!(initial, Value::List(elements) if elements.is_empty());
+    match micro.verb {
+        Verb::Write if micro.value == *initial => true,
+        Verb::Append => is_list && !is_empty,
+        verb => !is_empty && (verb == Verb::Select || micro.deletes()),
     }
 }
 
@@ -240,8 +246,8 @@ pub(super) fn unused_names(
     processes.zip((0..).filter(move |index| !used.contains(index)))
 }
 
-/// A write for each value that a completed transaction read, but that is neither written in the
-/// history nor an initial value.
+/// The writes that must have happened before an excerpt began: one for each value that a completed
+/// transaction read, but that is neither written in the history nor an initial value.
 fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> Vec<Micro> {
     let registers: FxHashSet<&Value> = micros(transactions)
         .filter(|micro| overwrites(micro))
@@ -249,14 +255,14 @@ fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> V
         .collect();
 
     // First values and recorded writes need no earlier writer.
-    let mut known = FxHashSet::default();
+    let mut explained = FxHashSet::default();
     for (key, value) in first_values.clone() {
         for write in writes_behind(Verb::Write, key, value, &registers) {
-            known.insert((write.key, write.value));
+            explained.insert((write.key, write.value));
         }
     }
     for write in micros(transactions).filter(|micro| !micro.verb.reads()) {
-        known.insert((write.key.clone(), write.value.clone()));
+        explained.insert((write.key.clone(), write.value.clone()));
     }
 
     let completed = transactions
@@ -271,7 +277,7 @@ fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> V
         };
         for (key, value) in rows(read) {
             for write in writes_behind(verb, key, value, &registers) {
-                if known.insert((write.key.clone(), write.value.clone())) {
+                if explained.insert((write.key.clone(), write.value.clone())) {
                     writes.push(write);
                 }
             }

@@ -348,7 +348,8 @@ impl ColumnBuilder {
         index32(self.next.len() - 1)
     }
 
-    /// Gives each version its writer, and each key its first value.
+    /// Completes the history once all steps are added: gives each version its writer, and each key
+    /// its first value. Fails on a mistake of the workload, such as a value written twice to a key.
     pub(super) fn finish(mut self, first_values: &FirstValues) -> Result<Transactions, Mistake> {
         // A process has a new session after each unknown outcome. The first one names the client.
         let mut first_sessions = FxHashMap::default();
@@ -365,11 +366,11 @@ impl ColumnBuilder {
                 }
 
                 // A failed transaction may share a value with another, which is then its writer.
-                let earlier = self.history.writer(step.version);
-                if earlier == NONE || self.history.fate(earlier) == Fate::Failed {
+                let other_writer = self.history.writer(step.version);
+                if other_writer == NONE || self.history.fate(other_writer) == Fate::Failed {
                     self.history.versions[step.version as usize].writer = transaction;
                 } else if self.history.fate(transaction) != Fate::Failed {
-                    return Err(self.written_twice(step, earlier, transaction));
+                    return Err(self.written_twice(step, other_writer, transaction));
                 }
             }
         }

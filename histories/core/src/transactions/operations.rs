@@ -232,38 +232,40 @@ fn decoded(value: &Value, call: &Call) -> Result<Vec<Micro>, String> {
 /// those of the call. It may omit an insert, fill in a value or add further steps, since an
 /// interactive client does not know those before its reads return.
 fn answered(
-    mut asked: Vec<Micro>,
+    mut invoked: Vec<Micro>,
     call: &Call,
     answer: Option<&Answer>,
 ) -> Result<Vec<Micro>, String> {
     let Some(value) = answer.and_then(|answer| answer.value.as_ref()) else {
-        return Ok(asked);
+        return Ok(invoked);
     };
 
     // A plain operation is a transaction of one micro-operation.
     if call.f != Function::Txn {
-        asked[0].value = value.clone();
-        return Ok(asked);
+        invoked[0].value = value.clone();
+        return Ok(invoked);
     }
 
-    let told = decoded(value, call)?;
-    if first_lacking(&asked, &told).is_none() {
-        return Ok(told);
+    let completed = decoded(value, call)?;
+    if first_lacking(&invoked, &completed).is_none() {
+        return Ok(completed);
     }
 
-    // Some clients report their reads before their writes. The completion's order then counts.
+    // The orders differ, so compare key by key. Some clients report their reads before their
+    // writes. That order counts if the answers fit it, and then the writes and the reads only have
+    // to match among themselves.
     let mut by_key: BTreeMap<Value, [Vec<Micro>; 2]> = BTreeMap::new();
-    for (side, micros) in [&asked, &told].into_iter().enumerate() {
+    for (side, micros) in [&invoked, &completed].into_iter().enumerate() {
         for micro in micros {
             by_key.entry(micro.key.clone()).or_default()[side].push(micro.clone());
         }
     }
-    for [asked, told] in by_key.values_mut() {
-        if first_lacking(asked, told).is_some() && fits_own_writes(told) {
-            asked.sort_by_key(|micro| micro.verb.reads());
-            told.sort_by_key(|micro| micro.verb.reads());
+    for [invoked, completed] in by_key.values_mut() {
+        if first_lacking(invoked, completed).is_some() && fits_own_writes(completed) {
+            invoked.sort_by_key(|micro| micro.verb.reads());
+            completed.sort_by_key(|micro| micro.verb.reads());
         }
-        if let Some(micro) = first_lacking(asked, told) {
+        if let Some(micro) = first_lacking(invoked, completed) {
             return Err(format!(
                 "a completion repeats the micro-operations of its call in the order in which they \
                  ran, but lacks {} in its place",
@@ -272,7 +274,7 @@ fn answered(
         }
     }
 
-    Ok(told)
+    Ok(completed)
 }
 
 /// The first micro-operation of a call that its completion does not repeat in order.
@@ -308,8 +310,11 @@ fn fits_own_writes(micros: &[Micro]) -> bool {
     })
 }
 
-/// Puts transactions into columns. `defers` says whether to defer the rows that predicate reads
-/// left out; with `None` they are deferred if they are many.
+/// Converts transactions to the compact form that the checker reads: first their sessions and
+/// times, and then their reads and writes.
+///
+/// Each row that a query left out becomes a read, unless such rows are deferred to keep the history
+/// short. `defers` says whether they are; with `None` they are deferred if they are many.
 pub(super) fn in_columns(
     transactions: &[Transaction],
     first_values: &FirstValues,

@@ -17,21 +17,23 @@ use crate::models::micro::{FirstValues, Verb};
 use crate::operations::history::Origin;
 use crate::value::Value;
 
-/// Finishes the scanned columns. Returns `None` if the history needs the general reader.
+/// Finishes the columns of the fast scanner, which took every read of null for a read of the key's
+/// initial state. Deletes, stated first values and excerpts make that wrong, so this corrects the
+/// steps. Returns `None` if the history needs the general reader.
 #[doc(hidden)]
 pub fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transactions> {
     let history = &builder.history;
 
     // By key: whether a read of null may have another cause than an empty start.
-    let mut is_special = vec![false; history.keys.len()];
+    let mut null_needs_cause = vec![false; history.keys.len()];
     for step in &history.steps {
         let is_delete =
             !step.reads() && history.versions[step.version as usize].value == ValueId::NULL;
         if is_delete {
-            is_special[step.key()] = true;
+            null_needs_cause[step.key()] = true;
         }
     }
-    let has_deletes = is_special.contains(&true);
+    let has_deletes = null_needs_cause.contains(&true);
     if !has_deletes && !header.starts_by_key() {
         return builder.finish(&FirstValues::new()).ok();
     }
@@ -40,7 +42,7 @@ pub fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transaction
     first_values.retain(|_, value| *value != Value::Null);
 
     // For each key, the version that the scanner created for the key's stated initial value.
-    let mut firsts = vec![NONE; history.keys.len()];
+    let mut first_versions = vec![NONE; history.keys.len()];
     for (name, value) in &first_values {
         if matches!(value, Value::List(_)) {
             return None;
@@ -55,13 +57,18 @@ pub fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transaction
             .values
             .find(value)
             .and_then(|value| builder.find(key, value));
-        firsts[key as usize] = version.unwrap_or(NONE);
-        is_special[key as usize] = true;
+        first_versions[key as usize] = version.unwrap_or(NONE);
+        null_needs_cause[key as usize] = true;
     }
 
     // A delete from before an excerpt could explain any read of null.
-    let forgets = header.is_excerpt() && has_deletes;
-    builder.absent = restate_reads(&mut builder.history, &firsts, &is_special, forgets)?;
+    let drops_null_reads = header.is_excerpt() && has_deletes;
+    builder.absent = restate_reads(
+        &mut builder.history,
+        &first_versions,
+        &null_needs_cause,
+        drops_null_reads,
+    )?;
     if header.is_excerpt() {
         add_earlier_writers(&mut builder.history)?;
 
@@ -96,14 +103,18 @@ fn stated(builder: &ColumnBuilder, header: &Header) -> Option<FirstValues> {
     names().all(is_alone).then(|| respelt.collect())
 }
 
-/// Puts the steps in the order of their transactions, and makes each read of a first value one of
-/// the initial version. Returns the reads of null that need a cause, unless it `forgets` all reads
-/// of null. `None` if a first value is written again.
+/// Corrects the scanned reads, and puts the steps in the order of their transactions. The scanner
+/// gave a key's first value a version of its own, which is in `first_versions`, and gave reads of
+/// null the initial version.
+///
+/// Reads of a first value now get the initial version. Reads of null are dropped with
+/// `drops_null_reads`, and otherwise returned if `null_needs_cause` marks their key. `None` leaves
+/// the history to the general reader, as when a first value is written again.
 fn restate_reads(
     history: &mut Transactions,
-    firsts: &[u32],
-    is_special: &[bool],
-    forgets: bool,
+    first_versions: &[u32],
+    null_needs_cause: &[bool],
+    drops_null_reads: bool,
 ) -> Option<Vec<PendingAbsence>> {
     let mut steps = Vec::with_capacity(history.steps.len());
     let mut absent = Vec::new();
@@ -111,19 +122,19 @@ fn restate_reads(
         let first_step = steps.len();
         for mut step in history.steps(transaction).iter().copied() {
             let key = history.keys[step.key()];
-            if step.version == firsts[step.key()] {
+            if step.version == first_versions[step.key()] {
                 if !step.reads() {
                     return None;
                 }
                 step.version = key.initial;
-            } else if step.version == key.initial && forgets {
+            } else if step.version == key.initial && drops_null_reads {
                 // A read of an empty list must be kept, but here it looks like a read of null. So
                 // give up.
                 if key.is_list {
                     return None;
                 }
                 continue;
-            } else if step.version == key.initial && is_special[step.key()] {
+            } else if step.version == key.initial && null_needs_cause[step.key()] {
                 absent.push(PendingAbsence {
                     step: steps.len(),
                     predicate: NONE,
@@ -141,7 +152,9 @@ fn restate_reads(
     Some(absent)
 }
 
-/// Puts a transaction in front for each version that is read and never written.
+/// Completes an excerpt: each version that is read and never written gets a writer of unknown
+/// outcome in front of the recorded transactions. Its line is 0, since it is not in the file.
+/// `None` leaves the history to the general reader.
 fn add_earlier_writers(history: &mut Transactions) -> Option<()> {
     let writes = earlier_writes(history)?;
     let count = index32(writes.len());

@@ -34,7 +34,8 @@ pub(super) fn overwrites(micro: &Micro) -> bool {
     matches!(micro.verb, Verb::Write | Verb::Insert | Verb::Delete)
 }
 
-/// For the predicate of each read, the keys that match it with one of these values.
+/// For the predicate of each query in `selects`, the keys that it could return: those that match it
+/// with one of their values in `all`. The `key` of a query holds its predicate.
 fn matching<'a>(
     all: &[KeyAndValue<'a>],
     selects: &mut dyn Iterator<Item = &'a Micro>,
@@ -83,7 +84,11 @@ pub(super) fn micros(transactions: &[Transaction]) -> impl Iterator<Item = &Micr
 }
 
 impl<'a> RowVersions<'a> {
-    /// Indexes the writes of a history. Without `defers`, left-out rows are deferred if many.
+    /// Finds out which registers are deleted, and which rows each query could have returned.
+    ///
+    /// A row that a query left out becomes a read, unless such rows are deferred to keep the
+    /// history short. `defers` says whether they are; with `None` they are deferred if they may be
+    /// many.
     pub(super) fn new(
         transactions: &'a [Transaction],
         first_values: &'a FirstValues,
@@ -143,8 +148,10 @@ impl<'a> RowVersions<'a> {
         write.value == Value::Null || self.first_values.get(&write.key) == Some(&write.value)
     }
 
-    /// Adds a micro-operation, or the row that a predicate read found.
-    pub(super) fn add(&self, micro: &Micro, to: &mut ColumnBuilder) -> Result<(), String> {
+    /// Adds the step for a micro-operation, or for a row that a query found, and allows for the
+    /// key's first value and its deletes. Fails if the workload uses the key both as a list and as
+    /// a register, or writes its first value again.
+    pub(super) fn add(&self, micro: &Micro, builder: &mut ColumnBuilder) -> Result<(), String> {
         let Micro { verb, key, value } = micro;
 
         // The first elements of a list have no writer, so a read keeps only those after them.
@@ -152,11 +159,11 @@ impl<'a> RowVersions<'a> {
             return match (verb, value) {
                 (Verb::Append, _) if first.contains(value) => Err(first_value_repeated(key, value)),
                 (Verb::Read, Value::List(all)) if all.starts_with(first) => {
-                    to.list(key, &all[first.len()..])
+                    builder.list(key, &all[first.len()..])
                 }
-                (Verb::Read, Value::Null) if first.is_empty() => to.list(key, &[]),
-                (Verb::Read, Value::Null | Value::List(_)) => to.unexplained_list(key, value),
-                (Verb::Append, _) => to.micro(micro),
+                (Verb::Read, Value::Null) if first.is_empty() => builder.list(key, &[]),
+                (Verb::Read, Value::Null | Value::List(_)) => builder.unexplained_list(key, value),
+                (Verb::Append, _) => builder.micro(micro),
                 _ => Err(format!(
                     "key {} starts as a list, but is none here",
                     shown(key)
@@ -165,9 +172,9 @@ impl<'a> RowVersions<'a> {
         }
 
         let first = self.first_values.get(key);
-        let is_deleted = self.registers.get(key) == Some(&true);
-        if first.is_none() && !is_deleted {
-            return to.micro(micro);
+        let is_ever_deleted = self.registers.get(key) == Some(&true);
+        if first.is_none() && !is_ever_deleted {
+            return builder.micro(micro);
         }
 
         // The key starts with a single value or is deleted, so it must be a register.
@@ -183,21 +190,22 @@ impl<'a> RowVersions<'a> {
         }
 
         if micro.deletes() {
-            to.delete(key, *verb)
+            builder.delete(key, *verb)
         } else if *verb == Verb::Read && *value == Value::Null {
-            to.absent(Verb::Read, key, NONE)
+            builder.absent(Verb::Read, key, NONE)
         } else if first != Some(value) {
-            to.single(*verb, key, value)
+            builder.single(*verb, key, value)
         } else if matches!(verb, Verb::Read | Verb::Select) {
             // The builder takes a read of null for one of the initial version.
-            to.single(*verb, key, &Value::Null)
+            builder.single(*verb, key, &Value::Null)
         } else {
             Err(first_value_repeated(key, value))
         }
     }
 
-    /// Adds a predicate read.
-    pub(super) fn select(&self, select: &Micro, to: &mut ColumnBuilder) -> Result<(), String> {
+    /// Adds a predicate read as reads of single rows: first those that it left out, and then those
+    /// that it found. Fails if the predicate or the answer is malformed.
+    pub(super) fn select(&self, select: &Micro, builder: &mut ColumnBuilder) -> Result<(), String> {
         let (predicate, _) = select.query().ok_or_else(|| {
             let found = shown(&select.key);
             format!("a predicate is true, [\"=\", value], [\"mod\", m, r] or null, found {found}")
@@ -217,28 +225,31 @@ impl<'a> RowVersions<'a> {
                 shown(key)
             ));
         }
-        let keys: FxHashSet<&Value> = found.iter().map(|(key, _)| key).collect();
-        if keys.len() < found.len() {
+        let found_keys: FxHashSet<&Value> = found.iter().map(|(key, _)| key).collect();
+        if found_keys.len() < found.len() {
             return Err("a predicate read lists a row twice".to_owned());
         }
 
         // A row that could match and was left out counts as a read that found nothing.
-        let start = to.history.steps.len();
-        let number = to.begin_query(&select.key, &predicate);
+        let start = builder.history.steps.len();
+        let predicate_number = builder.begin_query(&select.key, &predicate);
         let matching = &self.matching[&select.key];
         if self.defers {
-            to.defer(number, matching, &keys);
+            builder.defer(predicate_number, matching, &found_keys);
         } else {
-            for key in matching.iter().filter(|key| !keys.contains(**key)) {
-                to.absent(Verb::Select, key, number)?;
+            for key in matching.iter().filter(|key| !found_keys.contains(**key)) {
+                builder.absent(Verb::Select, key, predicate_number)?;
             }
         }
 
-        let first_found = to.history.steps.len();
+        let first_found = builder.history.steps.len();
         for (key, value) in &found {
-            self.add(&Micro::new(Verb::Select, key.clone(), value.clone()), to)?;
+            self.add(
+                &Micro::new(Verb::Select, key.clone(), value.clone()),
+                builder,
+            )?;
         }
-        to.end_query(start, first_found);
+        builder.end_query(start, first_found);
         Ok(())
     }
 }

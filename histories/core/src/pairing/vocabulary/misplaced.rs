@@ -17,15 +17,19 @@ use crate::pairing::vocabulary::Invocation;
 use crate::value::Value;
 
 /// The complaint about an `ok` completion whose answer is in the wrong field, if it is.
+///
+/// An example is a `contains` with its answer under `value` instead of `result`. Ignoring that
+/// answer could let a broken system pass.
 #[doc(hidden)]
 pub fn misplaced(model: Model, invocation: &Invocation<'_>, event: &Event) -> Option<Complaint> {
     let call = invocation.call;
+    // An update may also be recorded as `ok` while its answer says that it failed.
     if let Some(denial) = denial(model, invocation, event) {
         return Some(denial);
     }
 
     // An answer is misplaced if its own field is empty, and another field has a value.
-    let (place, field, answer, shape) = match model.tells(&call.f, call.value.is_some()) {
+    let (found_at, right_field, answer, shape) = match model.tells(&call.f, call.value.is_some()) {
         // A null in `value` is an answer, so only a missing field is suspect.
         Tells::Value(shape) if event.value.is_none() => {
             (AT_RESULT, "value", told(event.result.as_ref())?, shape)
@@ -51,11 +55,11 @@ pub fn misplaced(model: Model, invocation: &Invocation<'_>, event: &Event) -> Op
 
     let problem = HistoryProblem::MisplacedAnswer {
         f: model.function(&event.f).unwrap_or_else(|| call.f.clone()),
-        field,
+        field: right_field,
         expected: shape.expected(),
-        right: corrected_event(invocation, event, field, &shape.like(answer)),
+        right: corrected_event(invocation, event, right_field, &shape.like(answer)),
     };
-    Some(Complaint::at(place, problem))
+    Some(Complaint::at(found_at, problem))
 }
 
 /// The value of a completion, unless it may only repeat the argument.

@@ -13,6 +13,8 @@ pub(super) fn call(event: &Event) -> Call {
     }
 }
 
+/// The answer of an `ok` completion under a model of the user's own. It becomes the `value` if the
+/// call has no argument, and the `result` otherwise.
 pub(super) fn answer(call: &Call, event: &Event) -> Result<Answer, Complaint> {
     let result = told(event.result.as_ref()).or(event.swapped.map(Value::Bool));
 
