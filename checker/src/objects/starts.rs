@@ -116,7 +116,7 @@ pub(crate) fn dequeued_from_start<'a>(operations: &[&'a Recorded]) -> Vec<Dequeu
     let finds_nothing =
         |op: &Recorded| op.input.f == Function::Dequeue && returned_value(op) == Some(&Value::Null);
     let empty = operations.iter().find(|op| finds_nothing(op));
-    let end = first_return(operations, finds_nothing);
+    let emptied_by = first_return(operations, finds_nothing);
     let enqueues = Insertions::new(operations, &Function::Enqueue);
 
     // For each element, count its dequeues minus its enqueues that had returned before the queue
@@ -124,7 +124,7 @@ pub(crate) fn dequeued_from_start<'a>(operations: &[&'a Recorded]) -> Vec<Dequeu
     let mut dequeues = Vec::new();
     let mut surplus: FxHashMap<&Value, i64> = FxHashMap::default();
     let mut unanswered = 0;
-    for &op in operations.iter().filter(|op| op.called <= end) {
+    for &op in operations.iter().filter(|op| op.called <= emptied_by) {
         if op.input.f == Function::Dequeue {
             match returned_value(op) {
                 None => unanswered += 1,

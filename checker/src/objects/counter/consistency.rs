@@ -48,7 +48,8 @@ pub(crate) struct CounterKey {
 }
 
 impl CounterKey {
-    /// The counter whose operations have these numbers, in the order of their calls.
+    /// Collects what each operation of one counter added and observed, relative to the initial
+    /// value, and marks the wrong answers. `numbers` are its operations in call order.
     pub(super) fn new(
         counter: &Counter,
         history: &Decoded<Counter>,
@@ -143,7 +144,7 @@ impl CounterKey {
             }
         }
         adds.sort_unstable();
-        let largest = adds.iter().map(|add| add.amount).max().unwrap_or(1);
+        let largest_amount = adds.iter().map(|add| add.amount).max().unwrap_or(1);
 
         // `sums[i]` is what had surely been added when `adds[i]` returned.
         let mut sums = Vec::with_capacity(adds.len());
@@ -158,14 +159,17 @@ impl CounterKey {
             let Some(found) = self.examined_value(act) else {
                 continue;
             };
-            let before = adds.partition_point(|add| add.end < act.start);
-            let enough = sums[..before].partition_point(|&sum| sum <= found);
-            let Some(first_missed) = adds[..before].get(enough) else {
+
+            // Of the adds that returned before the call, the answer is high enough for only the
+            // first `covered_adds`.
+            let returned_adds = adds.partition_point(|add| add.end < act.start);
+            let covered_adds = sums[..returned_adds].partition_point(|&sum| sum <= found);
+            let Some(first_missed) = adds[..returned_adds].get(covered_adds) else {
                 continue;
             };
 
             // At least this many adds are missing, even if each had the largest amount.
-            let missing = (sums[before - 1] - found + largest - 1) / largest;
+            let missing = (sums[returned_adds - 1] - found + largest_amount - 1) / largest_amount;
             stale.push(Stale {
                 read: act.source,
                 by: first_missed.source,

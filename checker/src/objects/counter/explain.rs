@@ -144,6 +144,9 @@ impl<'earlier> CounterScene<'earlier> {
         anchored.map_or(0, |(_, amount)| *amount)
     }
 
+    /// Explains an observed value that the additions cannot have led to, starting from the earlier
+    /// observation `since`, or else from the initial value. `None` if the value is within their
+    /// bounds.
     fn out_of_bounds(
         &self,
         since: Option<ValueAfter>,

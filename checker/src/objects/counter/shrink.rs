@@ -62,19 +62,21 @@ struct MergedAdds {
     sum: i128,
 }
 
-/// Merges the adds without a result that lie between the same two observations and overlap none.
+/// Shrinks a counterexample by merging adds that no answer tells apart: those without a result that
+/// lie between the same two observations and overlap none. The add whose call has the index `apart`
+/// stays as it is. `None` if nothing can be merged.
 fn join_additions(operations: &[Recorded], apart: Option<u64>) -> Option<Folded<Call, Answer>> {
     // Reads observe the counter, and so do adds that return the sum.
-    let mut calls: Vec<Position> = Vec::new();
-    let mut returns: Vec<Position> = Vec::new();
+    let mut observation_calls: Vec<Position> = Vec::new();
+    let mut observation_returns: Vec<Position> = Vec::new();
     for op in operations {
         if answer(op).is_some() && (result(op).is_some() || op.input.f == Function::Read) {
-            calls.push(op.called);
-            returns.extend(op.returned);
+            observation_calls.push(op.called);
+            observation_returns.extend(op.returned);
         }
     }
-    calls.sort_unstable();
-    returns.sort_unstable();
+    observation_calls.sort_unstable();
+    observation_returns.sort_unstable();
 
     // The key is the number of observations that returned before the adds were called.
     let mut sums: FxHashMap<usize, MergedAdds> = FxHashMap::default();
@@ -85,14 +87,15 @@ fn join_additions(operations: &[Recorded], apart: Option<u64>) -> Option<Folded<
         };
 
         // The two counts differ if an observation overlaps the add.
-        let before = returns.partition_point(|&other| other < operation.called);
-        let not_after = calls.partition_point(|&other| other <= returned);
-        if before != not_after || Some(operation.call.index) == apart {
+        let returned_before_add =
+            observation_returns.partition_point(|&other| other < operation.called);
+        let called_by_its_return = observation_calls.partition_point(|&other| other <= returned);
+        if returned_before_add != called_by_its_return || Some(operation.call.index) == apart {
             continue;
         }
 
         // Of each group, only the add that returns last stays.
-        let MergedAdds { last, sum } = sums.entry(before).or_insert(MergedAdds {
+        let MergedAdds { last, sum } = sums.entry(returned_before_add).or_insert(MergedAdds {
             last: place,
             sum: 0,
         });

@@ -9,10 +9,12 @@ use crate::objects::guesses::{Guesses, Insertions, SOMETHING, Sighted};
 use crate::objects::starts::{ELEMENTS_MAX, Starts};
 use crate::spec::operations::{Recorded, answer, result, returned_value};
 
-/// Guesses the initial elements: the prefixes of the first read that contain every element which it
-/// saw before that was appended.
+/// Guesses the initial elements of a log, as prefixes of its first whole read. If that read
+/// returned `[a, b, c]`, and only `c` can come from a recorded append, the guesses are `[a, b]` and
+/// `[a, b, c]`.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
-    // A log that started empty gives some append the offset 0.
+    // A log that started empty gives some append the offset 0. Otherwise it may have had elements
+    // that no read shows, so the guesses are not exhaustive.
     let lowest_offset = operations
         .iter()
         .filter_map(|op| answer(op)?.result.clone())

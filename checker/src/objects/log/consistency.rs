@@ -110,27 +110,27 @@ impl<'a> LogIndex<'a> {
     }
 
     /// Classifies what an operation's answer shows of the log. `end` is the time of its return, and
-    /// `initial` is the log's initial length.
+    /// `initial_length` is the log's initial length.
     fn observation(
         &mut self,
         operation: &KeyedLogOp,
         end: Moment,
         read_id: u32,
-        initial: u64,
+        initial_length: u64,
     ) -> Observation {
         let Outcome::Completed(output) = &operation.outcome else {
             return Observation::Nothing;
         };
 
         // The log cannot be longer than its initial elements and the appends called so far.
-        let called = initial + self.calls.partition_point(|&call| call <= end) as u64;
+        let max_length = initial_length + self.calls.partition_point(|&call| call <= end) as u64;
         match (&operation.input.input, output) {
-            (LogInput::Read, LogOutput::Elements(all)) if all.len() as u64 <= called => {
+            (LogInput::Read, LogOutput::Elements(all)) if all.len() as u64 <= max_length => {
                 self.whole_read(all, read_id)
             }
             (LogInput::Read, LogOutput::Elements(_)) => Observation::Wrong,
-            // `called` counts this append too, so the offset must be below it.
-            (LogInput::Append(_), LogOutput::Offset(offset)) if *offset < called => {
+            // `max_length` counts this append too, so the offset must be below it.
+            (LogInput::Append(_), LogOutput::Offset(offset)) if *offset < max_length => {
                 Observation::Shown(Shown {
                     most: *offset,
                     ..Shown::default()
@@ -138,7 +138,7 @@ impl<'a> LogIndex<'a> {
             }
             (LogInput::Append(_), LogOutput::Offset(_)) => Observation::Wrong,
             (LogInput::ReadAt(offset), LogOutput::Element(element)) => {
-                self.read_at(*offset, element, called)
+                self.read_at(*offset, element, max_length)
             }
             _ => Observation::Nothing,
         }

@@ -157,12 +157,12 @@ impl<'a> LogScene<'a> {
                 let element = scene.argument(append);
                 // Count this append even if only its client's order, not its time, puts it before
                 // the read.
-                let ended = self
+                let appended_before = self
                     .all
                     .ended(Some(element), &scene.operations[read])
                     .max(1);
                 let seen = count(elements, element);
-                let least = ended + scene.starts_with(element);
+                let least = appended_before + scene.starts_with(element);
                 if !scene.precedes(append, read) || seen >= least {
                     continue;
                 }

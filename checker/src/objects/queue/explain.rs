@@ -17,30 +17,36 @@ use crate::spec::values::canonical;
 const OTHER_TURNS: &str =
     "What was enqueued before these values was dequeued before them, and what came later, later.";
 
+/// Explains a queue's counterexample by a dequeue whose answer is impossible, and the operations on
+/// the values that make it so. `None` if it shows no such anomaly.
 pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     let operations = links_as_positions(scene.operations);
     let anomaly = anomaly(scene.start(), &operations)?;
     let dequeue = scene.place_of(&operations[anomaly.dequeue as usize])?;
 
     // These dequeues of unknown outcome may have taken a value before the blamed one.
-    let mut unknown = scene.possible(&Function::Dequeue);
-    unknown.retain(|&op| scene.answer(op).is_none() && !scene.precedes(dequeue, op));
+    let mut unknown_dequeues = scene.possible(&Function::Dequeue);
+    unknown_dequeues.retain(|&op| scene.answer(op).is_none() && !scene.precedes(dequeue, op));
 
+    // An excerpt is a counterexample that lacks some operations on its values.
     let is_excerpt = is_excerpt(scene);
     let because = because(
         scene,
         &operations,
         &anomaly,
         is_excerpt,
-        !unknown.is_empty(),
+        !unknown_dequeues.is_empty(),
     )?;
     let elements = anomaly.elements(scene.start(), &operations);
-    let later = if anomaly.cause == Cause::Surplus || is_excerpt {
+    let later_dequeue_clause = if anomaly.cause == Cause::Surplus || is_excerpt {
         String::new()
     } else {
         taken_later(scene, dequeue, &elements).unwrap_or_default()
     };
-    let headline = format!("{}, {because}{later}", scene.deed_at(dequeue));
+    let headline = format!(
+        "{}, {because}{later_dequeue_clause}",
+        scene.deed_at(dequeue)
+    );
 
     let mut involved: Vec<usize> = elements
         .iter()
@@ -48,21 +54,22 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
         .chain([dequeue])
         .collect();
     if anomaly.values.len() > 1 {
-        involved.extend(unknown);
+        involved.extend(unknown_dequeues);
     }
 
-    let mut found = scene.tell(headline, &involved);
+    let mut explanation = scene.tell(headline, &involved);
     if anomaly.cause == Cause::Overtook {
         let late = operations_on(scene, &elements[0]).find(|&op| scene.precedes(dequeue, op));
-        found.cycle = late.and_then(|late| scene.cycle(dequeue, late));
+        explanation.cycle = late.and_then(|late| scene.cycle(dequeue, late));
     }
-    if is_excerpt && found.sentences.len() > 1 && anomaly.cause != Cause::NotEmpty {
-        found.sentences.insert(0, OTHER_TURNS.to_owned());
+    if is_excerpt && explanation.sentences.len() > 1 && anomaly.cause != Cause::NotEmpty {
+        explanation.sentences.insert(0, OTHER_TURNS.to_owned());
     }
-    Some(found)
+    Some(explanation)
 }
 
-/// The second half of the headline, for an anomaly that was found in `operations`.
+/// The second half of the headline, which says why the blamed dequeue is impossible: "but 3 was
+/// ahead of it". `has_unknown` says that a dequeue of unknown outcome may have come before it.
 fn because(
     scene: &Scene<'_>,
     operations: &[Recorded],

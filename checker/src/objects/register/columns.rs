@@ -16,6 +16,9 @@ use crate::spec::partition::narrow;
 
 /// Builds the zones of all registers in parallel. `initial` is the value that registers start with,
 /// or `None` if that value occurs nowhere in the history. O(n).
+///
+/// The zone of a value lies between the first return and the last call of the operations that wrote
+/// or saw it. To excuse a register is to leave it to other algorithms.
 pub(crate) fn zones(
     history: &CompactHistory,
     keys: &Keys,
@@ -39,9 +42,9 @@ pub(crate) fn zones(
         initial: initial.map_or(INITIAL, |value| narrow(value.at())),
     };
     let stretches = zones.stretches(&cuts(history, threads));
-    let left = parallel::side_by_side(stretches, |stretch| feeder.feed_stretch(stretch));
+    let remaining_rows = parallel::side_by_side(stretches, |stretch| feeder.feed_stretch(stretch));
 
-    for number in left.into_iter().flatten() {
+    for number in remaining_rows.into_iter().flatten() {
         // Stop early if the only register turns out not to be covered.
         if keys.len() == 1 && zones.is_excused(0) {
             break;

@@ -155,8 +155,9 @@ fn appends(ops: &[CellOp]) -> bool {
         .any(|op| matches!(op.input, CellInput::Append(_)))
 }
 
-/// Chooses the representatives of all unmentioned values: an unused number, and an unused letter if
-/// texts are appended.
+/// Lets the search treat all values that no operation mentions as one state, since no answer tells
+/// them apart. They are represented by an unused number, or by an unused letter if they are texts
+/// and there are appends.
 fn abstraction(ops: &[CellOp]) -> RegisterAbstraction {
     let mentioned = mentioned(ops);
     let texts_matter = appends(ops);

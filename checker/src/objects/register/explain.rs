@@ -43,7 +43,9 @@ struct Group {
     readers: Vec<usize>,
 }
 
-/// Explains an illegal history of one cell, if the groups of its values contradict one another.
+/// Explains an illegal history of one cell. A value that was written once forms a group of its
+/// writer and its readers, which must stand together in every order. The explanation shows why they
+/// cannot. `None` if no known pattern fits.
 pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     let Scene {
         operations,
@@ -111,8 +113,8 @@ fn with_sums<'a>(
     Some(Cow::Owned(restored))
 }
 
-/// The groups of the values that were made once. An error is an operation that saw a value that
-/// nothing made.
+/// For each value that was written exactly once, its writer and its readers. The error is the
+/// number of an operation that saw a value which nothing wrote.
 fn groups(
     initial: Option<&Value>,
     operations: &[Operation<Call, Answer>],

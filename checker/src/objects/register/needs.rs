@@ -36,7 +36,7 @@ struct Values {
     shared: RefCell<FxHashMap<CellExchange, Rc<Need>>>,
     /// Whether answers cannot be traced to updates: the key has adds, empty appends, or both
     /// appends and values that are not texts.
-    is_mixed: bool,
+    is_untraceable: bool,
 }
 
 impl Values {
@@ -54,26 +54,30 @@ impl Values {
                 In::Write(new) | In::Cas(_, new) => key.writers.entry(new).or_default().push(op),
                 In::Remove => key.writers.entry(Value::Null).or_default().push(op),
                 In::Append(text) if !text.is_empty() => speller.may_append(text.as_bytes(), op),
-                _ => key.is_mixed = true,
+                _ => key.is_untraceable = true,
             }
         }
         if speller.has_appends() {
             for value in key.writers.keys().chain([&key.initial]) {
                 match text(value) {
                     Some(text) => speller.may_begin(text),
-                    None => key.is_mixed = true,
+                    None => key.is_untraceable = true,
                 }
             }
         }
         Ok(key)
     }
 
-    /// The condition that the updates that are visible must meet for an answer to be right, usually
-    /// which writes may have been the last. `None` if the answer reveals nothing.
+    /// Which updates an operation must have seen for its answer to be right. `None` if the answer
+    /// reveals nothing.
+    ///
+    /// A read of 5 needs a write of 5 as the last update that it saw, or no update if 5 is the
+    /// initial value. Where an answer cannot be traced to updates in this way, as on a key with
+    /// adds, the need is to replay them on the model.
     fn need(&self, exchange: CellExchange) -> Option<Need> {
         // An answer says that the register held some value, or that it did not.
         let (value, is_equal) = match exchange {
-            (In::Append(_) | In::Add(_), Some(_)) if self.is_mixed => {
+            (In::Append(_) | In::Add(_), Some(_)) if self.is_untraceable => {
                 return Some(Need::Replay);
             }
             (In::Cas(old, _), Some(Out::NotSwapped(Some(found)))) if old == found => {
@@ -84,24 +88,24 @@ impl Values {
             (_, Some(Out::Was(present))) => (Value::Null, !present),
             _ => return None,
         };
-        if self.is_mixed {
+        if self.is_untraceable {
             return Some(Need::Replay);
         }
 
         // With appends, a text may be the work of several updates.
         let has_appends = self.speller.borrow().has_appends();
-        if has_appends && let Value::Str(whole) = &value {
+        if has_appends && let Value::Str(read_text) = &value {
             if !is_equal {
                 return Some(Need::Replay);
             }
-            if !whole.is_empty() {
-                return Some(self.spelling(whole));
+            if !read_text.is_empty() {
+                return Some(self.spelling(read_text));
             }
         }
 
         // Otherwise the last visible update decides the value alone.
         let writers = self.writers.get(&value).map_or(&[][..], Vec::as_slice);
-        let bases = if is_equal {
+        let possible_last_updates = if is_equal {
             writers.to_vec()
         } else {
             self.updates
@@ -110,12 +114,12 @@ impl Values {
                 .filter(|op| writers.binary_search(op).is_err())
                 .collect()
         };
-        let among = self.updates.clone();
-        let from_start = (self.initial == value) == is_equal;
+        let fits_initial_value = (self.initial == value) == is_equal;
         Some(Need::Ending(Ending {
-            among,
-            bases,
-            from_start,
+            among: self.updates.clone(),
+            bases: possible_last_updates,
+            from_start: fits_initial_value,
+            // No appends follow the last update.
             tail: Vec::new(),
         }))
     }

@@ -242,6 +242,9 @@ impl ZonedRegister {
 
     /// A short history, in the order of calls, that allows the same continuations as the real one.
     /// Also returns the open writes that it treats as completed because their values were read.
+    ///
+    /// The search takes over from it. A value's zone lies between the first return and the
+    /// last call of the operations that wrote or read it.
     fn past(&self) -> (Vec<Past>, Vec<u64>) {
         let mut past = Vec::new();
 
@@ -272,7 +275,7 @@ impl ZonedRegister {
             });
         }
 
-        let mut done = Vec::new();
+        let mut seen_writes = Vec::new();
         for (&op, access) in &self.open {
             match access {
                 OpenAccess::Read { called } => past.push(Past {
@@ -281,15 +284,15 @@ impl ZonedRegister {
                     called: *called,
                     returned: None,
                 }),
-                OpenAccess::Write { seen: true, .. } => done.push(op),
+                OpenAccess::Write { seen: true, .. } => seen_writes.push(op),
                 OpenAccess::Write { seen: false, .. } => {}
             }
         }
 
         // All calls have distinct moments, so the hash maps' order does not affect the result.
         past.order_by(|past| past.called);
-        done.sort_unstable();
-        (past, done)
+        seen_writes.sort_unstable();
+        (past, seen_writes)
     }
 }
 
@@ -305,6 +308,8 @@ impl Past {
 }
 
 impl FastPath<Cell> for ZonedRegister {
+    /// Opens a read or a write, and returns its number. `None` if this fast path does not cover the
+    /// call, which leaves the key to the search.
     fn call(&mut self, input: &CellInput, after: Option<u64>) -> Option<u64> {
         // Zones know only times, so they do not cover a link to an operation that is still open.
         if after.is_some_and(|after| self.open.contains_key(&after)) {
@@ -343,6 +348,7 @@ impl FastPath<Cell> for ZonedRegister {
         Some(self.next - 1)
     }
 
+    /// Ends an open operation, and judges whether its outcome fits the history so far.
     fn end(&mut self, op: u64, outcome: &Outcome<CellOutput>) -> Judged {
         let Some(access) = self.open.remove(&op) else {
             // The read was open for so long that its outcome has been taken as unknown.

@@ -98,7 +98,9 @@ impl Speller {
         }
     }
 
-    /// Counts the splits of those prefixes that the last text did not have.
+    /// Counts, for each prefix of `whole`, the ways to split it into a written text and appended
+    /// ones. With `"a"` written, and `"b"`, `"c"` and `"bc"` appended, `"abc"` has two. Counts stop
+    /// at 2, since only "none", "one" and "several" matter.
     fn count_splits(&mut self, whole: &[u8]) {
         // The counts stay valid for the prefixes that this text shares with the last one.
         let mut shared = whole.len().min(self.whole.len());
@@ -109,25 +111,25 @@ impl Speller {
         self.whole.truncate(shared);
         self.whole.extend(&whole[shared..]);
         self.prefixes.truncate(shared + 1);
-        let new = self.prefixes.len()..whole.len() + 1;
-        self.prefixes.resize(new.end, TextPrefix::default());
+        let uncounted = self.prefixes.len()..whole.len() + 1;
+        self.prefixes.resize(uncounted.end, TextPrefix::default());
 
         // A prefix that was written as a whole has one split, without any append.
-        let [beginnings, pieces] = &self.lengths;
-        for &end in beginnings.iter().filter(|end| new.contains(end)) {
+        let [written_lengths, appended_lengths] = &self.lengths;
+        for &end in written_lengths.iter().filter(|end| uncounted.contains(end)) {
             self.prefixes[end].splits = self.beginnings.contains(&whole[..end]).into();
         }
 
         // An append carries the splits of one prefix over to a longer one. It may start in the
         // shared part.
-        let longest_piece = pieces.last().copied().unwrap_or(0);
-        for start in new.start.saturating_sub(longest_piece)..whole.len() {
+        let longest_append = appended_lengths.last().copied().unwrap_or(0);
+        for start in uncounted.start.saturating_sub(longest_append)..whole.len() {
             let splits = self.prefixes[start].splits;
             if splits == 0 {
                 continue;
             }
-            let ends = pieces.iter().map(|length| start + length);
-            for end in ends.filter(|end| new.contains(end)) {
+            let ends = appended_lengths.iter().map(|length| start + length);
+            for end in ends.filter(|end| uncounted.contains(end)) {
                 if let Some(&TextAppenders { first, count }) =
                     self.appenders.get(&whole[start..end])
                 {

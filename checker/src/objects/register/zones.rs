@@ -334,6 +334,9 @@ impl Zones {
     /// Builds the block for the chain of values that starts at cluster `first`. `None` if a
     /// compare-and-set wrote the value, or if it is unobserved and need not have been written.
     /// Fails if a value was seen before its write or after its replacement.
+    ///
+    /// A cluster is the writer and the readers of one value. A block is a cluster with those that
+    /// follow it by compare-and-set, all of which stand together in every order.
     fn block(&self, times: &impl Times, first: u32) -> Result<Option<ClusterChain>, Clash> {
         let &Cluster {
             first_return,
@@ -353,14 +356,16 @@ impl Zones {
             return Err(Clash::Unwritten(first));
         }
 
-        // Only a forward zone can have ended before its writer was called.
+        // No reader may return before the writer's call. That call is looked up only if some return
+        // precedes some call.
         if first_return < last_call && writer != START && first_return < times.called(writer) {
             return Err(Clash::Unwritten(first));
         }
 
         // A swap's target starts no block. An unknown write or an initial value does only if it was
         // seen.
-        if link.is_target || ((first_return == NONE || writer == START) && !seen) {
+        let is_unknown_or_initial = first_return == NONE || writer == START;
+        if link.is_target || (is_unknown_or_initial && !seen) {
             return Ok(None);
         }
 

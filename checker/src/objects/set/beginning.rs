@@ -38,14 +38,19 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     }
 }
 
+/// The candidates for the initial elements of a set.
+///
 /// Whether an element was there initially matters only to the first completed operation on it. So
 /// both cases are tried only if, of the operations that may be first, one saw it and one did not.
 pub(super) fn starts(operations: &[&Recorded]) -> Starts {
     // A whole read shows every element, so operations after its return are never the first.
-    let first_read = first_return(operations, |op| op.input.f == Function::Read);
+    let first_read_return = first_return(operations, |op| op.input.f == Function::Read);
     let mut reads = Vec::new();
     let mut by_element: FxHashMap<&Value, Vec<&Recorded>> = FxHashMap::default();
-    for &op in operations.iter().filter(|op| op.called <= first_read) {
+    for &op in operations
+        .iter()
+        .filter(|op| op.called <= first_read_return)
+    {
         if op.input.f != Function::Read {
             let element = op.input.value.as_ref().unwrap_or(&Value::Null);
             by_element.entry(element).or_default().push(op);
@@ -58,13 +63,13 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
         }
     }
 
-    let mut sure = Vec::new();
-    let mut open = Vec::new();
-    for (element, mut own) in by_element {
+    let mut always_included = Vec::new();
+    let mut tried_both_ways = Vec::new();
+    for (element, mut on_element) in by_element {
         // Any operation on the element that was called before one had returned may be the first.
-        let end = first_return(&own, |_| true);
-        own.retain(|op| op.called <= end);
-        let mut sightings: Vec<bool> = own
+        let end = first_return(&on_element, |_| true);
+        on_element.retain(|op| op.called <= end);
+        let mut sightings: Vec<bool> = on_element
             .iter()
             .filter(|op| result(op).is_some())
             .map(|op| !seen_in_set(op).is_empty())
@@ -73,9 +78,9 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
         sightings.extend(early.map(|(_, seen)| seen.contains(element)));
 
         if sightings.contains(&true) && sightings.contains(&false) {
-            open.push(element.clone());
+            tried_both_ways.push(element.clone());
         } else if sightings.contains(&true) {
-            sure.push(element.clone());
+            always_included.push(element.clone());
         }
     }
 
@@ -85,10 +90,10 @@ pub(super) fn starts(operations: &[&Recorded]) -> Starts {
         .filter(|op| op.input.f == Function::Remove)
         .filter_map(|op| op.input.value.as_ref())
         .collect();
-    open.retain(|element| removed.contains(element));
+    tried_both_ways.retain(|element| removed.contains(element));
 
     let mut starts = Starts::exhaustive();
-    each_subset(&sure, &sorted_once(open), |chosen| {
+    each_subset(&always_included, &sorted_once(tried_both_ways), |chosen| {
         starts.add(sorted_once(chosen), true)
     });
     starts

@@ -102,11 +102,13 @@ pub(super) fn says(operation: &KeyedSetOp, was: bool) -> bool {
 }
 
 impl<'a> SetIndex<'a> {
+    /// Finds the elements that may have been removed, and the initial ones that are there
+    /// throughout. The caller indexes the adds afterwards.
     fn new(initial: &'a [Value], operations: impl Iterator<Item = &'a KeyedSetOp> + Clone) -> Self {
-        let mut added: FxHashMap<&Value, Position> = FxHashMap::default();
+        let mut first_add_calls: FxHashMap<&Value, Position> = FxHashMap::default();
         for operation in operations.clone() {
             if let SetInput::Add(element) = &operation.input.input {
-                added.entry(element).or_insert(operation.called);
+                first_add_calls.entry(element).or_insert(operation.called);
             }
         }
 
@@ -118,7 +120,7 @@ impl<'a> SetIndex<'a> {
                 continue;
             };
             if !says(operation, false)
-                || added
+                || first_add_calls
                     .get(element)
                     .is_some_and(|&at| Some(at) <= operation.returned)
                 || initial.binary_search(element).is_ok()

@@ -132,6 +132,8 @@ struct ElementFacts<'a> {
 }
 
 impl<'a> ElementFacts<'a> {
+    /// Collects whether each operation of a counterexample `found` the element present, and whether
+    /// it `left` it present.
     fn new(scene: &'a Scene<'a>, element: &'a Value) -> Self {
         let about = |f: Function| {
             let all = scene.possible(&f).into_iter();
@@ -143,32 +145,32 @@ impl<'a> ElementFacts<'a> {
         };
 
         // Reads and `contains` leave the element as they found it.
-        let mut looked = Vec::new();
+        let mut observations = Vec::new();
         for op in scene.certain(&Function::Read) {
             if let Some(elements) = shown(scene, op) {
-                looked.push((op, elements.contains(element)));
+                observations.push((op, elements.contains(element)));
             }
         }
         for op in about(Function::Contains) {
-            if let Some(there) = reported(op) {
-                looked.push((op, there));
+            if let Some(is_present) = reported(op) {
+                observations.push((op, is_present));
             }
         }
 
         // An update that reports a change found the opposite of what it left.
-        let mut found = looked.clone();
+        let mut found = observations.clone();
         let mut left = Vec::new();
-        for (f, there) in [(Function::Add, true), (Function::Remove, false)] {
+        for (f, is_present) in [(Function::Add, true), (Function::Remove, false)] {
             for op in about(f) {
                 if let Some(changed) = reported(op) {
-                    found.push((op, if changed { !there } else { there }));
+                    found.push((op, if changed { !is_present } else { is_present }));
                 }
                 if scene.answer(op).is_some() {
-                    left.push((op, there));
+                    left.push((op, is_present));
                 }
             }
         }
-        left.extend(looked);
+        left.extend(observations);
 
         let changes = |f| {
             let all = scene.words.original().iter();

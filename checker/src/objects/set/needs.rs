@@ -50,9 +50,11 @@ impl PossibleMembers {
 }
 
 impl Reader for PossibleMembers {
+    /// For each element that the answer of `op` speaks of, the updates that it must have seen. A
+    /// member's `needs[0]` is for finding it absent, and `needs[1]` for finding it present.
     fn needs(&self, op: &Recorded) -> Result<Vec<Rc<Need>>, String> {
         let impossible = || vec![Rc::new(Need::impossible())];
-        let place = |element: &Value| {
+        let place_of = |element: &Value| {
             self.0
                 .binary_search_by(|member| member.element.cmp(element))
                 .ok()
@@ -71,7 +73,7 @@ impl Reader for PossibleMembers {
                     if seen.get(at + 1) == Some(element) {
                         return Ok(impossible());
                     }
-                    let Some(place) = place(element) else {
+                    let Some(place) = place_of(element) else {
                         return Ok(impossible());
                     };
                     needs[place] = self.0[place].needs[1].clone();
@@ -81,7 +83,7 @@ impl Reader for PossibleMembers {
             (input, Some(SetOutput::Was(was))) => {
                 // An add answers true if the element was absent, other calls if it was present.
                 let present = was != matches!(input, SetInput::Add(_));
-                match input.element().and_then(place) {
+                match input.element().and_then(place_of) {
                     Some(place) => vec![self.0[place].needs[usize::from(present)].clone()],
                     None if present => impossible(),
                     None => Vec::new(),

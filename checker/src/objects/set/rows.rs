@@ -19,6 +19,8 @@ const MISSING: u64 = 0;
 const PRESENT: u64 = 1;
 
 impl OnRows for Set {
+    /// Decides a set directly on its rows, one element at a time. `None` if a row is not covered or
+    /// a search gives up, which leaves the set to the slower algorithms.
     fn search(&self, key: KeyRows<'_>, limits: Limits<'_>) -> Option<(Found, Algorithm)> {
         let truths = Truths::among(key.history.values());
         if !key.is_well_formed() || !key.rows().all(|row| truths.covers(row)) {
@@ -30,14 +32,14 @@ impl OnRows for Set {
             starts_present,
         } = ByElement::new(self, key)?;
         let element_of = |op: u32| elements[op as usize].place as usize;
-        let grouped = Point::in_order(&elements, starts_present.len());
+        let ops_by_element = Point::in_order(&elements, starts_present.len());
 
         // Search each element as a register of one bit. All of them share the steps.
         let formulas = formulas();
-        let mut all = Found::impossible();
+        let mut combined = Found::impossible();
         let mut rows = Vec::new();
-        let mut points = Vec::with_capacity(grouped.len());
-        for ops in grouped.chunk_by(|&op, &next| element_of(op) == element_of(next)) {
+        let mut points = Vec::with_capacity(ops_by_element.len());
+        for ops in ops_by_element.chunk_by(|&op, &next| element_of(op) == element_of(next)) {
             rows.clear();
             for &op in ops {
                 let row = key.row(op);
@@ -54,19 +56,19 @@ impl OnRows for Set {
                 initial,
                 states: States::Names,
             };
-            let steps = limits.steps.saturating_sub(all.work.steps);
+            let steps = limits.steps.saturating_sub(combined.work.steps);
             let (found, _) = search_rows(bit, &rows, Limits { steps, ..limits })?;
-            all.work += found.work;
+            combined.work += found.work;
             match found.answer {
                 SearchAnswer::Order(order) => add_points(&order, ops, &mut points),
-                SearchAnswer::NoOrder => return Some((all, Algorithm::SetGreedy)),
+                SearchAnswer::NoOrder => return Some((combined, Algorithm::SetGreedy)),
                 SearchAnswer::GaveUp(_) => return None,
             }
         }
 
         // Linearizability is local, so the orders of the elements merge into one.
-        all.answer = SearchAnswer::Order(Point::in_order(&points, grouped.len()));
-        let found = replayed(all, |order| replay(self, key, truths, order));
+        combined.answer = SearchAnswer::Order(Point::in_order(&points, ops_by_element.len()));
+        let found = replayed(combined, |order| replay(self, key, truths, order));
         Some((found, Algorithm::SetGreedy))
     }
 }

@@ -29,27 +29,27 @@ pub(super) fn contents<'a>(
     ops: &'a [LogOp],
 ) -> Result<LogContents<'a>, LogContradiction> {
     // The log is never shorter than at the start, and grows by one element for each append.
-    let start = model.initial();
+    let initial = model.initial();
     let appends = ops.iter().filter(|op| is_append(op)).count();
-    let most = start.len() + appends;
+    let max_length = initial.len() + appends;
     let mut contents = LogContents {
-        elements: start.iter().map(Some).collect(),
+        elements: initial.iter().map(Some).collect(),
         append_at: FxHashMap::default(),
     };
 
     for (number, op) in ops.iter().enumerate() {
         match (&op.input, &op.seen) {
             (LogInput::Read, Some(LogOutput::Elements(read))) => {
-                if read.len() < start.len() || read.len() > most {
+                if read.len() < initial.len() || read.len() > max_length {
                     return Err(LogContradiction);
                 }
                 contents.record_prefix(read)?;
             }
             (LogInput::Append(element), Some(LogOutput::Offset(offset))) => {
                 // Each append gets an offset of its own, after the initial elements.
-                let offset = within(*offset, most)?;
-                let taken = contents.append_at.insert(offset as u64, narrow(number));
-                if taken.is_some() || offset < start.len() {
+                let offset = within(*offset, max_length)?;
+                let rival_append = contents.append_at.insert(offset as u64, narrow(number));
+                if rival_append.is_some() || offset < initial.len() {
                     return Err(LogContradiction);
                 }
                 contents.record_element(offset, element)?;
@@ -57,7 +57,7 @@ pub(super) fn contents<'a>(
             (LogInput::ReadAt(offset), Some(LogOutput::Element(element)))
                 if *element != Value::Null =>
             {
-                contents.record_element(within(*offset, most)?, element)?;
+                contents.record_element(within(*offset, max_length)?, element)?;
             }
             _ => {}
         }

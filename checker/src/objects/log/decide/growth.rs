@@ -52,9 +52,15 @@ pub(super) fn null_is_an_element(start: &[Value], ops: &[LogOp]) -> bool {
             .any(|op| op.input == LogInput::Append(Value::Null))
 }
 
-/// How the log grows, given what it is known to hold and how long it is at first.
-pub(super) fn growth(contents: &LogContents<'_>, start: usize, ops: &[LogOp]) -> Growth {
-    let silent_appends = SilentAppends::new(contents, start, ops);
+/// Restates a log as a length that only grows, which a greedy algorithm can decide without a
+/// search. For each offset with known contents, it names the appends that can have filled it.
+///
+/// An append is silent if it returned no offset. If `a` has three silent appends, and reads show it
+/// at two offsets that no other append claims, then one of the three is spare: it may fill any
+/// offset of unknown contents.
+pub(super) fn growth(contents: &LogContents<'_>, initial_length: usize, ops: &[LogOp]) -> Growth {
+    // An element cannot be at more offsets than it has appends.
+    let silent_appends = SilentAppends::new(contents, initial_length, ops);
     if silent_appends
         .of
         .values()
@@ -63,14 +69,17 @@ pub(super) fn growth(contents: &LogContents<'_>, start: usize, ops: &[LogOp]) ->
         return Growth::FromNowhere;
     }
 
-    // The greedy can only choose wrongly if a spare append may fill a gap between known offsets.
+    // If the greedy algorithm finds no order, there certainly is none, unless it had a choice:
+    // which spare append fills a gap between known offsets.
     let spare = silent_appends.spare();
     let certain = spare.iter().all(|&spare| spare == 0)
-        || contents.elements[start..].iter().all(Option::is_some);
+        || contents.elements[initial_length..]
+            .iter()
+            .all(Option::is_some);
 
-    // Each offset with known contents is a step. The others are left to the free appends.
+    // Each offset with known contents is a step. The remaining appends fill the others.
     let mut steps = Vec::new();
-    for offset in start..contents.elements.len() {
+    for offset in initial_length..contents.elements.len() {
         let by = if let Some(&op) = contents.append_at.get(&(offset as u64)) {
             By::Op(op)
         } else if let Some(element) = contents.elements[offset] {
@@ -86,11 +95,12 @@ pub(super) fn growth(contents: &LogContents<'_>, start: usize, ops: &[LogOp]) ->
     }
 
     let object = MonotoneObject {
-        start: start as Height,
+        start: initial_length as Height,
         steps,
         roles: ops.iter().map(|op| role(op, &silent_appends)).collect(),
         stride: 1,
         spare,
+        // The caller sets this for a second attempt, which saves silent appends for known offsets.
         saves: false,
     };
     Growth::MonotoneObject { object, certain }

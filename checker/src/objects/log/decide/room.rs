@@ -22,31 +22,34 @@ pub(super) struct Room<'a> {
 }
 
 impl<'a> Room<'a> {
-    /// Counts the offsets that unknown appends may fill. O(n), plus the length of all reads.
-    pub(super) fn new(start: &[Value], ops: &'a [LogOp]) -> Self {
+    /// Counts, for each element, the offsets that an append of unknown outcome may have filled with
+    /// it, so that surplus appends can be dropped. These are the offsets at which the element was
+    /// read, and those below the highest mentioned one of which no answer speaks. O(n), plus the
+    /// length of all reads.
+    pub(super) fn new(initial: &[Value], ops: &'a [LogOp]) -> Self {
         let reads = || ops.iter().filter_map(whole);
-        let longest = reads().max_by_key(|read| read.len()).unwrap_or_default();
+        let longest_read = reads().max_by_key(|read| read.len()).unwrap_or_default();
         let mentioned: FxHashSet<(usize, Option<&Value>)> =
             ops.iter().filter_map(mentioned_offset).collect();
 
         // A null that is an element might be what a read past the end found.
-        let others = if null_is_an_element(start, ops) {
+        let unknown_offsets = if null_is_an_element(initial, ops) {
             usize::MAX
         } else {
-            let known = longest.len().max(start.len());
+            let known = longest_read.len().max(initial.len());
             unmentioned_offsets(known, mentioned.iter().map(|(offset, _)| *offset))
         };
         let mut room = Room {
             by_element: FxHashMap::default(),
-            others,
+            others: unknown_offsets,
         };
-        for element in longest.iter().skip(start.len()) {
+        for element in longest_read.iter().skip(initial.len()) {
             room.add(element);
         }
 
         // Where answers disagree about an offset, leave room for the element of each.
         for read in reads() {
-            for (element, known) in read.iter().zip(longest).skip(start.len()) {
+            for (element, known) in read.iter().zip(longest_read).skip(initial.len()) {
                 if element != known {
                     room.add(element);
                 }
@@ -54,7 +57,7 @@ impl<'a> Room<'a> {
         }
         for (offset, element) in mentioned {
             if let Some(element) = element
-                && longest.get(offset) != Some(element)
+                && longest_read.get(offset) != Some(element)
             {
                 room.add(element);
             }

@@ -45,28 +45,30 @@ struct Beginning<'a> {
 }
 
 impl<'a> FoldedLog<'a> {
+    /// Shrinks a counterexample by dropping the appends of a prefix on which all reads agree, and
+    /// rewrites the other operations for the shorter log. `None` if no append can be dropped.
     fn without_beginning(&self) -> Option<Folded<Call, Answer>> {
         let beginning = self.beginning()?;
 
         // Drop an append for each element of the beginning, until one has no append left.
         let mut droppable_appends = self.droppable_appends(&beginning);
         let mut keep = vec![true; self.operations.len()];
-        let mut gone = 0;
-        while gone < beginning.length {
-            let element = beginning.seen.map(|seen| canonical(&seen[gone]));
+        let mut dropped = 0;
+        while dropped < beginning.length {
+            let element = beginning.seen.map(|seen| canonical(&seen[dropped]));
             let Some(place) = droppable_appends.get_mut(&element).and_then(Vec::pop) else {
                 break;
             };
             keep[place] = false;
-            gone += 1;
+            dropped += 1;
         }
-        if gone == 0 {
+        if dropped == 0 {
             return None;
         }
 
         let mut operations = self.operations.to_vec();
         for (operation, keep) in operations.iter_mut().zip(&mut keep) {
-            *keep &= self.shift(operation, gone);
+            *keep &= self.shift(operation, dropped);
         }
 
         // A remaining append may move to a later offset, so links to appends no longer hold.
@@ -86,8 +88,9 @@ impl<'a> FoldedLog<'a> {
         })
     }
 
-    /// The longest prefix on which all reads agree, and which ends before any offset that an append
-    /// returned.
+    /// The part of the log that a counterexample can do without: the longest prefix on which all
+    /// whole reads agree, and which ends before any offset that an append returned. The initial
+    /// elements do not count. `None` if it cannot be determined.
     fn beginning(&self) -> Option<Beginning<'a>> {
         let reads = || {
             self.operations
@@ -111,7 +114,10 @@ impl<'a> FoldedLog<'a> {
             .filter_map(|op| Some((offset(result(op)?)?, op.returned?)))
             .min();
 
-        let (seen, length, by) = if let Some(by) = reads().map(|(_, by)| by).min() {
+        // The prefix had been appended by the return of the first whole read, or else by that of
+        // the append with the lowest offset.
+        let first_read_return = reads().map(|(_, returned)| returned).min();
+        let (seen, length, by) = if let Some(by) = first_read_return {
             let (shortest, _) = reads().min_by_key(|(seen, _)| seen.len())?;
             let agreed = reads()
                 .map(|(other, _)| {
@@ -122,8 +128,12 @@ impl<'a> FoldedLog<'a> {
                         .count()
                 })
                 .min()?;
-            let most = lowest_offset.map_or(usize::MAX, |(offset, _)| offset);
-            (Some(shortest.get(self.start..)?), agreed.min(most), by)
+            let max_length = lowest_offset.map_or(usize::MAX, |(offset, _)| offset);
+            (
+                Some(shortest.get(self.start..)?),
+                agreed.min(max_length),
+                by,
+            )
         } else {
             // The appends below that offset are interchangeable only if no read saw an element.
             let (offset, by) = lowest_offset?;

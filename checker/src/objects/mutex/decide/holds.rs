@@ -104,6 +104,10 @@ impl<'a> Holds<'a> {
         all
     }
 
+    /// Takes the next operation in call order. A grant begins a hold, and the next release by its
+    /// process ends it. A second grant, or a release without a hold, is noted as a suspected
+    /// anomaly. `unknown_acquire` receives the first acquire of unknown outcome that may have been
+    /// granted.
     fn add(&mut self, number: u32, unknown_acquire: &mut Option<Hold>) {
         let op = &self.ops[number as usize];
         let returns = &self.timeline.returns;
@@ -120,7 +124,7 @@ impl<'a> Holds<'a> {
             self.is_covered &= returns[last as usize] == NEVER;
         }
 
-        let hold = |token| Hold {
+        let new_hold = |token| Hold {
             grant: number,
             release: None,
             token,
@@ -134,23 +138,23 @@ impl<'a> Holds<'a> {
                 if let Some(held) = process.holding.replace(self.holds.len()) {
                     self.suspected.push(MutexAnomaly::HeldTwice(
                         self.holds[held].held(),
-                        hold(token).held(),
+                        new_hold(token).held(),
                     ));
                 }
-                self.holds.push(hold(token));
+                self.holds.push(new_hold(token));
             }
             (MutexInput::Acquire { .. }, Some(MutexOutput::Refused)) => self.refused.push(number),
             // A process that holds the mutex can only have been refused.
             (MutexInput::Acquire { .. }, None) => {
                 if process.holding.take().is_none() {
-                    unknown_acquire.get_or_insert(hold(None));
+                    unknown_acquire.get_or_insert(new_hold(None));
                 }
             }
             (MutexInput::Release { .. }, None | Some(MutexOutput::Released)) => {
                 let release = number as usize;
                 let since = process.released.replace(release);
-                if let Some(hold) = process.holding.take() {
-                    let hold = &mut self.holds[hold];
+                if let Some(held) = process.holding.take() {
+                    let hold = &mut self.holds[held];
                     hold.release = Some(number);
                     hold.certain_until = call;
                     hold.until = end;

@@ -35,17 +35,19 @@ pub(super) fn order(values: &[Passage], empties: &[Empty]) -> Option<Vec<u32>> {
     Some(order)
 }
 
-/// The values in an order in which each may be enqueued, and dequeued, after those before it.
+/// An order in which the values can pass through the queue, given the interval in which each must
+/// enter (`by_in_from` to `by_in_until`) and leave (`by_out_from` to `by_out_until`). It repeatedly
+/// takes a value that no remaining one has to precede, and returns `None` if there is none.
 fn fifo_order<'a>(values: &[&'a Passage]) -> Option<Vec<&'a Passage>> {
     let sorted = |key: fn(&Passage) -> u32| {
         let mut numbers: Vec<usize> = (0..values.len()).collect();
         numbers.order_by(|&number| key(values[number]));
         numbers
     };
-    let in_from = sorted(|value| value.in_from);
-    let in_until = sorted(|value| value.in_until);
-    let out_from = sorted(|value| value.out_from);
-    let out_until = sorted(|value| value.out_until);
+    let by_in_from = sorted(|value| value.in_from);
+    let by_in_until = sorted(|value| value.in_until);
+    let by_out_from = sorted(|value| value.out_from);
+    let by_out_until = sorted(|value| value.out_until);
 
     // Each sorted list has a cursor: the next value that can begin, or the first that is due.
     let mut next_in = 0;
@@ -53,33 +55,40 @@ fn fifo_order<'a>(values: &[&'a Passage]) -> Option<Vec<&'a Passage>> {
     let mut due_in = 0;
     let mut due_out = 0;
 
-    let mut ready = vec![0_u8; values.len()];
-    let mut gone = vec![false; values.len()];
-    let mut queue = Vec::with_capacity(values.len());
+    let mut conditions_met = vec![0_u8; values.len()];
+    let mut is_ordered = vec![false; values.len()];
+    let mut ready_values = Vec::with_capacity(values.len());
     let mut order = Vec::with_capacity(values.len());
     while order.len() < values.len() {
-        while gone[in_until[due_in]] {
+        while is_ordered[by_in_until[due_in]] {
             due_in += 1;
         }
-        while gone[out_until[due_out]] {
+        while is_ordered[by_out_until[due_out]] {
             due_out += 1;
         }
 
         // A value may go next if its enqueue and its dequeue can both begin by the earliest
         // deadlines of the remaining values.
-        let in_by = values[in_until[due_in]];
-        let out_by = values[out_until[due_out]];
-        while next_in < values.len() && values[in_from[next_in]].in_from <= in_by.in_until {
-            mark_ready(in_from[next_in], &mut ready, &mut queue);
+        let first_due_in = values[by_in_until[due_in]];
+        let first_due_out = values[by_out_until[due_out]];
+        while next_in < values.len() && values[by_in_from[next_in]].in_from <= first_due_in.in_until
+        {
+            mark_ready(by_in_from[next_in], &mut conditions_met, &mut ready_values);
             next_in += 1;
         }
-        while next_out < values.len() && values[out_from[next_out]].out_from <= out_by.out_until {
-            mark_ready(out_from[next_out], &mut ready, &mut queue);
+        while next_out < values.len()
+            && values[by_out_from[next_out]].out_from <= first_due_out.out_until
+        {
+            mark_ready(
+                by_out_from[next_out],
+                &mut conditions_met,
+                &mut ready_values,
+            );
             next_out += 1;
         }
 
-        let first = queue.pop()?;
-        gone[first] = true;
+        let first = ready_values.pop()?;
+        is_ordered[first] = true;
         order.push(values[first]);
     }
     Some(order)

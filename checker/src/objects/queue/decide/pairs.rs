@@ -95,6 +95,8 @@ struct PairNode {
 }
 
 impl PairSearch<'_> {
+    /// Searches for an order of a queue's operations. Each move pairs the next dequeue with the
+    /// enqueue that supplied its value, until all completed dequeues have happened.
     fn run(mut self, timeline: &Timeline, limits: Limits<'_>) -> Found {
         self.visit(PairState::start(self.lanes), None);
 
@@ -116,15 +118,17 @@ impl PairSearch<'_> {
                 Ways::Few => state.moves(self.lanes),
                 Ways::Every => state.every_move(self.lanes),
             };
-            for next in moves {
+            for next_move in moves {
                 let mut state = self.nodes[node as usize].state.clone();
-                state.make(next, self.lanes, &mut |_| {});
+                state.make(next_move, self.lanes, &mut |_| {});
                 self.steps += 1;
 
                 // The search that confirms a counterexample does not rely on this pruning.
                 let before = &self.nodes[node as usize].state;
-                if self.ways == Ways::Every || state.has_enough_values(before, next, self.lanes) {
-                    self.visit(state, Some((node, next)));
+                if self.ways == Ways::Every
+                    || state.has_enough_values(before, next_move, self.lanes)
+                {
+                    self.visit(state, Some((node, next_move)));
                 }
             }
         }

@@ -16,38 +16,42 @@ use super::sweep::{Empty, EventPlaces, Passage, next_not_above_zero};
 use crate::decide::timeline::NEVER;
 use crate::objects::queue::anomaly::{Cause, QueueAnomaly};
 
-/// Gives one of the unknown dequeues, which are in the order of their calls, to every value that
-/// needs one.
+/// Gives a dequeue of unknown outcome to each value that must have left the queue although no
+/// answer names it, because a later value was dequeued or the queue was found empty. Fails if too
+/// few were called in time. `unknown_dequeues` is in call order.
 pub(super) fn assign_unknown_dequeues(
     values: &mut [Passage],
-    unknown: &[u32],
+    unknown_dequeues: &[u32],
     emptied: &[Empty],
     places: &EventPlaces,
 ) -> Result<(), QueueAnomaly> {
-    let mut emptied: Vec<u32> = emptied.iter().map(|empty| empty.place).collect();
-    emptied.sort_unstable();
-    let mut due_values = due_values(values, &emptied);
+    let mut empty_places: Vec<u32> = emptied.iter().map(|empty| empty.place).collect();
+    empty_places.sort_unstable();
+    let mut due_values = due_values(values, &empty_places);
     due_values.sort_unstable();
 
     // The value that must leave first gets the dequeue that was called first. There are enough
     // exactly if each was called in time.
     let first_late = due_values.iter().enumerate().position(|(at, due)| {
-        let called = unknown
+        let called = unknown_dequeues
             .get(at)
             .map_or(NEVER, |&op| places.calls[op as usize]);
         due.deadline < called
     });
     if let Some(late) = first_late {
-        // Empty answers were checked before, so this deadline comes from a dequeued value.
-        let left = || {
+        // Empty answers were checked before, so this deadline comes from a dequeued value. Blame
+        // the last dequeue by then, and name the value that entered last among those that had left.
+        let gone_by_deadline = || {
             values
                 .iter()
                 .filter(|value| value.out_until <= due_values[late].deadline)
         };
-        if let Some(dequeue) = left()
+        if let Some(dequeue) = gone_by_deadline()
             .max_by_key(|value| value.out_until)
             .and_then(|value| value.dequeue)
-            && let Some(behind) = left().max_by_key(|value| value.in_from).map(Passage::entry)
+            && let Some(behind) = gone_by_deadline()
+                .max_by_key(|value| value.in_from)
+                .map(Passage::entry)
         {
             let lost = due_values[..=late]
                 .iter()
@@ -56,7 +60,7 @@ pub(super) fn assign_unknown_dequeues(
         }
     }
 
-    for (DueValue { deadline, number }, &taker) in due_values.into_iter().zip(unknown) {
+    for (DueValue { deadline, number }, &taker) in due_values.into_iter().zip(unknown_dequeues) {
         let given = Passage {
             dequeue: Some(taker),
             out_from: places.calls[taker as usize],
@@ -68,10 +72,11 @@ pub(super) fn assign_unknown_dequeues(
     Ok(())
 }
 
-/// For each operation that found the queue empty, the first place at which it can have been.
+/// For each dequeue in `empties`, which found the queue empty, the first place on the timeline
+/// between its call and its return at which that can be true. Fails if one has no such place.
 pub(super) fn emptied(
     values: &[Passage],
-    unknown: &[u32],
+    unknown_dequeues: &[u32],
     empties: &[u32],
     places: &EventPlaces,
 ) -> Result<Vec<Empty>, QueueAnomaly> {
@@ -79,35 +84,42 @@ pub(super) fn emptied(
         return Ok(Vec::new());
     }
 
+    // Two counts are kept, as differences from each place to the next. `occupied` counts the values
+    // that are certainly inside and that a completed dequeue takes later. `unclaimed` counts the
+    // other values that have certainly entered, minus the unknown dequeues called.
     let mut occupied = vec![0; places.count as usize + 1];
-    // The values that certainly entered and that no answer names, minus the unknown dequeues
-    // called. Like `occupied`, it holds the difference from each place to the next.
-    let mut left = vec![0; places.count as usize + 1];
+    let mut unclaimed = vec![0; places.count as usize + 1];
     for value in values {
         if value.dequeue.is_some() {
             value.occupies(&mut occupied);
-        } else if let Some(after) = left.get_mut(value.in_until.saturating_add(1) as usize) {
+        } else if let Some(after) = unclaimed.get_mut(value.in_until.saturating_add(1) as usize) {
             *after += 1;
         }
     }
-    for &op in unknown {
-        left[places.calls[op as usize] as usize] -= 1;
+    for &op in unknown_dequeues {
+        unclaimed[places.calls[op as usize] as usize] -= 1;
     }
 
-    // The queue can be empty where neither count is positive. `next` leads to the first such place.
-    let free = next_not_above_zero(&occupied);
-    let enough = next_not_above_zero(&left);
-    let mut next = vec![NEVER; free.len() + 1];
-    for place in (0..free.len()).rev() {
-        let here = free[place] as usize == place && enough[place] as usize == place;
-        next[place] = if here { free[place] } else { next[place + 1] };
+    // The queue can be empty where neither count is positive. `next_empty` leads to the first such
+    // place.
+    let next_unoccupied = next_not_above_zero(&occupied);
+    let next_all_claimed = next_not_above_zero(&unclaimed);
+    let mut next_empty = vec![NEVER; next_unoccupied.len() + 1];
+    for place in (0..next_unoccupied.len()).rev() {
+        let can_be_empty =
+            next_unoccupied[place] as usize == place && next_all_claimed[place] as usize == place;
+        next_empty[place] = if can_be_empty {
+            next_unoccupied[place]
+        } else {
+            next_empty[place + 1]
+        };
     }
 
     let mut emptied = Vec::with_capacity(empties.len());
     for &op in empties {
-        let place = next[places.calls[op as usize] as usize];
+        let place = next_empty[places.calls[op as usize] as usize];
         if place > places.returns[op as usize] {
-            return Err(not_empty(op, values, unknown, places));
+            return Err(not_empty(op, values, unknown_dequeues, places));
         }
         emptied.push(Empty { op, place });
     }

@@ -21,28 +21,31 @@ use crate::sorting::Sorting;
 
 /// Judges a queue in which every value is enqueued once, and all links are between dequeues.
 /// O(n log n).
+///
+/// A link orders two dequeues whose times overlap, as those of one drain do. The enqueues of their
+/// values must then have the same order, so both form chains.
 pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> PartitionResult {
-    let Some(turns) = turns(ops) else {
+    let Some(dequeue_chains) = turns(ops) else {
         return PartitionResult::NotCovered;
     };
     if !repeated(initial, ops).is_empty() {
         return PartitionResult::NotCovered;
     }
-    let Some(enqueues) = enqueues(initial, ops, &turns) else {
+    let Some(enqueue_chains) = enqueues(initial, ops, &dequeue_chains) else {
         return PartitionResult::Contradiction;
     };
 
     // Replace the links by narrower intervals, at both ends of the queue.
-    let mut rest: Vec<QueueOp> = ops.to_vec();
-    for (number, op) in (0..).zip(&mut rest) {
+    let mut unlinked: Vec<QueueOp> = ops.to_vec();
+    for (number, op) in (0..).zip(&mut unlinked) {
         op.source = number;
         op.after = None;
     }
-    let chains = || turns.iter().chain(&enqueues);
+    let chains = || dequeue_chains.iter().chain(&enqueue_chains);
     for chain in chains() {
-        narrow_intervals(chain, &mut rest);
+        narrow_intervals(chain, &mut unlinked);
     }
-    if rest
+    if unlinked
         .iter()
         .any(|op| op.returned.is_some_and(|returned| returned < op.called))
     {
@@ -50,11 +53,11 @@ pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> PartitionResul
     }
 
     // An order without the links may swap two operations of a chain, which can be swapped back.
-    rest.order_by(|op| op.called);
-    let mut judged = judge(initial, &rest);
+    unlinked.order_by(|op| op.called);
+    let mut judged = judge(initial, &unlinked);
     if let PartitionResult::Order(order) = &mut judged {
         for op in order.iter_mut() {
-            *op = rest[*op as usize].source;
+            *op = unlinked[*op as usize].source;
         }
         restore_chain_order(chains(), order, ops.len());
     }

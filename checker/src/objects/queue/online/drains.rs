@@ -119,8 +119,9 @@ impl Drained {
         }
     }
 
-    /// Forwards a drain as dequeues, and returns the tickets of those still open. They end at once
-    /// if the drain's return is the next event.
+    /// Forwards a drain, which takes all elements at once, as one dequeue for each element. They
+    /// end at once if the drain's return is the next event. Otherwise they stay open, and their
+    /// tickets are returned.
     fn drain(
         &mut self,
         number: u64,
@@ -139,7 +140,7 @@ impl Drained {
             }
         };
 
-        let returns = match self.held.front() {
+        let immediate_return = match self.held.front() {
             Some(HeldReport::End { ticket, event, .. }) if ticket.is_held_as(number) => {
                 Some(*event)
             }
@@ -152,7 +153,7 @@ impl Drained {
         for element in elements(answer.value.as_ref()) {
             let ticket = self.forward_call(process, &dequeue, &after);
             after.clear();
-            match returns {
+            match immediate_return {
                 Some(event) => self.forward_end(ticket, &dequeue, &took(element), event),
                 None => {
                     after.push(ticket);
@@ -204,6 +205,8 @@ impl Drained {
         ticket
     }
 
+    /// Passes the end of an operation on. If its call was held back, `ticket` is only a placeholder
+    /// for the calls that were forwarded later, and all of those end.
     fn forward_end(
         &mut self,
         ticket: Ticket,

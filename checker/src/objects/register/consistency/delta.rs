@@ -102,28 +102,29 @@ struct LastCall {
     zone: usize,
 }
 
-/// The zones, sorted by their first ends, that conflict with another one if reads are called
-/// `delta` earlier.
+/// The zones that still conflict with another one if reads are called `delta` earlier. A zone holds
+/// the times of the operations that wrote or saw one version. Two conflict if neither version can
+/// come first. `zones` and the result are sorted by `first_end`.
 fn conflicting(zones: &[VersionZone], delta: Moment) -> Vec<VersionZone> {
     // For each prefix, keep the two latest calls, since a zone is not compared with itself.
     let no_call = LastCall {
         moment: Moment::MIN,
         zone: usize::MAX,
     };
-    let mut latest = Vec::with_capacity(zones.len() + 1);
-    latest.push([no_call; 2]);
+    let mut latest_two = Vec::with_capacity(zones.len() + 1);
+    latest_two.push([no_call; 2]);
     for (at, zone) in zones.iter().enumerate() {
-        let [first, second] = latest[at];
+        let [latest_call, runner_up] = latest_two[at];
         let call = LastCall {
             moment: zone.last_call(delta),
             zone: at,
         };
-        latest.push(if call.moment > first.moment {
-            [call, first]
-        } else if call.moment > second.moment {
-            [first, call]
+        latest_two.push(if call.moment > latest_call.moment {
+            [call, latest_call]
+        } else if call.moment > runner_up.moment {
+            [latest_call, call]
         } else {
-            [first, second]
+            [latest_call, runner_up]
         });
     }
 
@@ -131,9 +132,13 @@ fn conflicting(zones: &[VersionZone], delta: Moment) -> Vec<VersionZone> {
     let mut conflicting = Vec::new();
     for (at, zone) in zones.iter().enumerate() {
         let call = zone.last_call(delta);
-        let before = zones.partition_point(|other| other.first_end < call);
-        let [first, second] = latest[before];
-        let other = if first.zone == at { second } else { first };
+        let ended_before_call = zones.partition_point(|other| other.first_end < call);
+        let [latest_call, runner_up] = latest_two[ended_before_call];
+        let other = if latest_call.zone == at {
+            runner_up
+        } else {
+            latest_call
+        };
         if other.moment > zone.first_end {
             conflicting.push(*zone);
         }

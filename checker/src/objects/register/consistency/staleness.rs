@@ -26,16 +26,17 @@ struct Update {
     by: u32,
 }
 
-/// The stale answers of a key, in the order of their calls. O(n log n).
-pub(super) fn stale_reads(key: &KeyVersions, found: &Findings<'_>) -> Vec<Stale> {
+/// The stale answers of a key, in the order of their calls. An answer is stale if an update had
+/// replaced its version, and had ended, before the call. O(n log n).
+pub(super) fn stale_reads(key: &KeyVersions, findings: &Findings<'_>) -> Vec<Stale> {
     let mut updates = updates(key);
-    let successors = if found.has_clock_error {
-        successors(key, &updates, found.history)
+    let successors = if findings.has_clock_error {
+        successors(key, &updates, findings.history)
     } else {
         FxHashMap::default()
     };
     updates.sort_unstable_by_key(|update| (update.start, update.end, update.version));
-    let earliest = earliest_from(&updates);
+    let first_to_end_from = earliest_from(&updates);
 
     let mut stale = Vec::new();
     let mut queries = Vec::new();
@@ -47,9 +48,9 @@ pub(super) fn stale_reads(key: &KeyVersions, found: &Findings<'_>) -> Vec<Stale>
         // Of the updates that surely came after the version, find the one that ended first.
         let present_at = key.versions[version as usize].effect;
         // This excludes the version's own update, which was called before the version was present.
-        let after = updates.partition_point(|update| update.start <= present_at);
-        let replacers = earliest
-            .get(after)
+        let first_later_update = updates.partition_point(|update| update.start <= present_at);
+        let replacers = first_to_end_from
+            .get(first_later_update)
             .into_iter()
             .chain(successors.get(&version));
         let Some(replacer) = replacers.min_by_key(|update| update.end) else {
@@ -139,33 +140,34 @@ struct ReadWindow {
     called: Moment,
 }
 
-/// For each window, how many updates were called and surely took effect within it. It sweeps over
-/// the windows' ends, with a Fenwick tree over the updates' calls.
+/// For each stale read, how many versions it missed: the updates that were called and surely took
+/// effect within its window, from when its version was present to its own call. It sweeps over the
+/// windows' ends, with a Fenwick tree over the updates' calls.
 fn newer_versions(key: &KeyVersions, queries: &[ReadWindow]) -> Vec<u64> {
     if queries.is_empty() {
         return Vec::new();
     }
 
     // The first version is the initial value, which no update made.
-    let mut made: Vec<(Moment, Moment)> = key
+    let mut updates_by_effect: Vec<(Moment, Moment)> = key
         .versions
         .iter()
         .skip(1)
         .filter(|version| version.effect < NEVER && version.changes)
         .map(|version| (version.effect, version.start))
         .collect();
-    made.sort_unstable();
-    let mut starts: Vec<Moment> = made.iter().map(|&(_, start)| start).collect();
+    updates_by_effect.sort_unstable();
+    let mut starts: Vec<Moment> = updates_by_effect.iter().map(|&(_, start)| start).collect();
     starts.sort_unstable();
-    let mut order: Vec<usize> = (0..queries.len()).collect();
-    order.sort_unstable_by_key(|&query| queries[query].called);
+    let mut queries_by_end: Vec<usize> = (0..queries.len()).collect();
+    queries_by_end.sort_unstable_by_key(|&query| queries[query].called);
 
     let mut counts = vec![0; queries.len()];
     let mut tree = Fenwick::new(starts.len());
     let mut added = 0;
-    for query in order {
+    for query in queries_by_end {
         let ReadWindow { present_at, called } = queries[query];
-        while let Some(&(effect, update_start)) = made.get(added)
+        while let Some(&(effect, update_start)) = updates_by_effect.get(added)
             && effect < called
         {
             tree.add(starts.partition_point(|&start| start < update_start));
@@ -174,8 +176,8 @@ fn newer_versions(key: &KeyVersions, queries: &[ReadWindow]) -> Vec<u64> {
 
         // The tree holds the updates that took effect by the window's end. Those that were called
         // before its start do not count.
-        let before = tree.sum(starts.partition_point(|&start| start <= present_at));
-        counts[query] = added as u64 - before;
+        let called_too_early = tree.sum(starts.partition_point(|&start| start <= present_at));
+        counts[query] = added as u64 - called_too_early;
     }
     counts
 }

@@ -102,10 +102,10 @@ impl KeyVersions {
 
         // Resolve completed operations first. An unknown one observed nothing, so it can only refer
         // to texts that they have shown.
-        for known in [true, false] {
+        for is_completed in [true, false] {
             for access in accesses
                 .iter_mut()
-                .filter(|access| access.end.is_some() == known)
+                .filter(|access| access.end.is_some() == is_completed)
             {
                 let operation = &history.operations()[access.source as usize];
                 access.observation = makers.observation(operation);
@@ -379,10 +379,18 @@ impl Makers {
         }
     }
 
-    /// Attributes an observed text to the append `version`, whose suffix begins at byte `rest`, and
-    /// links the earlier appends in the text as its predecessors. An append takes effect once, so a
-    /// second, different text for it is ambiguous.
-    fn resolve_grown(&mut self, version: u32, value: &Value, rest: usize) -> VersionObservation {
+    /// Attributes an observed text to the append `version`, whose suffix begins at byte
+    /// `suffix_start`, and links the earlier appends in the text as its predecessors. An append
+    /// takes effect once, so a second, different text for it is ambiguous.
+    ///
+    /// If `"a"` was written, and `"b"` and `"c"` were appended, a read of `"abc"` saw the version
+    /// of `"c"`, which follows that of `"b"`, which follows the write.
+    fn resolve_grown(
+        &mut self,
+        version: u32,
+        value: &Value,
+        suffix_start: usize,
+    ) -> VersionObservation {
         let Value::Str(text) = value else {
             return VersionObservation::Several;
         };
@@ -394,39 +402,39 @@ impl Makers {
 
         // Strip one append after the other from the end of the text.
         let mut text = text.clone();
-        let mut rest = rest;
+        let mut suffix_start = suffix_start;
         let mut version = version;
         loop {
-            let before = text.get(..rest).unwrap_or_default().to_owned();
+            let prefix = text.get(..suffix_start).unwrap_or_default().to_owned();
             self.grown.insert(version, text);
-            let (maker, shorter, earlier) = if before.is_empty() {
+            let (maker, earlier_suffix_start, earlier_text) = if prefix.is_empty() {
                 (self.maker_of_nothing(), None, Arc::default())
             } else {
-                let earlier: Arc<str> = before.into();
-                let found = self.maker_of(&Value::Str(earlier.clone()));
+                let earlier_text: Arc<str> = prefix.into();
+                let found = self.maker_of(&Value::Str(earlier_text.clone()));
                 let source = found.unwrap_or(ValueSource::AMBIGUOUS);
-                (source.maker, source.prefix, earlier)
+                (source.maker, source.prefix, earlier_text)
             };
 
             // The predecessor must be a single update, and not be known to have made another text.
             let Maker::One(maker) = maker else {
                 return observation;
             };
-            if shorter.is_some()
+            if earlier_suffix_start.is_some()
                 && self
                     .grown
                     .get(&maker)
-                    .is_some_and(|grown| *grown != earlier)
+                    .is_some_and(|grown| *grown != earlier_text)
             {
                 return observation;
             }
             self.versions[version as usize].before = Some(maker);
 
             // The chain ends at a write, or at an append that was resolved before.
-            match shorter {
-                Some(shorter) if !self.grown.contains_key(&maker) => {
-                    text = earlier;
-                    rest = shorter;
+            match earlier_suffix_start {
+                Some(earlier_suffix_start) if !self.grown.contains_key(&maker) => {
+                    text = earlier_text;
+                    suffix_start = earlier_suffix_start;
                     version = maker;
                 }
                 _ => return observation,

@@ -165,7 +165,9 @@ impl<'a> Builder<'a> {
         Ok(timeline)
     }
 
-    /// Classifies an operation, and records the values that it sees and writes.
+    /// Classifies an operation, and records the values that it sees and writes. One that writes or
+    /// sees a particular value belongs to that value's block: the operations that must stand
+    /// together in every order.
     fn role(&mut self, number: usize) -> Result<BlockRole, NoBlocks> {
         let ops = self.ops;
         let role = match (&ops[number].input, &ops[number].seen) {
@@ -243,40 +245,42 @@ impl<'a> Builder<'a> {
         Ok(BlockRole::OfBlock)
     }
 
-    /// Finds out which operation made what was seen, and which value follows which.
+    /// Records the writer of each value (`by`), and for each observed value the one that a
+    /// compare-and-set replaced it with (`to`). Fails if an observed value has no writer or
+    /// several, or was replaced twice.
     fn link(&mut self) -> Result<(), NoBlocks> {
         for (number, &value) in self.makes.iter().enumerate() {
             if value == NONE {
                 continue;
             }
-            let made = &mut self.made[value as usize];
-            made.has_several_writers |= made.by != NONE || value == INITIAL;
-            made.by = narrow(number);
+            let facts = &mut self.made[value as usize];
+            facts.has_several_writers |= facts.by != NONE || value == INITIAL;
+            facts.by = narrow(number);
         }
 
         // An observed value proves its write. If that is a swap, its old value was present too.
-        let mut open: Vec<u32> = (0..narrow(self.made.len()))
+        let mut to_trace: Vec<u32> = (0..narrow(self.made.len()))
             .filter(|&value| self.made[value as usize].seen)
             .collect();
         let mut contradiction = false;
-        while let Some(value) = open.pop() {
-            let made = self.made[value as usize];
-            if made.has_several_writers {
+        while let Some(value) = to_trace.pop() {
+            let facts = self.made[value as usize];
+            if facts.has_several_writers {
                 return Err(NoBlocks::NotCovered);
             }
-            if made.by == NONE {
+            if facts.by == NONE {
                 // Only the initial value needs no writer.
                 contradiction |= value != INITIAL;
                 continue;
             }
-            if made.from != NONE {
+            if facts.from != NONE {
                 // A value is there only once, so only one swap can replace it.
-                let before = &mut self.made[made.from as usize];
-                contradiction |= before.to != NONE;
-                before.to = value;
-                if !before.seen {
-                    before.seen = true;
-                    open.push(made.from);
+                let replaced = &mut self.made[facts.from as usize];
+                contradiction |= replaced.to != NONE;
+                replaced.to = value;
+                if !replaced.seen {
+                    replaced.seen = true;
+                    to_trace.push(facts.from);
                 }
             }
         }
@@ -379,31 +383,31 @@ impl<'a> Builder<'a> {
         timeline: &Timeline,
     ) -> Result<usize, NoBlocks> {
         let mut value = narrow(from);
-        let mut values = 0;
+        let mut chain_length = 0;
         while value != NONE {
             // The readers of a value end where those of the next number start.
-            let made = self.made[value as usize];
+            let facts = self.made[value as usize];
             let next = self.made.get(value as usize + 1);
-            let end = next.map_or(readers.len(), |next| next.start as usize);
+            let readers_end = next.map_or(readers.len(), |next| next.start as usize);
 
             let earlier_call = self.blocks.last().map_or(0, |block| block.last_call);
-            let mut call = 0;
+            let mut writer_call = 0;
             let mut first_return = NEVER;
-            if made.by != NONE {
-                call = timeline.calls[made.by as usize];
-                first_return = self.join(made.by, timeline);
+            if facts.by != NONE {
+                writer_call = timeline.calls[facts.by as usize];
+                first_return = self.join(facts.by, timeline);
             }
-            for &reader in &readers[made.start as usize..end] {
+            for &reader in &readers[facts.start as usize..readers_end] {
                 first_return = first_return.min(self.join(reader, timeline));
             }
 
             // No operation on this value may return before the value can have been written.
-            if first_return < earlier_call.max(call) {
+            if first_return < earlier_call.max(writer_call) {
                 return Err(NoBlocks::Contradiction);
             }
-            value = made.to;
-            values += 1;
+            value = facts.to;
+            chain_length += 1;
         }
-        Ok(values)
+        Ok(chain_length)
     }
 }

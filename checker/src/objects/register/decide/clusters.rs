@@ -37,7 +37,9 @@ impl Times for Operations<'_> {
     }
 }
 
-/// Builds the zones of a cell; `None` if an operation is not covered, or a value is written twice.
+/// Feeds the operations of one cell to the zone algorithm, which decides a register in linear time
+/// if each value is written once. The cell is its only register, number 0. `None` if an operation
+/// is not covered, or a value is written twice.
 fn zones(initial: &Value, ops: &[CellOp]) -> Option<Zones> {
     let times = Operations(ops);
     let mut values: FxHashMap<&Value, u32> = FxHashMap::default();

@@ -12,6 +12,9 @@ use crate::search::lazy::arithmetic::{Arithmetic, Formula, States};
 
 /// Translates the operations into formulas. `None` if values are appended or added to, or an answer
 /// does not fit its call.
+///
+/// A formula says in which states an operation is legal and which state it leaves, so that the
+/// search compares only numbers. A swap of `old` for `new` is `at(old).setting(new)`.
 pub(super) fn translate(
     initial: &Value,
     ops: &[CellOp],

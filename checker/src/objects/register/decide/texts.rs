@@ -24,6 +24,10 @@ const UNREACHED: i64 = -2;
 /// Rewrites appends as writes and compare-and-sets of state ids, on a register that starts as
 /// [`FIRST`]. `None` unless there are only reads, writes and appends of texts, and each read
 /// identifies its updates.
+///
+/// A state's id is the number of the update that made it. If operation 0 wrote `"a"`, operation 1
+/// appended `"b"`, and a read saw `"ab"`, then the append swaps 0 for 1, and the read sees 1. The
+/// speller finds such splits of a text.
 pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<CellOp>> {
     let mut speller = Speller::default();
 
@@ -55,12 +59,12 @@ pub(super) fn without_appends(initial: &Value, ops: &[CellOp]) -> Option<Vec<Cel
         let Some(CellOutput::Value(value)) = &op.seen else {
             continue;
         };
-        let whole = text(value)?;
-        found[number] = Some(match speller.spell(whole) {
+        let read_text = text(value)?;
+        found[number] = Some(match speller.spell(read_text) {
             Spelling::Impossible => UNREACHED,
             Spelling::Several => return None,
-            Spelling::Only(length, appends) => {
-                let (state, written) = writers[&whole[..length]]?;
+            Spelling::Only(written_length, appends) => {
+                let (state, written) = writers[&read_text[..written_length]]?;
                 // An append treats an absent value as the empty text, but a read tells the two
                 // apart.
                 if appends.is_empty() && written != value {

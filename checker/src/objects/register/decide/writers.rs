@@ -65,21 +65,25 @@ pub(super) struct UniqueObservations {
 
 /// Makes the only writer of each observed value required, with the first observation as its
 /// deadline. Fails if no operation can have written an observed value.
+///
+/// If a write of 5 timed out and a read returned 5, the write happened before that read returned.
+/// The result lists the operations that wrote or saw such values.
 pub(super) fn close_writers(
     initial: &Value,
     ops: &mut [CellOp],
 ) -> Result<UniqueObservations, Unwritten> {
     let writers = Writers::new(initial, ops);
     let mut observations = UniqueObservations::default();
+    // The initial value is there only once if no operation can write it again.
     if writers.of_initial() == Writer::Missing {
         observations.initial = Some(initial.clone());
     }
 
     // The values that were seen wait in a heap, with the earliest deadline on top.
-    let mut open: BinaryHeap<Reverse<Seen>> = BinaryHeap::new();
+    let mut pending: BinaryHeap<Reverse<Seen>> = BinaryHeap::new();
     for (number, op) in ops.iter().enumerate() {
         if let (Some(by), Some(value)) = (op.returned, needs(op)) {
-            open.push(Reverse(Seen {
+            pending.push(Reverse(Seen {
                 by,
                 value,
                 reader: narrow(number),
@@ -87,8 +91,8 @@ pub(super) fn close_writers(
         }
     }
 
-    let mut made: Vec<Option<Value>> = vec![None; ops.len()];
-    while let Some(Reverse(seen)) = open.pop() {
+    let mut made_by_writer: Vec<Option<Value>> = vec![None; ops.len()];
+    while let Some(Reverse(seen)) = pending.pop() {
         if observations.initial.as_ref() == Some(&seen.value) {
             observations.all.push(UniqueObservation {
                 op: seen.reader,
@@ -107,20 +111,20 @@ pub(super) fn close_writers(
         // The only writer of the value took effect, and did so before the value was seen.
         let op = &mut ops[writer as usize];
         took_effect(op);
-        let sooner = close(op, seen.by);
-        let first = made[writer as usize].is_none();
-        let other = made[writer as usize].get_or_insert_with(|| seen.value.clone());
-        if *other != seen.value {
+        let has_earlier_deadline = close(op, seen.by);
+        let is_first_sighting = made_by_writer[writer as usize].is_none();
+        let first_made = made_by_writer[writer as usize].get_or_insert_with(|| seen.value.clone());
+        if *first_made != seen.value {
             // An append happens once, so it cannot have produced two different texts.
             return Err(Unwritten { reader });
         }
 
         // The value that the writer replaced was there by the writer's deadline too.
-        if (sooner || first)
+        if (has_earlier_deadline || is_first_sighting)
             && let Some(value) = before(op, &seen.value)
             && let Some(by) = op.returned
         {
-            open.push(Reverse(Seen {
+            pending.push(Reverse(Seen {
                 by,
                 value,
                 reader: writer,

@@ -14,12 +14,12 @@ pub(super) fn explain_cycle(
     operations: &[Operation<Call, Answer>],
     words: &Words<'_>,
 ) -> Explanation {
-    let accusing = accusation(cycle, operations);
+    let headline_step = accusation(cycle, operations);
 
     let mut sentences: Vec<String> = Vec::new();
     for (place, step) in cycle.iter().enumerate() {
         // In a cycle of two steps, do not repeat the one that the headline states.
-        if cycle.len() > 2 || place != accusing || step.why.before().is_none() {
+        if cycle.len() > 2 || place != headline_step || step.why.before().is_none() {
             sentences.push(step_sentence(step, groups, words));
         }
     }
@@ -52,10 +52,10 @@ pub(super) fn explain_cycle(
     marked.dedup();
 
     Explanation {
-        headline: headline(&cycle[accusing], groups, words),
+        headline: headline(&cycle[headline_step], groups, words),
         sentences,
         marked,
-        cycle: edges(cycle, accusing, operations),
+        cycle: edges(cycle, headline_step, operations),
         accusations: accusations(cycle, groups, operations, words),
     }
 }

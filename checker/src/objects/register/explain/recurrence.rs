@@ -90,7 +90,9 @@ impl<'a> Alternation<'a> {
             .min_by_key(|&op| self.operations[op].returned)
     }
 
-    /// The contradiction, if fewer operations can have made the value.
+    /// Explains that the value came back too often. The operations `self.all` show it present and
+    /// absent in turn, so it was written at least `self.made` times. `None` if the recording has
+    /// that many writers.
     fn explanation(&self, words: &Words<'_>) -> Option<Explanation> {
         // Count the writers in the whole recording, since the counterexample may omit some.
         let last = words.recorded(*self.all.last()?);

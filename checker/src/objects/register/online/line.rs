@@ -106,7 +106,11 @@ impl Line {
         true
     }
 
-    /// Moves the horizon, and forgets the zones of values that cannot be there any more.
+    /// Moves the horizon, the call of the oldest open read, and passes to `forget` the values that
+    /// no open or later read can return. This keeps memory small in a long history.
+    ///
+    /// A value's zone has the first return and the last call of the operations on it. The two
+    /// latest calls are tracked, since a zone must not be compared with itself.
     pub(super) fn move_horizon(
         &mut self,
         horizon: RegisterMoment,

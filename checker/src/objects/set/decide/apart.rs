@@ -17,7 +17,9 @@ use crate::spec::partition::narrow;
 const STEPS: u64 = 1 << 12;
 const STEPS_PER_OPERATION: u64 = 8;
 
-/// Searches each chosen element alone, with a small budget, and merges the orders with `points`.
+/// Searches each chosen element alone, with a small budget, and returns one order of all
+/// operations. `points` has the linearization points of those on the other elements, and receives
+/// the new ones.
 pub(super) fn search_each(
     ops: &[SetOp],
     elements: &Elements<'_>,
@@ -30,21 +32,21 @@ pub(super) fn search_each(
     }
 
     // All elements share one budget.
-    let mut left = STEPS + STEPS_PER_OPERATION * ops.len() as u64;
+    let mut steps_left = STEPS + STEPS_PER_OPERATION * ops.len() as u64;
     for members in by_element(ops, elements, chosen) {
         let part: Vec<SetOp> = members.iter().map(|&op| ops[op as usize].clone()).collect();
         let budget = Budget {
-            steps: left,
+            steps: steps_left,
             ..Budget::for_tests()
         };
         let limits = Limits {
-            steps: left,
+            steps: steps_left,
             bytes: budget.bytes,
             budget: &budget,
         };
-        let alone = alone(&part[0], elements.about(members[0]), elements);
-        let found = search(&alone, &part, Prunings::ALL, limits);
-        left = left.saturating_sub(found.work.steps);
+        let element_model = alone(&part[0], elements.about(members[0]), elements);
+        let found = search(&element_model, &part, Prunings::ALL, limits);
+        steps_left = steps_left.saturating_sub(found.work.steps);
 
         match found.answer {
             SearchAnswer::Order(order) => {

@@ -46,8 +46,9 @@ struct EqualReads<'a> {
     new: Vec<&'a Value>,
 }
 
-/// Gives every operation on the chosen elements a point; `false` if there is no order. If any
-/// operation reads all elements, all must be chosen.
+/// Decides the chosen elements, which are never removed, without a search: it adds the earliest
+/// linearization point of each of their operations to `points`. Returns false if there is no order.
+/// If any operation reads all elements, all must be chosen.
 pub(super) fn grow(
     model: &Set,
     ops: &[SetOp],
@@ -56,7 +57,7 @@ pub(super) fn grow(
     timeline: &Timeline,
     points: &mut Vec<Point>,
 ) -> bool {
-    let Some(groups) = groups(model, ops) else {
+    let Some(equal_reads) = groups(model, ops) else {
         return false;
     };
 
@@ -67,7 +68,7 @@ pub(super) fn grow(
         needed: false,
         not_before: 0,
         place: 0,
-        stage: narrow(groups.len()),
+        stage: narrow(equal_reads.len()),
     };
     let mut growing = GrowingSet {
         ops,
@@ -77,7 +78,7 @@ pub(super) fn grow(
         points,
         additions: vec![unconstrained; elements.count()],
     };
-    growing.grow(&groups).is_some()
+    growing.grow(&equal_reads).is_some()
 }
 
 /// Groups the whole reads by result, smallest first. `None` unless the results form a chain of
@@ -165,8 +166,11 @@ impl GrowingSet<'_> {
         self.chosen[element as usize].then_some(element)
     }
 
-    /// Records the constraints of an operation. One that found its element absent is placed at
-    /// once.
+    /// Records what an operation shows about the insertion of its element: whether it must happen,
+    /// by which add, and from when on. One that found its element absent is placed at once. `None`
+    /// on a contradiction.
+    ///
+    /// The flag of a [`SetEffect`] says whether the element is present afterwards.
     fn record_constraints(&mut self, op: u32) -> Option<()> {
         let Some(element) = self.about(op) else {
             return Some(());

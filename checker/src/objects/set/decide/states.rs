@@ -16,7 +16,8 @@ use crate::objects::set::model::{Set, SetInput, SetOutput, SetState};
 use crate::sorting::Sorting;
 use crate::spec::model::Model;
 
-/// The possible states at the start of a stretch; `None` if there are too many, or no whole read.
+/// The contents that a set may have at the start of a stretch of its history, worked out from the
+/// first whole read in the stretch. `None` if there are too many, or no such read.
 pub(super) fn possible(
     model: &Set,
     stretch: &Stretch<'_, SetInput, SetOutput>,
@@ -40,14 +41,14 @@ pub(super) fn possible(
         if past.was_there() == Some(false) {
             continue;
         }
-        let mut with = states.clone();
-        for state in &mut with {
+        let mut with_element = states.clone();
+        for state in &mut with_element {
             state.push((*element).clone());
         }
         if past.was_there() == Some(true) {
-            states = with;
+            states = with_element;
         } else {
-            states.extend(with);
+            states.extend(with_element);
         }
         if states.len() > MOST_STATES {
             return None;

@@ -13,7 +13,8 @@ use testimony_core::{Function, Outcome, Position, Value};
 use crate::spec::operations::{Recorded, select, unanswered};
 use crate::spec::values::canonical;
 
-/// The operations of a set since a moment, and those that tell what it can have been by then. O(n).
+/// Shrinks a set's history to the operations since `moment`, and the earlier updates that determine
+/// its possible contents at that moment. O(n).
 pub(super) fn since(
     operations: &[Recorded],
     moment: Position,
@@ -25,30 +26,31 @@ pub(super) fn since(
     // Later calls stay, and so do the updates that were open at the moment.
     let mut keep: Vec<bool> = operations
         .iter()
-        .map(|op| !was_called(op) || !(had_ended(op) || is_pure(op)))
+        .map(|op| !was_called(op) || (!had_ended(op) && !is_pure(op)))
         .collect();
 
     // Of the updates that had ended, only the last ones on each element tell its state.
-    let mut last: FxHashMap<Value, Last> = FxHashMap::default();
+    let mut last_updates: FxHashMap<Value, Last> = FxHashMap::default();
     for (place, operation) in operations.iter().enumerate() {
         if had_ended(operation)
             && let Some((element, there)) = made(operation)
         {
-            last.entry(element)
+            last_updates
+                .entry(element)
                 .or_default()
                 .see(place, operation, there);
         }
     }
-    for place in last.values().flat_map(Last::places) {
+    for place in last_updates.values().flat_map(Last::places) {
         keep[place] = true;
     }
 
     // The answers of earlier calls may depend on what was dropped, so they are forgotten.
-    let mut left = select(operations, &keep);
-    for operation in left.iter_mut().filter(|op| was_called(op)) {
+    let mut remaining = select(operations, &keep);
+    for operation in remaining.iter_mut().filter(|op| was_called(op)) {
         operation.outcome = unanswered(&operation.outcome);
     }
-    left
+    remaining
 }
 
 /// The element of a completed add or remove, and whether it is present afterwards.

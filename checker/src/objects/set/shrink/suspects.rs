@@ -74,6 +74,8 @@ struct ElementNumbers {
 }
 
 impl ElementNumbers {
+    /// The elements that an operation concerns. For a single element, also whether the operation
+    /// `found` it present, and whether it `makes` it present or absent.
     fn subject(&mut self, operation: &Recorded) -> Subject {
         let Call { f, value, .. } = &operation.input;
         let answer = match &operation.outcome {
@@ -81,7 +83,7 @@ impl ElementNumbers {
             Outcome::Failed | Outcome::Unknown => None,
         };
 
-        let makes = match f {
+        let intended = match f {
             Function::Add => Some(true),
             Function::Remove => Some(false),
             Function::Contains => None,
@@ -99,7 +101,7 @@ impl ElementNumbers {
             Some(Value::Bool(result)) => Some(result),
             _ => None,
         });
-        let (found, makes) = match (makes, result) {
+        let (found, makes) = match (intended, result) {
             (Some(makes), Some(true)) => (Some(!makes), Some(makes)),
             // An update that returned `false` found the element as it would have left it.
             (Some(makes), Some(false)) => (Some(makes), None),

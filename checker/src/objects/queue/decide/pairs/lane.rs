@@ -69,16 +69,18 @@ pub(super) struct DequeueReturn {
 }
 
 impl Lanes {
+    /// Sorts a queue's operations into separate lists (lanes) of enqueues and dequeues, with values
+    /// replaced by numbers. A place is the rank of a call or a return in time.
     pub(super) fn new(initial: &[Value], ops: &[QueueOp], timeline: &Timeline) -> Self {
         let mut lanes = Lanes {
             from_start: narrow(initial.len()),
             ..Lanes::default()
         };
-        let mut numbers: FxHashMap<&Value, u32> = FxHashMap::default();
+        let mut value_numbers: FxHashMap<&Value, u32> = FxHashMap::default();
 
         // Each initial value is enqueued at a place of its own, before all events.
         for (place, value) in (0..).zip(initial) {
-            let value = lanes.number(&mut numbers, value);
+            let value = lanes.number(&mut value_numbers, value);
             lanes.enqueues.push(LaneOp {
                 op: NONE,
                 value,
@@ -95,7 +97,7 @@ impl Lanes {
             };
             let value = match (&op.input, &op.seen) {
                 (QueueInput::Enqueue(value), _) | (_, Some(QueueOutput::Value(value))) => {
-                    lanes.number(&mut numbers, value)
+                    lanes.number(&mut value_numbers, value)
                 }
                 _ => EMPTY,
             };
@@ -131,14 +133,19 @@ impl Lanes {
         lane.push(operation);
     }
 
-    /// Numbers the unknown operations, the dequeues first, and sorts the others by value.
+    /// Builds the tables with which the search checks quickly that a value has enough copies left.
+    /// The spares of a value are its enqueues of unknown outcome. Its surplus at a moment is the
+    /// number of its enqueues called, minus that of its dequeues returned.
     fn build_indexes(&mut self) {
+        // Number the operations of unknown outcome, the dequeues first, for the bit set of used
+        // ones.
         self.unknown = self.unknown_dequeues.len();
         for spares in &self.spares {
             self.first_spare.push(self.unknown);
             self.unknown += spares.len();
         }
 
+        // Group the completed operations by value.
         self.values.resize_with(self.spares.len(), Balance::default);
         for (at, operation) in (0..).zip(&self.enqueues) {
             self.values[operation.value as usize].enqueues.push(at);
@@ -160,14 +167,16 @@ impl Lanes {
         for (value, spares) in self.values.iter_mut().zip(&self.spares) {
             value.ends.sort_unstable();
             let mut surplus = i64::MAX;
-            let mut needed = value.ends.len() as i64;
+            let mut returned_dequeues = value.ends.len() as i64;
             for dequeue in value.ends.iter_mut().rev() {
-                let known = value
+                let completed_enqueues = value
                     .enqueues
                     .partition_point(|&at| self.enqueues[at as usize].call <= dequeue.end);
-                let unknown = spares.partition_point(|operation| operation.call <= dequeue.end);
-                surplus = surplus.min((known + unknown) as i64 - needed);
-                needed -= 1;
+                let unknown_enqueues =
+                    spares.partition_point(|operation| operation.call <= dequeue.end);
+                surplus =
+                    surplus.min((completed_enqueues + unknown_enqueues) as i64 - returned_dequeues);
+                returned_dequeues -= 1;
                 dequeue.least_surplus = surplus;
             }
         }

@@ -223,50 +223,55 @@ impl PairState {
 
     /// Whether enough copies of `value` are enqueued in time for each remaining dequeue that
     /// returned it.
+    ///
+    /// If not, the search can abandon this state. Spares, the enqueues of unknown outcome, count as
+    /// copies too.
     fn has_enough(&self, value: u32, lanes: &Lanes) -> bool {
         let balance = &lanes.values[value as usize];
         let spares = &lanes.spares[value as usize];
 
         // Count the copies that have entered so far, and those that completed dequeues took.
-        let first = lanes.first_spare[value as usize];
-        let used = self
-            .unused(first, spares.len())
-            .map_or(spares.len(), |at| at - first);
+        let first_spare = lanes.first_spare[value as usize];
+        let used_spares = self
+            .unused(first_spare, spares.len())
+            .map_or(spares.len(), |at| at - first_spare);
         let enqueued = self
             .enqueues
             .happened(&balance.enqueues, &lanes.enqueues, value)
-            + used;
+            + used_spares;
         let dequeued = self
             .dequeues
             .happened(&balance.dequeues, &lanes.dequeues, value);
 
-        // A dequeue that returned before `out_from` must already have taken effect.
-        let mut happened = balance
+        // Go through the value's dequeues by their returns. `passed_dequeues` counts those that
+        // have happened, which includes all that returned before the point of the last dequeue.
+        let mut passed_dequeues = balance
             .ends
             .partition_point(|dequeue| dequeue.end < self.out_from);
-        let mut wanted = dequeued;
+        let mut needed_copies = dequeued;
         for &DequeueReturn {
             end,
             at,
             least_surplus,
-        } in &balance.ends[happened..]
+        } in &balance.ends[passed_dequeues..]
         {
             // Past all dequeues that have happened, the precomputed surplus covers the rest.
-            if happened == dequeued {
+            if passed_dequeues == dequeued {
                 return least_surplus >= enqueued as i64 - dequeued as i64;
             }
-            if at < self.dequeues.called && !self.dequeues.waiting.contains(&at) {
-                happened += 1;
+            let has_happened = at < self.dequeues.called && !self.dequeues.waiting.contains(&at);
+            if has_happened {
+                passed_dequeues += 1;
                 continue;
             }
 
-            wanted += 1;
-            let known = balance
+            needed_copies += 1;
+            let completed_enqueues = balance
                 .enqueues
                 .partition_point(|&at| lanes.enqueues[at as usize].call <= end);
-            let unknown = spares.partition_point(|operation| operation.call <= end);
+            let unknown_enqueues = spares.partition_point(|operation| operation.call <= end);
             // `enqueued - dequeued` copies went to unknown dequeues, and are no longer available.
-            if known + unknown < enqueued - dequeued + wanted {
+            if completed_enqueues + unknown_enqueues < enqueued - dequeued + needed_copies {
                 return false;
             }
         }
@@ -286,45 +291,55 @@ impl PairState {
     /// removed no value, one value, and so on.
     fn list_pairs(&self, lanes: &Lanes, moves: &mut Vec<DequeueMove>) {
         let deadline = self.dequeues.deadline(&lanes.dequeues);
-        let mut wanted = self.dequeues.undominated(&lanes.dequeues, self.out_from);
-        wanted.retain(|&at| lanes.dequeues[at as usize].value != EMPTY);
+        let mut next_dequeues = self.dequeues.undominated(&lanes.dequeues, self.out_from);
+        next_dequeues.retain(|&at| lanes.dequeues[at as usize].value != EMPTY);
 
-        let mut then = self.clone();
+        // `takes` counts the removed values. After a removal, only those enqueues are paired that
+        // could not be next before it.
+        let mut after_takes = self.clone();
         let mut takes = 0;
-        let mut first_new = 0;
-        let mut since = None;
-        while !wanted.is_empty() {
-            let best = then.enqueues.undominated(&lanes.enqueues, then.in_from);
-            for &dequeue in &wanted {
+        let mut first_new_enqueue = 0;
+        let mut last_taken_end = None;
+        while !next_dequeues.is_empty() {
+            let next_enqueues = after_takes
+                .enqueues
+                .undominated(&lanes.enqueues, after_takes.in_from);
+            for &dequeue in &next_dequeues {
                 let value = lanes.dequeues[dequeue as usize].value;
-                for from in then.matching_enqueues(value, &best, first_new, since, lanes) {
+                for from in after_takes.matching_enqueues(
+                    value,
+                    &next_enqueues,
+                    first_new_enqueue,
+                    last_taken_end,
+                    lanes,
+                ) {
                     // Try the pair on a copy: it must leave each waiting dequeue time to happen.
                     let next = DequeueMove {
                         takes: 0,
                         dequeue,
                         from,
                     };
-                    let mut after = then.clone();
-                    after.make(next, lanes, &mut |_| {});
-                    if after.out_from <= deadline {
+                    let mut after_pair = after_takes.clone();
+                    after_pair.make(next, lanes, &mut |_| {});
+                    if after_pair.out_from <= deadline {
                         moves.push(DequeueMove { takes, ..next });
                     }
                 }
             }
 
             // Let an unknown dequeue remove one more value, so that further enqueues can be next.
-            first_new = then.enqueues.called;
-            let Some(taken) = then.take(lanes, &mut |_| {}) else {
+            first_new_enqueue = after_takes.enqueues.called;
+            let Some(taken) = after_takes.take(lanes, &mut |_| {}) else {
                 break;
             };
-            if then.out_from > deadline {
+            if after_takes.out_from > deadline {
                 break;
             }
 
             // A dequeue that wants the removed value could have taken it itself.
-            wanted.retain(|&at| lanes.dequeues[at as usize].value != taken.value);
+            next_dequeues.retain(|&at| lanes.dequeues[at as usize].value != taken.value);
             takes += 1;
-            since = Some(taken.end);
+            last_taken_end = Some(taken.end);
         }
     }
 

@@ -8,7 +8,9 @@ use super::lane::{EMPTY, Lanes, NONE};
 use super::moves::{DequeueMove, From, PairState};
 
 impl PairState {
-    /// All moves after which whatever still waits can happen before it returns.
+    /// Lists, without pruning, each dequeue that can come next together with each enqueue that can
+    /// supply it. A spare is an enqueue of unknown outcome. A move is left out only if a waiting
+    /// operation could then no longer happen before its return.
     pub(super) fn every_move(&self, lanes: &Lanes) -> Vec<DequeueMove> {
         let mut moves = Vec::new();
         let mut list = |dequeue, from| {

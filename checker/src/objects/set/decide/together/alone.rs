@@ -69,12 +69,12 @@ impl<'a> Alone<'a> {
     /// on an element and have none of its events between them, only the first and last are
     /// searched.
     pub(super) fn order(&self, whole_reads: &[WholeRead]) -> SearchAnswer {
-        let (events, read_times) = moments(self.timeline, whole_reads);
-        let at = |place: u32| events.get(place as usize).copied().unwrap_or(NEVER);
+        let (event_times, read_times) = moments(self.timeline, whole_reads);
+        let moment_of = |place: u32| event_times.get(place as usize).copied().unwrap_or(NEVER);
         let mut points: Vec<(u32, u32)> = whole_reads
             .iter()
             .zip(&read_times)
-            .map(|(whole_read, &at)| (at, whole_read.read))
+            .map(|(whole_read, &moment)| (moment, whole_read.read))
             .collect();
 
         // With the whole reads fixed in time, the elements are independent of each other.
@@ -84,8 +84,8 @@ impl<'a> Alone<'a> {
                 .iter()
                 .map(|&op| PlaceSpan {
                     op,
-                    from: at(self.timeline.calls[op as usize]),
-                    until: at(self.timeline.returns[op as usize]),
+                    from: moment_of(self.timeline.calls[op as usize]),
+                    until: moment_of(self.timeline.returns[op as usize]),
                 })
                 .collect();
             let reads = self.boundary_reads(number, &spans, whole_reads, &read_times);
@@ -106,7 +106,7 @@ impl<'a> Alone<'a> {
 
         // The sort is stable and the reads were pushed first, so they precede others at their
         // moment.
-        points.order_by(|&(at, _)| at);
+        points.order_by(|&(moment, _)| moment);
         SearchAnswer::Order(points.into_iter().map(|(_, op)| op).collect())
     }
 

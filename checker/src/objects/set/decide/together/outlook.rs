@@ -72,7 +72,9 @@ pub(super) struct Outlooks {
 }
 
 impl Outlooks {
-    /// Indexes the events of each element; `None` if one has too many open or unknown operations.
+    /// Records, for each element, which operations on it are open after each of its calls and
+    /// returns, and where the updates that can remove or add it are called. `None` if an element
+    /// has too many open or unknown operations.
     pub(super) fn new(ops: &[SetOp], elements: &Elements<'_>, timeline: &Timeline) -> Option<Self> {
         let mut outlooks = Outlooks {
             known: Interner::new(),
@@ -93,27 +95,27 @@ impl Outlooks {
             let effect = elements::effect(&ops[op as usize]);
 
             if let Event::Call(_) = event
-                && let SetEffect::Changed(there)
-                | SetEffect::Made(there)
-                | SetEffect::MayHaveMade(there) = effect
+                && let SetEffect::Changed(leaves_present)
+                | SetEffect::Made(leaves_present)
+                | SetEffect::MayHaveMade(leaves_present) = effect
             {
-                outlooks.makers[element as usize][usize::from(there)].push(place);
+                outlooks.makers[element as usize][usize::from(leaves_present)].push(place);
             }
 
             // Derive the operations that are open after this event from those before it.
             let moments = &mut outlooks.moments[element as usize];
-            let mut next = moments[moments.len() - 1].clone();
-            next.returned = None;
+            let mut after_event = moments[moments.len() - 1].clone();
+            after_event.returned = None;
             match (event, effect) {
                 (_, SetEffect::Nothing | SetEffect::Nonsense) => {}
-                (Event::Call(_), SetEffect::MayHaveMade(there)) => {
+                (Event::Call(_), SetEffect::MayHaveMade(leaves_present)) => {
                     // Unknown updates never return and are interchangeable, so a count is enough.
-                    next.unknown[usize::from(there)] =
-                        next.unknown[usize::from(there)].checked_add(1)?;
+                    after_event.unknown[usize::from(leaves_present)] =
+                        after_event.unknown[usize::from(leaves_present)].checked_add(1)?;
                 }
                 (Event::Call(op), _) => {
                     // A required operation holds the lowest free slot until it returns.
-                    let taken = next
+                    let taken = after_event
                         .open
                         .iter()
                         .fold(0_u64, |taken, open| taken | 1 << open.slot);
@@ -124,16 +126,18 @@ impl Outlooks {
                     }
 
                     let end = timeline.returns[op as usize];
-                    let at = next.open.partition_point(|other| other.end < end);
-                    next.open.insert(at, OpenOnElement { slot, effect, end });
+                    let at = after_event.open.partition_point(|other| other.end < end);
+                    after_event
+                        .open
+                        .insert(at, OpenOnElement { slot, effect, end });
                 }
                 (Event::Return(op), _) => {
                     let slot = slots[op as usize];
-                    next.open.retain(|other| other.slot != slot);
-                    next.returned = Some(slot);
+                    after_event.open.retain(|other| other.slot != slot);
+                    after_event.returned = Some(slot);
                 }
             }
-            moments.push(next);
+            moments.push(after_event);
         }
         Some(outlooks)
     }
