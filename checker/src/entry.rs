@@ -209,6 +209,8 @@ fn decide_by<'a, B: Object>(
     }
 }
 
+/// Decides whether a history is linearizable. An order is verified at once, but an illegal history
+/// is shrunk to a counterexample only when the caller asks for one.
 fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
     judge: Box<dyn Judge<I, O> + 'a>,
     history: &'a History<I, O>,

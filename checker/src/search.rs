@@ -195,6 +195,9 @@ impl<'a, 'm> Search<'a, 'm> {
         }
     }
 
+    /// Searches depth first for an order. Each turn lets one more operation happen, and then either
+    /// pushes a frame to go on from there or takes the operation back. `advance` applies the reads
+    /// that have become legal, and says whether the history has ended.
     fn run(&mut self) -> Found {
         if self.advance() {
             return self.found_order();
@@ -210,12 +213,12 @@ impl<'a, 'm> Search<'a, 'm> {
                 self.record_dead_end();
                 continue;
             };
-            let state = self.here.state;
+            let state_before = self.here.state;
             if !self.apply(op) {
                 continue;
             }
 
-            let happened = self.trail.len();
+            let trail_length = self.trail.len();
             if self.advance() {
                 return self.found_order();
             }
@@ -225,8 +228,9 @@ impl<'a, 'm> Search<'a, 'm> {
             } else {
                 // If this operation has an unknown outcome and enabled no read, the next operation
                 // must depend on its effect.
-                let unfollowed = self.window.is_optional(op) && self.trail.len() == happened;
-                self.push((self.prunings.affected && unfollowed).then_some(state));
+                let needs_follower =
+                    self.window.is_optional(op) && self.trail.len() == trail_length;
+                self.push((self.prunings.affected && needs_follower).then_some(state_before));
             }
         }
 
@@ -278,6 +282,9 @@ impl<'a, 'm> Search<'a, 'm> {
     }
 
     /// The next operation to try from the top frame: the one that returns next, then all others.
+    ///
+    /// If an operation of unknown outcome led to the frame, `frame.before` is the state before it,
+    /// and only operations that its change affects are tried. `None` if none is left.
     fn next_candidate(&mut self) -> Option<u32> {
         let frame = self.frames.last_mut()?;
 

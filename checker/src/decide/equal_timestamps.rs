@@ -63,8 +63,12 @@ pub(crate) fn search<M: Model>(
     )
 }
 
-/// Runs a search that ignores links on the tighter and the looser partition, until one result holds
-/// for `ops`.
+/// Lets a search that knows only times decide operations with `after` links, which order a return
+/// and a call at the same timestamp. `None` if the search does not cover them.
+///
+/// It searches two approximations without links. The tighter one moves each linked call behind its
+/// predecessor's return, so an order of it is valid. The looser one forgets the links, so if it has
+/// no order, `ops` have none.
 pub(super) fn search_by<I: Clone, O: Clone>(
     search: &mut impl FnMut(&[Op<I, O>], Limits<'_>) -> Option<(Found, Algorithm)>,
     ops: &[Op<I, O>],
@@ -75,22 +79,22 @@ pub(super) fn search_by<I: Clone, O: Clone>(
     }
 
     let mut work = Work::default();
-    let mut last = None;
-    for neighbour in neighbours(ops) {
+    let mut inconclusive = None;
+    for approximation in neighbours(ops) {
         // The tighter partition comes first, and leaves half of the steps to the looser one.
-        let steps = if neighbour.is_tighter {
+        let steps = if approximation.is_tighter {
             limits.steps / 2
         } else {
             limits.steps.saturating_sub(work.steps)
         };
         let limits = Limits { steps, ..limits };
-        let (found, algorithm) = search(&neighbour.ops, limits)?;
+        let (found, algorithm) = search(&approximation.ops, limits)?;
         work += found.work;
 
-        let mut found = neighbour.numbered(Found { work, ..found });
+        let mut found = approximation.numbered(Found { work, ..found });
         let is_settled = match &found.answer {
-            SearchAnswer::Order(order) => neighbour.is_conclusive(ops, Some(order)),
-            SearchAnswer::NoOrder => neighbour.is_conclusive(ops, None),
+            SearchAnswer::Order(order) => approximation.is_conclusive(ops, Some(order)),
+            SearchAnswer::NoOrder => approximation.is_conclusive(ops, None),
             SearchAnswer::GaveUp(_) => false,
         };
         if is_settled {
@@ -101,9 +105,9 @@ pub(super) fn search_by<I: Clone, O: Clone>(
         if !matches!(found.answer, SearchAnswer::GaveUp(_)) {
             found.answer = SearchAnswer::GaveUp(Reason::Steps);
         }
-        last = Some((found, algorithm));
+        inconclusive = Some((found, algorithm));
     }
-    last
+    inconclusive
 }
 
 /// Runs the object's plain search, if it has one, without the links. If there are links, only the

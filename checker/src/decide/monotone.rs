@@ -88,17 +88,20 @@ pub(crate) struct MonotoneObject {
 
 /// Greedily linearizes an object that only grows, applying updates only when a return forces it.
 /// `None` if it finds no order.
+///
+/// The object's height is a counter's value or a log's length, and `object.steps` are the rises
+/// that the answers reveal.
 pub(crate) fn climb(object: &MonotoneObject, timeline: &Timeline) -> Option<Vec<u32>> {
     // The object only grows, so it leaves each height once, and is never below its start.
-    let distinct = object
+    let leaves_each_height_once = object
         .steps
         .windows(2)
         .all(|pair| pair[0].from < pair[1].from);
-    let reachable = object
+    let begins_at_or_above_start = object
         .steps
         .first()
         .is_none_or(|step| step.from >= object.start);
-    if !distinct || !reachable {
+    if !leaves_each_height_once || !begins_at_or_above_start {
         return None;
     }
 

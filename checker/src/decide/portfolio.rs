@@ -34,10 +34,12 @@ const LAZY_EACH: u64 = 2;
 /// search. A contradiction in a small window is found in few steps, if at all.
 const REFUTATION: u64 = 4;
 const FIRST_REFUTATION: u64 = 32;
+/// The divisor for a search that gets all of a round's steps.
+const UNDIVIDED: u64 = 1;
 /// How many times more steps each round has than the one before, as a power of two.
 const GROWTH: u32 = 2;
 /// The first round with a search in breadth.
-const BREADTH: u32 = 2;
+const FIRST_BREADTH_ROUND: u32 = 2;
 
 /// The verdict on one partition, from the last round it was in.
 pub(crate) struct Result {
@@ -64,9 +66,13 @@ impl<M: Model> Portfolio<'_, M> {
         first.saturating_mul(times)
     }
 
-    /// Runs one round on the partition. `limits` applies to each search, and `all` bounds the steps
-    /// of all together. Operations in the answer are numbered as in the history.
-    pub(crate) fn decide(&self, round: u32, all: u64, limits: Limits<'_>) -> Result {
+    /// Runs one round on the partition. `limits` applies to each search, and `total_steps` bounds
+    /// the steps of all together. Operations in the answer are numbered as in the history.
+    ///
+    /// The cheap methods come first: the object's special algorithm, searches of the operations as
+    /// they are, searches after simplification, and the plain search. A search that stalls, by
+    /// running out of steps or memory, tells the later ones at which operation it did.
+    pub(crate) fn decide(&self, round: u32, total_steps: u64, limits: Limits<'_>) -> Result {
         if let Some(decided) = equal_timestamps::decide(self.hints, self.model, self.ops) {
             let answer = decided
                 .order
@@ -83,9 +89,10 @@ impl<M: Model> Portfolio<'_, M> {
             };
         }
 
-        // A search of the rows that stalled counts as part of the first round.
+        // A history in columns has had its rows searched already. If that search stalled, its steps
+        // count towards the first round.
         let stall = if round == 0 { self.stall } else { None };
-        let mut work = Work::steps(stall.map_or(0, |stall| stall.steps.min(all)));
+        let mut work = Work::steps(stall.map_or(0, |stall| stall.steps.min(total_steps)));
         let mut stalled_at = stall.map(|stall| self.ops[stall.op as usize].source);
 
         // The search with lazy writes runs only once: on the rows, or else in the first round.
@@ -95,21 +102,22 @@ impl<M: Model> Portfolio<'_, M> {
             &[Self::search_by_object]
         };
         for search in searches {
-            let steps = limits.steps.min(all - work.steps);
+            let steps = limits.steps.min(total_steps - work.steps);
             let Some(mut result) = search(self, Limits { steps, ..limits }) else {
                 continue;
             };
             work += result.found.work;
-            if !is_stalled(&result.found) || work.steps >= all {
+            if !is_stalled(&result.found) || work.steps >= total_steps {
                 result.found.work = work;
                 return result;
             }
             stalled_at = result.found.furthest.max(stalled_at);
         }
 
-        let mut result = self.decide_simplified(round, stalled_at, all - work.steps, limits);
+        let mut result =
+            self.decide_simplified(round, stalled_at, total_steps - work.steps, limits);
         result.found.work += work;
-        self.fall_back_to_plain_search(result, all, limits)
+        self.fall_back_to_plain_search(result, total_steps, limits)
     }
 
     /// Gives the plain search its turn if all others have stalled. It takes the operations as they
@@ -131,7 +139,7 @@ impl<M: Model> Portfolio<'_, M> {
         let mut found = search_in_call_order(problem, Limits { steps, ..limits });
         found.work += others.found.work;
         if found.is_decided() {
-            return self.named(&ops, found, Algorithm::PlainSearch);
+            return self.in_history_numbers(&ops, found, Algorithm::PlainSearch);
         }
         others.found.work = found.work;
         // Another round is worth its steps as long as one search has memory left.
@@ -145,7 +153,7 @@ impl<M: Model> Portfolio<'_, M> {
     fn search_unsimplified(&self, limits: Limits<'_>) -> Option<Result> {
         let (found, algorithm) =
             with_lazy_writes(Problem::new(self.model, Vec::new(), self.ops), limits)?;
-        Some(self.named(self.ops, found, algorithm))
+        Some(self.in_history_numbers(self.ops, found, algorithm))
     }
 
     /// The search that suits the object, if there is one.
@@ -156,16 +164,16 @@ impl<M: Model> Portfolio<'_, M> {
         }
         let (found, algorithm) =
             equal_timestamps::search(self.hints, self.model, self.ops, limits)?;
-        Some(self.named(self.ops, found, algorithm))
+        Some(self.in_history_numbers(self.ops, found, algorithm))
     }
 
-    /// Simplifies the partition, and runs this round's searches on the result within `all` steps.
-    /// `stalled_at` is the operation at which an earlier search gave up.
+    /// Simplifies the partition, and runs this round's searches on the result within `total_steps`
+    /// steps. `stalled_at` is the operation at which an earlier search gave up.
     fn decide_simplified(
         &self,
         round: u32,
         stalled_at: Option<u32>,
-        all: u64,
+        total_steps: u64,
         limits: Limits<'_>,
     ) -> Result {
         if limits.budget.stopped() {
@@ -196,7 +204,7 @@ impl<M: Model> Portfolio<'_, M> {
             model,
             hints: self.hints,
             ops: &ops,
-            all,
+            all: total_steps,
             limits,
         };
 
@@ -206,11 +214,11 @@ impl<M: Model> Portfolio<'_, M> {
             Some(narrow(place))
         });
         let (found, algorithm) = searches.run(round, stalled_at);
-        self.named(&ops, found, algorithm)
+        self.in_history_numbers(&ops, found, algorithm)
     }
 
     /// Renumbers the operations of a result as in the history.
-    fn named(
+    fn in_history_numbers(
         &self,
         ops: &[Op<M::Input, M::Output>],
         mut found: Found,
@@ -240,6 +248,9 @@ impl<M: Model> Searches<'_, M> {
     /// Tries in turn, until one decides: refuting a window where an earlier search stalled, the
     /// depth-first search, refuting a window where that stalled, counting unknown operations, and
     /// the breadth-first search.
+    ///
+    /// To refute a window is to prove that the operations leading up to a stall have no order. The
+    /// count proves that the answers need more operations of unknown outcome than there are.
     fn run(&self, round: u32, stalled_at: Option<u32>) -> (Found, Algorithm) {
         let mut work = Work::default();
 
@@ -249,7 +260,7 @@ impl<M: Model> Searches<'_, M> {
             return (refuted_at(op, work, found), Algorithm::WindowedRefutation);
         }
 
-        let limits = self.remaining_limits(1, work.steps);
+        let limits = self.remaining_limits(UNDIVIDED, work.steps);
         let found = search(self.model, self.ops, Prunings::ALL, limits);
         work += found.work;
         if !is_stalled(&found) {
@@ -266,13 +277,13 @@ impl<M: Model> Searches<'_, M> {
 
         // The search in breadth keeps little, so it runs before its round if memory ran out.
         let out_of_memory = found.answer == SearchAnswer::GaveUp(Reason::Bytes);
-        if !out_of_memory && (round < BREADTH || work.steps >= self.all) {
+        if !out_of_memory && (round < FIRST_BREADTH_ROUND || work.steps >= self.all) {
             return (Found { work, ..found }, Algorithm::WindowedSearch);
         }
-        let limits = self.remaining_limits(1, work.steps);
-        let wide = search_breadth(self.model, self.ops, Prunings::ALL, limits);
-        work += wide.work;
-        let both = wide.after(&found);
+        let limits = self.remaining_limits(UNDIVIDED, work.steps);
+        let in_breadth = search_breadth(self.model, self.ops, Prunings::ALL, limits);
+        work += in_breadth.work;
+        let both = in_breadth.after(&found);
         (Found { work, ..both }, Algorithm::BreadthFirstSearch)
     }
 
@@ -289,7 +300,7 @@ impl<M: Model> Searches<'_, M> {
     /// Tries to show that more answers are wrong than the operations of unknown outcome can
     /// explain.
     fn outnumber(&self, stalled_at: Option<u32>, work: &mut Work) -> Option<u32> {
-        let limits = self.remaining_limits(1, work.steps);
+        let limits = self.remaining_limits(UNDIVIDED, work.steps);
         let refutation = self.refuter().outnumber(stalled_at?, limits);
         *work += refutation.work;
         refutation.refuted

@@ -30,6 +30,7 @@ pub(crate) enum Solved {
     Undecided(Exhausted),
 }
 
+/// Decides all partitions within the budget, and names each result by its partition's key.
 pub(crate) fn solve<M: Model>(
     model: &M,
     hints: &dyn Hints<M>,
@@ -85,8 +86,8 @@ pub(crate) fn left_by<M: Model>(
     matters
 }
 
-/// Decides a history of one partition again by the search that `by` names, to confirm a
-/// counterexample.
+/// Decides a counterexample again by the search that `by` names, to confirm it. Gives up if `by`
+/// names no search that suits the model. `None` unless there is exactly one partition.
 pub(crate) fn judge_again<M: Model>(
     model: &M,
     hints: &dyn Hints<M>,

@@ -177,17 +177,21 @@ fn by_key(
     parts.map(move |(key, numbers)| (key, history.select(&numbers)))
 }
 
-/// Judges one key. Also returns the initial value that the judgement assumes, unless that is the
-/// default.
+/// Judges one key whose initial value is unknown, by trying the default and then each candidate.
+/// Also returns the initial value that the judgement assumes, unless that is the default.
+///
+/// With `admits`, the candidates are the guesses that it accepts. Without it, they also include the
+/// [`Starts`], which aim to cover every value. An unlikely start never makes the key pass, but
+/// leaves it undecided.
 fn from_any(
     model: Model,
     part: &RecordedHistory,
     budget: &Budget,
     admits: Admits<'_>,
 ) -> (Judgement, Option<Value>) {
-    let plain = decide_recorded(model, None, part, budget);
-    if !plain.is_illegal() {
-        return (plain.conclude(), None);
+    let from_default = decide_recorded(model, None, part, budget);
+    if !from_default.is_illegal() {
+        return (from_default.conclude(), None);
     }
 
     // The default value does not explain the key, so list the other values to try.
@@ -229,7 +233,7 @@ fn from_any(
             .iter()
             .all(|value| decide_recorded(model, Some(value), part, budget).is_illegal());
     if !all_fail {
-        let mut judgement = plain.conclude();
+        let mut judgement = from_default.conclude();
         judgement.verdict = Verdict::Undecided(Exhausted::because(Reason::Reading(
             "an initial value may explain the history: give it with `--initial JSON` \
              (`[]` for an empty queue, set or log, `null` for a free lock)"
@@ -238,7 +242,7 @@ fn from_any(
         return (judgement, None);
     }
 
-    illegal_from_any(model, part, plain.conclude(), &guesses, budget)
+    illegal_from_any(model, part, from_default.conclude(), &guesses, budget)
 }
 
 /// Chooses the counterexample for a key that no initial value explains. It keeps `plain`, from the

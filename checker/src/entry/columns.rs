@@ -103,14 +103,15 @@ impl<'a> ColumnCheck<'a> {
         }
     }
 
-    /// Searches the keys that the zone algorithm does not cover, marked in `excused`. `order`
-    /// linearizes the other keys.
-    fn search_rows(self, mut excused: Vec<bool>, mut order: Vec<Vec<u32>>) -> Decision<'a> {
-        let mut judgement = self.judgement(&excused);
+    /// Gives each key that `is_open` marks a first, short search directly on its rows, and passes
+    /// those that stay open on to the slower algorithms. `order` linearizes the keys that are
+    /// decided already.
+    fn search_rows(self, mut is_open: Vec<bool>, mut order: Vec<Vec<u32>>) -> Decision<'a> {
+        let mut judgement = self.judgement(&is_open);
         let mut illegal = Vec::new();
-        let mut stalls = vec![None; excused.len()];
+        let mut stalls = vec![None; is_open.len()];
 
-        let results = for_object!(self.history.model(), B => self.search::<B>(&excused));
+        let results = for_object!(self.history.model(), B => self.search::<B>(&is_open));
         for searched in results.unwrap_or_default() {
             let key = searched.key as usize;
             let work = searched.found.work;
@@ -119,7 +120,7 @@ impl<'a> ColumnCheck<'a> {
                 SearchAnswer::Order(of_key) => order.push(of_key),
                 SearchAnswer::NoOrder => illegal.push(searched),
                 SearchAnswer::GaveUp(reason @ Reason::EvidenceFailed(_)) => {
-                    return self.gave_up(&excused, reason);
+                    return self.gave_up(&is_open, reason);
                 }
                 SearchAnswer::GaveUp(_) => {
                     // The key stays open, and the later searches learn where this one stalled.
@@ -131,7 +132,7 @@ impl<'a> ColumnCheck<'a> {
                 }
             }
 
-            excused[key] = false;
+            is_open[key] = false;
             judgement.steps += work.steps;
             judgement.stored += work.stored;
             if let Err(place) = judgement.algorithms.binary_search(&algorithm) {
@@ -140,14 +141,14 @@ impl<'a> ColumnCheck<'a> {
         }
 
         // Of several illegal keys, the one that was refuted in the fewest steps is reported.
-        let Some(first) = illegal
+        let Some(cheapest) = illegal
             .into_iter()
             .min_by_key(|searched| (searched.found.work.steps, searched.key))
         else {
-            return self.decide_rest(judgement, &excused, &stalls, order);
+            return self.decide_rest(judgement, &is_open, &stalls, order);
         };
-        let key = self.keys.value(self.history, first.key);
-        self.illegal_among(judgement, first.numbers, key, first.found.furthest)
+        let key = self.keys.value(self.history, cheapest.key);
+        self.illegal_among(judgement, cheapest.numbers, key, cheapest.found.furthest)
     }
 
     fn search<B: Object>(&self, excused: &[bool]) -> Option<Vec<Searched>> {
@@ -235,23 +236,23 @@ impl<'a> ColumnCheck<'a> {
         Decision::illegal(judgement, conclude)
     }
 
-    /// Decides the keys that the fast algorithms left open, marked in `excused`. `order` linearizes
-    /// the other keys.
+    /// Decides the keys that the fast algorithms left open, marked in `is_open`. `fast_orders`
+    /// linearizes the other keys.
     fn decide_rest(
         self,
         mut judgement: Judgement,
-        excused: &[bool],
+        is_open: &[bool],
         stalls: &[Option<Stall>],
-        order: Vec<Vec<u32>>,
+        fast_orders: Vec<Vec<u32>>,
     ) -> Decision<'a> {
         if self.budget.stopped() {
-            return self.gave_up(excused, Reason::Stopped);
+            return self.gave_up(is_open, Reason::Stopped);
         }
-        if !excused.is_empty() && !excused.contains(&true) {
-            return Decision::linearizable(judgement, move || self.witness(&order, &[]));
+        if !is_open.is_empty() && !is_open.contains(&true) {
+            return Decision::linearizable(judgement, move || self.witness(&fast_orders, &[]));
         }
 
-        let rest = Rest::new(self.history, &self.keys, excused, stalls);
+        let rest = Rest::new(self.history, &self.keys, is_open, stalls);
         let solution = match rest.solve(self.initial.as_ref(), &self.budget) {
             Ok(solution) => solution,
             Err(reason) => {
@@ -267,8 +268,8 @@ impl<'a> ColumnCheck<'a> {
         judgement.algorithms.dedup();
 
         match solution.decision {
-            Solved::Orders(slow) => {
-                Decision::linearizable(judgement, move || self.witness(&order, &slow))
+            Solved::Orders(slow_orders) => {
+                Decision::linearizable(judgement, move || self.witness(&fast_orders, &slow_orders))
             }
             Solved::Undecided(why) => {
                 judgement.verdict = Verdict::Undecided(why);

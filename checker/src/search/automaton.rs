@@ -51,6 +51,8 @@ pub(crate) struct Problem<'m> {
 }
 
 impl<'m> Problem<'m> {
+    /// Replaces the model's states and operations by numbers, so that the searches do not depend on
+    /// its types and can cache its transitions. An operation's number is its label.
     pub(crate) fn new<M: Model>(
         model: &'m M,
         starts: Vec<M::State>,

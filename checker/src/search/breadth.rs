@@ -97,7 +97,9 @@ impl<'a, 'm> Breadth<'a, 'm> {
         }
     }
 
-    /// Searches from these states.
+    /// Searches breadth first from the states `starts`, one return at a time. `work` holds the
+    /// configurations before the return, and `next` receives those in which the returning operation
+    /// has happened. The trail of each records the order that led to it.
     pub(super) fn run(mut self, starts: &[StateId]) -> Found {
         for &state in starts {
             let head = Head {

@@ -46,13 +46,13 @@ impl<'w> Lister<'w> {
     }
 
     /// Appends the candidates other than the operation that returns next. Candidates that make that
-    /// operation legal come last, to be tried first. `before` is the state before an optional
+    /// operation legal come last, to be tried first. `state_before` is the state before an optional
     /// operation that has just happened and must be followed by one that it affects.
     pub(super) fn list(
         &mut self,
         here: &Configuration<'_>,
         automaton: &mut Automaton<'_>,
-        before: Option<StateId>,
+        state_before: Option<StateId>,
         candidates: &mut Vec<u32>,
     ) {
         // The entries before `start` belong to earlier listings, and stay as they are.
@@ -61,11 +61,11 @@ impl<'w> Lister<'w> {
         self.list_required(here, automaton, candidates);
         self.list_optional(here, automaton, candidates);
 
-        if let Some(before) = before {
+        if let Some(state_before) = state_before {
             let mut kept = start;
             for at in start..candidates.len() {
                 let op = candidates[at];
-                if self.is_affected(here, automaton, op, before, here.state) {
+                if self.is_affected(here, automaton, op, state_before, here.state) {
                     candidates[kept] = op;
                     kept += 1;
                 }

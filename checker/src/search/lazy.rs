@@ -114,12 +114,15 @@ fn by_table(
     })
 }
 
+/// Runs the search with lazy writes. After `patience` steps without progress, it tries to prove
+/// that the latest returns, at least `smallest_window` of them, have no order. `None` if too many
+/// operations are open or unknown, or one returns before its call.
 fn with_patience<R: Rules>(
     rules: R,
     rows: &[Row<R::Label>],
     limits: Limits<'_>,
     patience: u64,
-    smallest: u32,
+    smallest_window: u32,
 ) -> Option<Found> {
     let mut search = LazySearch {
         walker: Walker::new(rules, rows)?,
@@ -132,7 +135,7 @@ fn with_patience<R: Rules>(
         steps_at_progress: 0,
         has_windows: true,
     };
-    let end = search.decide(patience, smallest);
+    let end = search.decide(patience, smallest_window);
 
     Some(Found {
         work: Work {
@@ -184,10 +187,11 @@ enum End {
 }
 
 impl<R: Rules> LazySearch<'_, R> {
-    /// Alternates between searching and, at each stall, trying to refute a window. `first` is the
-    /// number of steps without progress that make the first stall at a return.
-    fn decide(&mut self, first: u64, smallest: u32) -> End {
-        let mut patience = first;
+    /// Searches until it stalls, by taking `first_patience` steps without getting further. Then it
+    /// tries to refute a window: to prove that the latest returns have no order from any state. If
+    /// that fails, it searches on with more patience, and in the end gives up.
+    fn decide(&mut self, first_patience: u64, smallest_window: u32) -> End {
+        let mut patience = first_patience;
         let mut stalled_at = 0;
         loop {
             let end = self.run(self.walker.returns(), |search| {
@@ -195,7 +199,7 @@ impl<R: Rules> LazySearch<'_, R> {
                 let allowed = if search.furthest == stalled_at {
                     patience
                 } else {
-                    first
+                    first_patience
                 };
                 search.steps_at_progress + allowed
             });
@@ -203,40 +207,41 @@ impl<R: Rules> LazySearch<'_, R> {
                 return end;
             }
             if stalled_at != self.furthest {
-                patience = first;
+                patience = first_patience;
                 stalled_at = self.furthest;
             }
 
             // After a long stall, other algorithms are more promising. A search that has come far
             // may stall longer.
             let may_refute = self.has_windows && self.walker.here.unknown <= MANY_UNKNOWN;
-            let enough = if may_refute {
+            let max_patience = if may_refute {
                 MOST_STALLED_STEPS
             } else {
-                first
+                first_patience
             };
-            if patience > enough.max(u64::from(self.furthest) / RETURNS_PER_STALLED_STEP) {
+            if patience > max_patience.max(u64::from(self.furthest) / RETURNS_PER_STALLED_STEP) {
                 return end;
             }
 
             // A stall may mean that no order gets past this return, which a window can prove.
             patience *= GROWTH;
-            if may_refute && self.refute(smallest, self.steps + 2 * patience) {
+            if may_refute && self.refute(smallest_window, self.steps + 2 * patience) {
                 return End::Dead;
             }
             self.steps_at_progress = self.steps;
         }
     }
 
-    /// Searches until it has passed `end` returns, or has taken the steps that `until` allows.
-    fn run(&mut self, end: u32, until: impl Fn(&Self) -> u64) -> End {
+    /// Searches depth first until it has passed `end` returns, or has taken the steps that
+    /// `step_limit` allows. A configuration is dead if every move from it has failed.
+    fn run(&mut self, end: u32, step_limit: impl Fn(&Self) -> u64) -> End {
         while let Some(slot) = self.walker.advance(end) {
             if self.walker.here.position > self.furthest {
                 self.furthest = self.walker.here.position;
                 self.steps_at_progress = self.steps;
             }
 
-            if self.steps > until(self) {
+            if self.steps > step_limit(self) {
                 return End::Stalled;
             }
             let spent = self.steps + self.walker.alone;
@@ -299,8 +304,10 @@ impl<R: Rules> LazySearch<'_, R> {
         false
     }
 
-    /// Whether some window that ends with the furthest return has no order.
-    fn refute(&mut self, smallest: u32, until: u64) -> bool {
+    /// Tries to prove the history illegal without backtracking through all of it. Returns whether
+    /// some window, the returns from an earlier frame to the furthest one reached, has no order
+    /// from any state.
+    fn refute(&mut self, smallest_window: u32, step_limit: u64) -> bool {
         // The windows reuse the walker and the stacks, so the main search is saved and restored.
         let frames = std::mem::take(&mut self.frames);
         let moves = std::mem::take(&mut self.moves);
@@ -309,23 +316,22 @@ impl<R: Rules> LazySearch<'_, R> {
         let trail = std::mem::take(&mut self.walker.trail);
 
         // A window starts at a frame. If it has an order, try one that is at least twice as long.
-        let mut size = smallest;
-        let mut end = End::Reached;
+        let mut min_returns = smallest_window;
+        let mut outcome = End::Reached;
         for frame in frames.iter().rev() {
-            if frame.here.position + size > self.furthest
-                || frame.here.updates.count_ones() > MOST_UPDATES
-            {
+            let is_too_short = frame.here.position + min_returns > self.furthest;
+            if is_too_short || frame.here.updates.count_ones() > MOST_UPDATES {
                 continue;
             }
 
             // Within a window, an unknown operation may happen again after each return.
             self.walker.counted = 0;
-            end = self.search_window(&frame.here, until);
+            outcome = self.search_window(&frame.here, step_limit);
             self.walker.counted = u64::MAX;
-            if end != End::Reached {
+            if outcome != End::Reached {
                 break;
             }
-            size = (self.furthest - frame.here.position).saturating_mul(2);
+            min_returns = (self.furthest - frame.here.position).saturating_mul(2);
         }
 
         self.frames = frames;
@@ -333,19 +339,19 @@ impl<R: Rules> LazySearch<'_, R> {
         self.walker.here = here;
         self.walker.open = open;
         self.walker.trail = trail;
-        end == End::Dead
+        outcome == End::Dead
     }
 
     /// Searches from `start` to the furthest return, with every subset of the open updates done and
     /// from every possible state. It is dead only if all of these are.
-    fn search_window(&mut self, start: &Here, until: u64) -> End {
+    fn search_window(&mut self, start: &Here, step_limit: u64) -> End {
         // Counting down under a mask yields every subset of the mask's bits.
         let subsets = std::iter::successors(Some(start.updates), |subset| {
             Some(subset.checked_sub(1)? & start.updates)
         });
-        for updates in subsets {
+        for done_updates in subsets {
             self.walker.go_back(start);
-            let opening = self.walker.opening(updates, self.furthest);
+            let opening = self.walker.opening(done_updates, self.furthest);
             let Some(states) = self.walker.rules.starts(&opening) else {
                 self.has_windows = false;
                 return End::Stalled;
@@ -353,10 +359,10 @@ impl<R: Rules> LazySearch<'_, R> {
 
             for state in states {
                 // Start from the configuration that allows the most: pure operations are done,
-                // writes may be hidden, and no unknown operation is used.
+                // writes may have been overwritten unseen, and no unknown operation is used.
                 self.walker.go_back(&Here {
                     state,
-                    done: start.pure | updates,
+                    done: start.pure | done_updates,
                     past: start.writes,
                     used: 0,
                     unknown_past: start.unknown,
@@ -367,7 +373,7 @@ impl<R: Rules> LazySearch<'_, R> {
                 self.moves.clear();
                 self.walker.trail.truncate(0);
 
-                let end = self.run(self.furthest + 1, |_| until);
+                let end = self.run(self.furthest + 1, |_| step_limit);
                 if end != End::Dead {
                     return end;
                 }

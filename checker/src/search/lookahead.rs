@@ -24,7 +24,9 @@ pub(super) struct Lookahead {
 }
 
 impl Lookahead {
-    /// Builds the lookahead. It is empty if the pruning is off or nothing grows the object. O(n).
+    /// Finds, for each return, the later answers that can already rule out a state of an object
+    /// that only grows: a log that is `[b]` never fits a read of `[a, b]`. The result is empty if
+    /// the pruning is off or nothing grows the object. O(n).
     pub(super) fn new(window: &Window, automaton: &Automaton<'_>, prunings: Prunings) -> Self {
         let any_grows = window.label.iter().any(|&label| automaton.grows(label));
         if !(prunings.lookahead && any_grows) {
@@ -33,22 +35,22 @@ impl Lookahead {
 
         // For each operation, count the earlier updates that may do more than extend the state,
         // such as overwrites.
-        let mut others = Vec::with_capacity(window.len() + 1);
+        let mut non_growing_before = Vec::with_capacity(window.len() + 1);
         let mut count = 0;
         for op in 0..window.len() {
-            others.push(count);
+            non_growing_before.push(count);
             let grows = automaton.grows(window.label[op]);
             count += u32::from(!grows && !window.pure[op]);
         }
-        others.push(count);
+        non_growing_before.push(count);
 
         // From each operation on, find the first pure and the first other required operation whose
         // answer can rule out a state.
-        let mut following = vec![[NONE; 2]; window.len() + 1];
+        let mut next_telling = vec![[NONE; 2]; window.len() + 1];
         for op in (0..window.len()).rev() {
-            following[op] = following[op + 1];
+            next_telling[op] = next_telling[op + 1];
             if window.rank[op] != NONE && automaton.tells(window.label[op]) {
-                let [pure, other] = &mut following[op];
+                let [pure, other] = &mut next_telling[op];
                 if window.pure[op] {
                     *pure = narrow(op);
                 } else {
@@ -60,11 +62,13 @@ impl Lookahead {
         // Such an answer counts at a position only if nothing but growth is called from there to
         // its return.
         let mut next = Vec::with_capacity(window.arrived.len());
-        for &arrived in &window.arrived {
-            let mut foreseen = following[arrived as usize];
+        for &called_so_far in &window.arrived {
+            let mut foreseen = next_telling[called_so_far as usize];
             for op in foreseen.iter_mut().filter(|op| **op != NONE) {
                 let called_by_then = window.arrived[window.rank[*op as usize] as usize];
-                if others[called_by_then as usize] != others[arrived as usize] {
+                if non_growing_before[called_by_then as usize]
+                    != non_growing_before[called_so_far as usize]
+                {
                     *op = NONE;
                 }
             }

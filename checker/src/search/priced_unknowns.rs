@@ -40,6 +40,12 @@ pub(crate) fn search_priced<M: Model>(
     raise_prices(Problem::new(model, starts, ops), prunings, limits)
 }
 
+/// Tries to prove that a history needs more operations of unknown outcome than it has. It never
+/// finds an order.
+///
+/// Such operations may happen any number of times here, at a price for each use. A real order uses
+/// each at most once. So if even the cheapest path costs more than all that were called, there is
+/// no order.
 fn raise_prices(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>) -> Found {
     let mut automaton = problem.automaton;
     let Some(window) = Window::new(&problem.ops, &automaton, Alike::All) else {

@@ -21,7 +21,8 @@ pub(super) struct Searched {
     pub(super) numbers: Vec<u32>,
 }
 
-/// Searches the `chosen` keys that have no links.
+/// Runs a first, short search on the rows of each `chosen` key, in parallel. A key has no result if
+/// it has `after` links, if the search does not cover it, or if the check was stopped.
 pub(super) fn search(
     object: &dyn OnRows,
     history: &CompactHistory,
@@ -34,9 +35,9 @@ pub(super) fn search(
         return Vec::new();
     }
 
-    let parts = by_key(history, keys, chosen);
-    let bytes = budget.bytes / parallel::memory_shares(parts.len());
-    let results = parallel::map(threads, &parts, |numbers| {
+    let rows_by_key = by_key(history, keys, chosen);
+    let bytes = budget.bytes / parallel::memory_shares(rows_by_key.len());
+    let results = parallel::map(threads, &rows_by_key, |numbers| {
         let numbers = numbers.as_ref()?;
         if budget.stopped() {
             return None;
@@ -50,7 +51,7 @@ pub(super) fn search(
     });
 
     let mut searched = Vec::new();
-    for ((key, numbers), result) in (0..).zip(parts).zip(results) {
+    for ((key, numbers), result) in (0..).zip(rows_by_key).zip(results) {
         if let (Some(numbers), Some((found, algorithm))) = (numbers, result) {
             searched.push(Searched {
                 key,

@@ -47,8 +47,11 @@ struct Sweep<'a> {
     steps: u64,
 }
 
-/// Shorter versions of an illegal history, in which one operation sets the states that the dropped
-/// prefix can reach. See [`Reductions::endings`](crate::shrink::reductions::Reductions::endings).
+/// Ever longer endings of an illegal history, for the shrinker to try. Each comes with the index of
+/// an operation that is rewritten to set the states that the dropped prefix can reach.
+///
+/// A sweep through the history leaves a cut after each return: the possible states there, and which
+/// open operations have happened in all orders or only in some.
 pub(super) fn late_starts(
     states: &OwnStates<'_>,
     operations: &[Recorded],
@@ -63,12 +66,13 @@ pub(super) fn late_starts(
         configurations: vec![(0, 0)],
         steps: 0,
     };
-    let Some((cuts, until)) = sweep.run() else {
+    let Some((cuts, stuck_at)) = sweep.run() else {
         return Vec::new();
     };
 
-    // Go back in ranges that double, and take from each the cut that leaves the least open. The
-    // latest cut would leave the wrong answer alone, without what led to it.
+    // Go back in ranges that double, and take from each the cut with the fewest uncertain
+    // operations, then the fewest states. The latest cut would leave the wrong answer alone,
+    // without what led to it.
     let mut endings = Vec::new();
     let mut distance = 2;
     while let Some(cut) = cuts
@@ -79,7 +83,7 @@ pub(super) fn late_starts(
         .min_by_key(|cut| ((cut.always ^ cut.sometimes).count_ones(), cut.states.len()))
     {
         if let Some((index, rest)) = cut.since(states, operations) {
-            let ending = prefix(&rest, until, |op| states.model.reads(&op.input.f));
+            let ending = prefix(&rest, stuck_at, |op| states.model.reads(&op.input.f));
             endings.push((index, ending));
         }
         distance *= 2;
@@ -126,6 +130,9 @@ impl Sweep<'_> {
 
     /// Advances all configurations past the return of `returning`, by applying open operations in
     /// every order until it has taken effect. `None` if a limit is exceeded.
+    ///
+    /// A configuration is a state and a set `done`, whose bit i says that `self.open[i]` has
+    /// happened.
     fn pass(&mut self, returning: usize) -> Option<()> {
         // Open the operations that were called by now. A read without an answer shows nothing.
         while let Some(op) = self.operations.get(self.called)
@@ -142,11 +149,13 @@ impl Sweep<'_> {
             return None;
         }
 
-        let slot = self.open.iter().position(|&op| op == returning)?;
-        let waits: Vec<u128> = self.open.iter().map(|&op| self.alike_before(op)).collect();
-        let mut left = std::mem::take(&mut self.configurations);
+        let returning_slot = self.open.iter().position(|&op| op == returning)?;
+        // Of equal operations, those that return earlier may as well go first.
+        let predecessors_by_slot: Vec<u128> =
+            self.open.iter().map(|&op| self.alike_before(op)).collect();
+        let mut to_expand = std::mem::take(&mut self.configurations);
         let mut seen = FxHashSet::default();
-        while let Some((state, mut done)) = left.pop() {
+        while let Some((state, mut done)) = to_expand.pop() {
             if seen.len() > MOST_CONFIGURATIONS || self.steps > MOST_STEPS || self.budget.stopped()
             {
                 return None;
@@ -165,26 +174,26 @@ impl Sweep<'_> {
                 continue;
             }
 
-            if done >> slot & 1 == 1 {
+            if done >> returning_slot & 1 == 1 {
                 // Remove the returning operation's bit, and shift the higher bits down.
-                let below = (1 << slot) - 1;
+                let below = (1 << returning_slot) - 1;
                 self.configurations
                     .push((state, done & below | done >> 1 & !below));
                 continue;
             }
 
             // The returning operation has yet to happen, so try each update that may come next.
-            for (update, waits) in waits.iter().enumerate() {
-                if done >> update & 1 == 0 && waits & !done == 0 && !self.is_read(self.open[update])
-                {
+            for (update, predecessors) in predecessors_by_slot.iter().enumerate() {
+                let may_be_next = done >> update & 1 == 0 && predecessors & !done == 0;
+                if may_be_next && !self.is_read(self.open[update]) {
                     for next in self.step(state, update) {
-                        left.push((next, done | 1 << update));
+                        to_expand.push((next, done | 1 << update));
                     }
                 }
             }
         }
 
-        self.open.remove(slot);
+        self.open.remove(returning_slot);
         Some(())
     }
 
@@ -210,8 +219,9 @@ impl Sweep<'_> {
 }
 
 impl Cut {
-    /// The operations from this cut on, with the index of the one that is rewritten to set the
-    /// cut's states.
+    /// The history without what happened before this cut. One earlier operation stays, rewritten to
+    /// set the states that are possible at the cut, and its index is returned too. `None` if no
+    /// operation can take that part.
     fn since(
         &self,
         states: &OwnStates<'_>,
@@ -235,15 +245,16 @@ impl Cut {
 
         // The states are set by the last operation to return before the first completed one that is
         // kept.
-        let first = (0..keep.len()).find(|&op| keep[op] && operations[op].returned.is_some())?;
-        let earlier = (0..first).filter(|&op| {
+        let first_completed =
+            (0..keep.len()).find(|&op| keep[op] && operations[op].returned.is_some())?;
+        let earlier = (0..first_completed).filter(|&op| {
             operations[op]
                 .returned
-                .is_some_and(|end| end < operations[first].called)
+                .is_some_and(|end| end < operations[first_completed].called)
         });
-        let start = earlier.max_by_key(|&op| operations[op].returned)?;
-        keep[start] = true;
-        let start = &mut operations[start];
+        let start_at = earlier.max_by_key(|&op| operations[op].returned)?;
+        keep[start_at] = true;
+        let start = &mut operations[start_at];
         start.input.f = START.into();
         start.input.value = Some(Value::list(
             self.states.iter().map(|&state| states.model.state(state)),

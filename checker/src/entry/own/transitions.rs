@@ -138,6 +138,9 @@ impl Table {
         number
     }
 
+    /// The possible answers of `call` in `state`, each with its next state. The user's program is
+    /// asked only the first time. The list is empty once the program has failed or the cache is
+    /// full.
     fn ask(&mut self, state: u32, call: &Call) -> Known {
         if self.bytes as u64 > self.most_bytes {
             self.failure.get_or_insert(Reason::Bytes);
@@ -156,21 +159,21 @@ impl Table {
         }
 
         let (_, _, argument) = &question;
-        let told = match self
+        let reply = match self
             .program
             .transitions(self.states.get(state), call.f.name(), argument)
         {
-            Ok(told) => told,
+            Ok(reply) => reply,
             Err(why) => return self.fail(state, call, &format!("has no answer: {why}")),
         };
 
         // An empty list of transitions takes an entry of the table too.
-        self.bytes += told
+        self.bytes += reply
             .iter()
             .map(|(answer, _)| ENTRY_BYTES + owned_bytes(answer))
             .sum::<usize>()
             .max(ENTRY_BYTES);
-        let known: Known = told
+        let known: Known = reply
             .iter()
             .map(|(answer, next)| (answer.canonical(), self.number(next)))
             .collect();

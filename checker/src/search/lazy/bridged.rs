@@ -45,8 +45,9 @@ const STALLS_PER_ATTEMPT: u64 = 128;
 /// update of unknown outcome.
 const CLAIM_DISTANCE: u32 = 12;
 
-/// Searches operations without links, in the order of their calls. `None` if the object is no
-/// register, or more than 64 completed operations are open at once.
+/// Searches a register with any number of updates of unknown outcome, which it applies only where
+/// they make another operation legal. `rows` have no links, and are in call order. `None` if the
+/// object is no register, or more than 64 completed operations are open at once.
 pub(crate) fn search_bridged(
     object: Arithmetic,
     rows: &[Row<Formula>],
@@ -71,10 +72,10 @@ pub(crate) fn search_bridged(
 
     // Cap the retries by the history's length: one attempt searches a short history exhaustively,
     // so a longer wait before using unknown updates cannot help.
-    let most = limits.steps.min((rows.len() as u64).saturating_pow(2)) / STALLS_PER_ATTEMPT;
+    let max_patience = limits.steps.min((rows.len() as u64).saturating_pow(2)) / STALLS_PER_ATTEMPT;
     while found.answer == SearchAnswer::GaveUp(Reason::Steps)
         && found.work.steps < limits.steps
-        && patience <= most
+        && patience <= max_patience
     {
         let steps = limits.steps - found.work.steps;
         let walker = Walker::from_completed(object, rows)?;
@@ -307,15 +308,19 @@ impl BridgedSearch<'_> {
 
     /// Lists the chains of unknown updates that make an open operation legal, the best one last. A
     /// read that does not return yet gets one only if the search has failed at its return before.
-    fn list_bridges(&mut self, others: &mut Alternatives, returning: u8) {
+    ///
+    /// Such a chain is a bridge. For a read of 3, it may be a timed-out write of 2 and a timed-out
+    /// swap of 2 for 3.
+    fn list_bridges(&mut self, alternatives: &mut Alternatives, returning: u8) {
         let here = &self.walker.here;
+        // Where the search is stuck, it notes the updates that it lacks, to reserve one on a retry.
         let is_stalled_here =
             self.thrift.is_last_stage() && here.position + CLAIM_DISTANCE >= self.thrift.furthest;
         let mut finder = BridgeFinder {
             walker: &self.walker,
             spares: &self.spares,
-            avoided: &others.avoided,
-            blame: &mut others.blame,
+            avoided: &alternatives.avoided,
+            blame: &mut alternatives.blame,
             claims: is_stalled_here.then_some(&mut self.claims),
             bridges: Vec::new(),
             looks: 0,
@@ -333,8 +338,8 @@ impl BridgedSearch<'_> {
 
         // A chain may also happen now, for an open operation that is not legal yet.
         for slot in slots_of((here.pure | here.updates) & !here.done) {
-            let is_obstacle = self.is_obstacle[self.walker.op(slot) as usize];
-            let is_due = slot == returning || is_obstacle || has(here.updates, slot);
+            let has_failed_before = self.is_obstacle[self.walker.op(slot) as usize];
+            let is_due = slot == returning || has_failed_before || has(here.updates, slot);
             if is_due && may_bridge(slot) && !self.walker.at(slot).label.is_legal_at(here.state) {
                 finder.add(Goal {
                     slot,
@@ -344,11 +349,11 @@ impl BridgedSearch<'_> {
             }
         }
         self.looks += finder.looks;
-        others.bridges = finder.bridges;
+        alternatives.bridges = finder.bridges;
 
         // Prefer chains that help the returning operation, then those that use no unknown write,
         // then short ones. A write is legal in every state, so it is worth saving for later.
-        others.bridges.sort_by_key(|bridge| {
+        alternatives.bridges.sort_by_key(|bridge| {
             let spends_write = self.spares.classes[bridge.classes[0]].from.is_none();
             (
                 bridge.goal.slot != returning,
@@ -356,7 +361,7 @@ impl BridgedSearch<'_> {
                 bridge.classes.len(),
             )
         });
-        others.bridges.reverse();
+        alternatives.bridges.reverse();
     }
 
     fn make(&mut self, next: Move, returning: u8) {

@@ -107,6 +107,10 @@ impl<R: Rules> Walker<'_, R> {
     }
 
     /// The most promising move that uses no unknown operation, if one look finds it.
+    ///
+    /// The operation in the slot `returning` has to happen. A write sets the state whatever it was,
+    /// and an update, such as a compare-and-set, depends on it. `Move::Hidden` puts a write just
+    /// before the last one, which is possible if it was open then (`past`).
     #[inline(always)]
     pub(super) fn guess(&mut self, returning: u8) -> Option<Move> {
         let state = self.here.state;
@@ -114,12 +118,13 @@ impl<R: Rules> Walker<'_, R> {
         if !is_write && self.step(state, returning).is_some() {
             return Some(Move::Now(returning));
         }
+        // The last move was a write that only an update may follow, which is left to `list`.
         if self.here.needs_update {
             return None;
         }
 
         // A returning write is always legal. Any other operation needs an update or a write first.
-        let updates = self.here.updates & !self.here.done & !(1 << returning);
+        let pending_updates = self.here.updates & !self.here.done & !(1 << returning);
         let guess = if is_write {
             // A write whose value seems unneeded goes before the last write, which keeps the state.
             if has(self.here.past, returning) && !self.is_wanted(returning) {
@@ -127,16 +132,16 @@ impl<R: Rules> Walker<'_, R> {
             } else {
                 Move::Now(returning)
             }
-        } else if let Some(update) =
-            self.first(updates, |walker, update| walker.enables(update, returning))
-        {
+        } else if let Some(update) = self.first(pending_updates, |walker, update| {
+            walker.enables(update, returning)
+        }) {
             return Some(Move::Now(update));
         } else if let Some(write) = self.write_for(returning) {
             write
         } else {
             // A read of a counter may need several adds.
             return self
-                .first(updates, |walker, update| {
+                .first(pending_updates, |walker, update| {
                     walker.step(state, update).is_some()
                 })
                 .map(Move::Now);
@@ -145,7 +150,7 @@ impl<R: Rules> Walker<'_, R> {
         // A compare-and-set had better happen before its value is overwritten.
         if let Move::Now(_) = guess
             && let Some(update) =
-                slots_of(updates).find(|&update| self.step(state, update).is_some())
+                slots_of(pending_updates).find(|&update| self.step(state, update).is_some())
         {
             return Some(Move::Now(update));
         }
@@ -195,9 +200,13 @@ impl<R: Rules> Walker<'_, R> {
     }
 
     /// Appends all moves but the one that was tried, the most promising last.
+    ///
+    /// The operation in the slot `returning` has to happen. A move lets one operation happen now,
+    /// or hides a write just before the last one. That is possible only if both it and the
+    /// returning operation were open then (`past`).
     pub(super) fn list(&mut self, returning: u8, tried: Option<Move>, moves: &mut Vec<Move>) {
         let here = self.here;
-        let is_write = has(here.writes, returning);
+        let write_returns = has(here.writes, returning);
         let may_hide = has(here.past, returning) && !here.needs_update;
 
         // The candidates are the writes and updates that have not happened, by their returns. Those
@@ -211,53 +220,55 @@ impl<R: Rules> Walker<'_, R> {
         }
         let slots = &mut slots[..count];
         slots.sort_unstable_by_key(|&slot| (self.at(slot).returned, self.op(slot)));
-        let is_past = |slot: u8| match slot.checked_sub(SLOTS) {
+        let was_open_at_last_write = |slot: u8| match slot.checked_sub(SLOTS) {
             Some(number) => number < here.unknown_past,
             None => has(here.past, slot),
         };
 
         // Moves that get past the return go on top, unless they spend an unknown operation.
         let start = moves.len();
-        let mut top = start;
+        let mut promising_start = start;
         let mut offer = |next: Move, is_promising: bool| {
             if Some(next) != tried {
-                moves.insert(if is_promising { top } else { start }, next);
-                top += usize::from(!is_promising);
+                moves.insert(if is_promising { promising_start } else { start }, next);
+                promising_start += usize::from(!is_promising);
             }
         };
 
         for (at, &slot) in slots.iter().enumerate() {
             let label = self.at(slot).label;
-            let Some(next) = self.step(here.state, slot) else {
+            let Some(next_state) = self.step(here.state, slot) else {
                 continue;
             };
 
             // A write is useful if it gets past the return or allows an update. An unknown update
             // is useful only if it changes the state.
-            let helps = slot == returning || !is_write && self.step(next, returning).is_some();
+            let passes_return =
+                slot == returning || !write_returns && self.step(next_state, returning).is_some();
             let overwrites = self.rules.overwrites(&label);
-            let is_promising = helps && slot < SLOTS;
+            let is_completed = slot < SLOTS;
+            let is_promising = passes_return && is_completed;
             let is_useful = if overwrites {
-                !here.needs_update && (helps || self.allows_an_update(next))
+                !here.needs_update && (passes_return || self.allows_an_update(next_state))
             } else {
-                slot < SLOTS || next != here.state
+                is_completed || next_state != here.state
             };
 
             // Of the operations with one label, only the one that returns first is offered.
-            let alike = || {
+            let earlier_alike = || {
                 slots[..at]
                     .iter()
                     .filter(|&&other| self.at(other).label == label)
             };
             if may_hide
                 && overwrites
-                && helps
-                && is_past(slot)
-                && !alike().any(|&other| is_past(other))
+                && passes_return
+                && was_open_at_last_write(slot)
+                && !earlier_alike().any(|&other| was_open_at_last_write(other))
             {
                 offer(Move::Hidden(slot), is_promising);
             }
-            if is_useful && alike().next().is_none() {
+            if is_useful && earlier_alike().next().is_none() {
                 offer(Move::Now(slot), is_promising);
             }
         }

@@ -79,19 +79,22 @@ impl<'a, R: Rules> Walker<'a, R> {
         Walker::start(rules, rows, false)
     }
 
+    /// A walker before the first call. Each open operation gets a slot, its bit in the search's
+    /// sets; updates of unknown outcome get one only if `has_unknown`. `None` if the slots do not
+    /// suffice, or an operation returns before its call.
     fn start(rules: R, rows: &'a [Row<R::Label>], has_unknown: bool) -> Option<Self> {
         let mut open = [0; 2 * SLOTS as usize];
         let mut unknown_updates = 0;
-        let mut unknown = 0;
+        let mut unknown_count = 0;
         let mut returns = Returns::with_capacity(rows.len());
         for (op, row) in (0..).zip(rows) {
             if row.returned != NEVER {
                 returns.insert(op, row.called, row.returned)?;
             } else if has_unknown && !rules.is_pure(&row.label) {
                 // An unknown update never returns, so it keeps one of the upper slots for good.
-                *open.get_mut(usize::from(SLOTS) + unknown)? = op;
-                unknown_updates |= u64::from(!rules.overwrites(&row.label)) << unknown;
-                unknown += 1;
+                *open.get_mut(usize::from(SLOTS) + unknown_count)? = op;
+                unknown_updates |= u64::from(!rules.overwrites(&row.label)) << unknown_count;
+                unknown_count += 1;
             }
         }
 
@@ -181,7 +184,8 @@ impl<'a, R: Rules> Walker<'a, R> {
             let overlaps_next = pair[1].called <= row.returned;
             let (is_legal, next) = self.rules.step(state, &row.label);
             let is_pure = self.rules.is_pure(&row.label);
-            // An unknown operation might have to come before an update.
+            // An unknown operation might have to come before one that is neither pure nor a write.
+            // None is both, so `==` tests for that.
             let has_choice = self.here.unknown > 0 && is_pure == self.rules.overwrites(&row.label);
             if !is_legal || has_choice || overlaps_next {
                 break;

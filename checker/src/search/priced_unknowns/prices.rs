@@ -68,9 +68,10 @@ impl<'w> Prices<'w> {
         self.by_operation[op as usize]
     }
 
-    /// Raises the prices of the operations that the cheapest path used, most where it overused
-    /// them, so that another path may become the cheapest. `uses` counts the uses of a class from
-    /// each call to the next.
+    /// Raises the prices of the operations of unknown outcome that the cheapest path used, so that
+    /// another path may become the cheapest. Equal operations form a class, and `uses` counts the
+    /// uses of a class from each call to the next. Prices rise most where a class was overused:
+    /// used more often than it had been called.
     ///
     /// Returns whether another walk is worthwhile. It is not if nothing was overused, since the
     /// path is then affordable at any prices, or if too many changes brought no progress.
@@ -87,13 +88,13 @@ impl<'w> Prices<'w> {
         let mut scarcest_uses = 1;
         let mut scarcest_calls = 1;
         for class in self.classes {
-            let mut by_then = 0;
-            for (&op, called) in class.ops.iter().zip(1..) {
-                by_then += uses[op as usize];
-                uses[op as usize] = by_then;
-                if by_then * scarcest_calls > scarcest_uses * called {
-                    scarcest_uses = by_then;
-                    scarcest_calls = called;
+            let mut uses_by_then = 0;
+            for (&op, calls_by_then) in class.ops.iter().zip(1..) {
+                uses_by_then += uses[op as usize];
+                uses[op as usize] = uses_by_then;
+                if uses_by_then * scarcest_calls > scarcest_uses * calls_by_then {
+                    scarcest_uses = uses_by_then;
+                    scarcest_calls = calls_by_then;
                 }
             }
         }
@@ -102,13 +103,15 @@ impl<'w> Prices<'w> {
         }
         self.record_progress(paid);
 
-        // Each weight grows by its own ratio relative to the highest, and so at most doubles.
+        // Each weight grows by its own ratio relative to the highest, and so at most doubles. That
+        // share is in units of `1 / STEPS`, and the growth is rounded up.
         let slowness = STEPS * (1 + self.futile_changes / PATIENCE);
         for class in self.classes {
-            for (&op, called) in class.ops.iter().zip(1..) {
-                let steps = uses[op as usize] * scarcest_calls * STEPS / (called * scarcest_uses);
+            for (&op, calls_by_then) in class.ops.iter().zip(1..) {
+                let relative_use =
+                    uses[op as usize] * scarcest_calls * STEPS / (calls_by_then * scarcest_uses);
                 let weight = &mut self.weights[op as usize];
-                *weight += (*weight * steps + slowness - 1) / slowness;
+                *weight += (*weight * relative_use + slowness - 1) / slowness;
             }
         }
         self.sum_up();

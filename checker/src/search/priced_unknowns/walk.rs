@@ -268,7 +268,9 @@ impl<'a, 'm> Walk<'a, 'm> {
         }
     }
 
-    /// Applies the legal pure operations, and records the path if it is the cheapest to the result.
+    /// Arrives at a configuration, a state with the open operations that have happened, by the path
+    /// `way`. Applies the legal pure operations, and records the path if it is the cheapest to the
+    /// result.
     fn reach(&mut self, place: WalkPlace, way: Way) {
         let WalkPlace { state, mut done } = place;
         self.steps += 1;
@@ -286,19 +288,19 @@ impl<'a, 'm> Walk<'a, 'm> {
 
         // Once the returning operation has happened, the configuration belongs to the next
         // position, where that operation's slot is free.
-        let returning = 1 << self.window.slot[self.window.returns[self.position] as usize];
-        let has_returned = done & returning != 0;
+        let returning_bit = 1 << self.window.slot[self.window.returns[self.position] as usize];
+        let has_returned = done & returning_bit != 0;
         let place = WalkPlace {
             state,
-            done: done & !returning,
+            done: done & !returning_bit,
         };
-        let known = if has_returned {
+        let cheapest_ways = if has_returned {
             &mut self.next
         } else {
             &mut self.here
         };
 
-        let best = known.entry(place).or_insert(Way {
+        let best = cheapest_ways.entry(place).or_insert(Way {
             cost: i64::MAX,
             uses: NONE,
         });

@@ -44,14 +44,15 @@ impl Trails {
         self.links.len() >= self.room.max(Self::ROOM)
     }
 
-    /// Drops the links that lead to none of these ends.
+    /// Collects garbage. A trail is an order of operations, linked backwards from its end. This
+    /// drops the links that no trail in `ends` uses, and updates `ends` to the new indices.
     pub(crate) fn collect(&mut self, ends: Vec<&mut u32>) {
         // Mark the links behind each end. For now, any place but `NONE` is the mark.
-        let mut place = vec![NONE; self.links.len()];
+        let mut new_place = vec![NONE; self.links.len()];
         for &&mut end in &ends {
             let mut at = end;
-            while at != NONE && place[at as usize] == NONE {
-                place[at as usize] = 0;
+            while at != NONE && new_place[at as usize] == NONE {
+                new_place[at as usize] = 0;
                 at = self.links[at as usize].before;
             }
         }
@@ -59,22 +60,22 @@ impl Trails {
         // Move the marked links to the front, and note their new places.
         let mut kept = 0;
         for at in 0..self.links.len() {
-            if place[at] != NONE {
+            if new_place[at] != NONE {
                 let TrailLink { before, op } = self.links[at];
                 // Links point backwards, so the predecessor already has its new index.
                 let before = if before == NONE {
                     NONE
                 } else {
-                    place[before as usize]
+                    new_place[before as usize]
                 };
                 self.links[kept] = TrailLink { before, op };
-                place[at] = narrow(kept);
+                new_place[at] = narrow(kept);
                 kept += 1;
             }
         }
         self.links.truncate(kept);
         for end in ends.into_iter().filter(|end| **end != NONE) {
-            *end = place[*end as usize];
+            *end = new_place[*end as usize];
         }
 
         // Waiting until the links have doubled keeps the cost for each link constant.

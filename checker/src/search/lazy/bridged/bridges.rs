@@ -99,6 +99,9 @@ impl BridgeFinder<'_> {
 
     /// Searches backwards, breadth first, for chains of unknown updates that lead to `value`. An
     /// unknown write ends the search, because it can start a chain in every state.
+    ///
+    /// Equal updates form a class, whose `from` is the value that a swap expects, or `None` for a
+    /// write. Each chain that is found is added to `self.bridges`.
     fn reach_value(&mut self, mut value: u64, goal: Goal) {
         let wanted = value;
         let mut reached = FxHashSet::default();
@@ -118,8 +121,8 @@ impl BridgeFinder<'_> {
 
                 // If a chain can start here, its hops lead forwards to the wanted value.
                 if let Some(mut bridge) = self.beginning(from, goal) {
-                    let way = std::iter::successors(hops.last(), |hop| Some(&hops[hop.next?]));
-                    bridge.classes.extend(way.map(|hop| hop.class));
+                    let chain = std::iter::successors(hops.last(), |hop| Some(&hops[hop.next?]));
+                    bridge.classes.extend(chain.map(|hop| hop.class));
                     self.bridges.push(bridge);
                 }
                 has_write |= from.is_none();
@@ -128,15 +131,15 @@ impl BridgeFinder<'_> {
                 return;
             }
 
-            let place = next.map_or(0, |place| place + 1);
+            let next_in_queue = next.map_or(0, |hop| hop + 1);
             let Some(from) = hops
-                .get(place)
+                .get(next_in_queue)
                 .and_then(|hop| self.spares.classes[hop.class].from)
             else {
                 return;
             };
             value = from;
-            next = Some(place);
+            next = Some(next_in_queue);
         }
     }
 
