@@ -26,8 +26,11 @@ const EXPLAINED_MOST: usize = 1000;
 /// recorded.
 const SHOWN_STATES: usize = 10_000;
 
-/// Shrinks the partition with this key, which a judge found illegal, and explains the rest. If
-/// `history` has been weakened already, sentences tell its operations as they are in `recorded`.
+/// Turns an illegal key into a counterexample: shrinks its operations, confirms that the rest is
+/// still illegal, and explains it. The verdict is undecided if the confirmation finds an order.
+///
+/// `furthest` is the operation whose return no order gets past, if it is known. If `history` has
+/// been weakened already, sentences tell its operations as they are in `recorded`.
 pub(crate) fn find<I, O>(
     judge: &dyn Judge<I, O>,
     history: &History<I, O>,
@@ -56,8 +59,8 @@ where
     shrinker.log = log.as_deref().cloned().unwrap_or_default();
     let mut shrunk = shrinker.shrink();
     if rests_on_erased_answers(judge, &shrunk, &original, budget) {
-        // The operations as recorded might show no contradiction, so shrink again, and let no
-        // element change its offset.
+        // Erasing elements of a log lowered the later offsets, and the remaining operations as
+        // recorded might show no contradiction. So shrink again, and let no offset change.
         let log = shrinker.log;
         shrinker = Shrinker::new(judge, budget, original.operations().to_vec(), until);
         shrinker.log = log;

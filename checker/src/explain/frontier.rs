@@ -62,17 +62,20 @@ pub(crate) fn explain<S: Eq + Hash, I, O>(
 /// callers be compiled once for all models.
 type NextState<'a> = &'a dyn Fn(u32, usize) -> Option<u32>;
 
+/// Explains a counterexample by its longest legal order and the operations that cannot follow it.
+/// States and operations are given by their numbers, which the three callbacks put into words.
 fn by_numbers<I, O>(
     model: NextState<'_>,
     operations: &[Operation<I, O>],
-    sentence: &dyn Fn(usize) -> String,
-    step: &dyn Fn(usize) -> String,
-    state: &dyn Fn(&[u32]) -> String,
+    describe_op: &dyn Fn(usize) -> String,
+    describe_step: &dyn Fn(usize) -> String,
+    describe_states: &dyn Fn(&[u32]) -> String,
 ) -> Explanation {
     let mut tried = HashSet::new();
-    let most = (MOST_WORK / operations.len().pow(3).max(1)).clamp(10, MOST_TRIED);
-    let best = longest(model, operations, &mut tried, most);
-    let tried_all = tried.len() < most;
+    // Trying one partial order costs the cube of the number of operations.
+    let max_tried = (MOST_WORK / operations.len().pow(3).max(1)).clamp(10, MOST_TRIED);
+    let best = longest(model, operations, &mut tried, max_tried);
+    let tried_all = tried.len() < max_tried;
 
     // Time allows these operations to follow the longest order, but the model does not.
     let stuck: Vec<usize> = (0..operations.len())
@@ -84,15 +87,15 @@ fn by_numbers<I, O>(
         [op] if tried_all && let Some(states) = states_refusing(model, operations, &tried, op) => {
             format!(
                 "{}, but in every order of the operations shown, by then {}",
-                sentence(op),
-                state(&states)
+                describe_op(op),
+                describe_states(&states)
             )
         }
         // All other completed operations can be ordered, so the headline blames `op`.
         [op] if best.completed + 1 == total => {
             format!(
                 "{}, which fits into no order of the other operations",
-                sentence(op)
+                describe_op(op)
             )
         }
         _ => format!(
@@ -106,9 +109,13 @@ fn by_numbers<I, O>(
         ),
     };
 
-    let mut sentences = vec![describe_order(&best.order, step, &state(&[best.state]))];
+    let mut sentences = vec![describe_order(
+        &best.order,
+        describe_step,
+        &describe_states(&[best.state]),
+    )];
     for &op in stuck.iter().take(TOLD_MOST) {
-        let clause = sentence(op);
+        let clause = describe_op(op);
         sentences.push(format!("This cannot come next: {clause}."));
     }
     if stuck.len() > TOLD_MOST {
@@ -184,11 +191,14 @@ fn describe_order(order: &[usize], step: impl Fn(usize) -> String, state: &str) 
 }
 
 /// The order with the most completed operations, and the fewest unknown ones among those.
+///
+/// The search is depth first. It records in `tried` each set of operations with the state that it
+/// led to, and ends at `max_tried` of them.
 fn longest<I, O>(
     model: NextState<'_>,
     operations: &[Operation<I, O>],
     tried: &mut Reached,
-    most: usize,
+    max_tried: usize,
 ) -> PartialOrdering {
     let start = PartialOrdering {
         order: Vec::new(),
@@ -197,12 +207,12 @@ fn longest<I, O>(
     };
     let mut best = start.clone();
 
-    let mut open = vec![start];
-    while let Some(attempt) = open.pop() {
+    let mut stack = vec![start];
+    while let Some(attempt) = stack.pop() {
         // Orders of the same operations that reach the same state have the same continuations.
         let mut set = attempt.order.clone();
         set.sort_unstable();
-        if tried.len() >= most || !tried.insert((set, attempt.state)) {
+        if tried.len() >= max_tried || !tried.insert((set, attempt.state)) {
             continue;
         }
 
@@ -216,7 +226,7 @@ fn longest<I, O>(
             if may_follow(operations, &attempt.order, op)
                 && let Some(longer) = followed_by(model, operations, &attempt, op)
             {
-                open.push(longer);
+                stack.push(longer);
             }
         }
     }

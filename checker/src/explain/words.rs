@@ -38,7 +38,8 @@ impl<'a> Words<'a> {
         Words::of_original(wording, history, history)
     }
 
-    /// Words for the operations of a history, as they are in the original.
+    /// Prepares to describe the counterexample `history`. Shrinking may have weakened its
+    /// operations, so each is described as it was recorded in `original`.
     pub(crate) fn of_original(
         wording: Wording,
         history: &'a RecordedHistory,
@@ -350,7 +351,7 @@ impl<'a> Words<'a> {
         }
     }
 
-    /// The predicate: "read x=1".
+    /// What an operation did, as the predicate of a sentence: "read x=1".
     fn did(&self, op: usize) -> String {
         let Operation {
             input: call,
@@ -363,39 +364,39 @@ impl<'a> Words<'a> {
             Outcome::Completed(answer) => Some(answer),
             Outcome::Failed | Outcome::Unknown => None,
         };
-        let told = answer.and_then(|answer| answer.result.as_ref());
+        let result = answer.and_then(|answer| answer.result.as_ref());
         let object = self.it(op);
 
         match &call.f {
             Function::Read => self.read(op, answer),
             Function::Write => format!("wrote {}", self.value(op, argument)),
             Function::Cas => self.cas(op, argument, answer),
-            Function::Contains => match told {
+            Function::Contains => match result {
                 Some(Value::Bool(true)) => format!("found {object} present"),
                 Some(_) => format!("found {object} absent"),
                 None => format!("asked whether {object} is present"),
             },
-            Function::Remove => match told {
+            Function::Remove => match result {
                 Some(Value::Bool(true)) => format!("removed {object}, which was present"),
                 Some(Value::Bool(false)) => format!("removed {object}, which was absent"),
                 _ => format!("removed {object}"),
             },
-            Function::Append => match told {
+            Function::Append => match result {
                 Some(offset) if *offset != Value::Null => {
                     format!("appended {shown} to {object} at offset {offset}")
                 }
                 _ => format!("appended {shown} to {object}"),
             },
-            Function::Add => with_result(format!("added {shown} to {object}"), told),
-            Function::Increment => with_result(format!("added 1 to {object}"), told),
-            Function::Decrement => with_result(format!("added -1 to {object}"), told),
+            Function::Add => with_result(format!("added {shown} to {object}"), result),
+            Function::Increment => with_result(format!("added 1 to {object}"), result),
+            Function::Decrement => with_result(format!("added -1 to {object}"), result),
             Function::Enqueue => format!("enqueued {shown} to {object}"),
             Function::Dequeue => match answer.and_then(|answer| answer.value.as_ref()) {
                 Some(Value::Null) => format!("found {object} empty"),
                 Some(value) => format!("dequeued {} from {object}", short(value)),
                 None => format!("dequeued from {object}"),
             },
-            Function::Acquire => match (answer, told) {
+            Function::Acquire => match (answer, result) {
                 (_, Some(Value::Bool(false))) => format!("found {object} locked"),
                 (_, Some(token @ Value::Int(_))) => format!("acquired {object} with token {token}"),
                 (None, _) => format!("tried to acquire {object}"),

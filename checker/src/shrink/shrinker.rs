@@ -170,9 +170,10 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
     }
 
-    /// Returns the remaining operations and the notes on their relaxations.
+    /// Shrinks the history to a few operations that are still illegal. It first follows the lead,
+    /// the object's hint at the contradiction. If that leaves too many, it may try again without
+    /// the lead, and keeps the shorter result.
     pub(super) fn shrink(&mut self) -> Shrunk<I, O> {
-        // The object may have a hint at the contradiction, which the first attempt follows.
         let lead = self.reductions.lead(&self.current);
         if let Some(Lead::Only(places)) = &lead {
             let keep: Vec<bool> = (0..self.current.len())
@@ -182,8 +183,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
 
         let is_short = self.current.len() <= RETRIED;
-        let (whole, with_lead, small_enough) = match self.narrow_between_answers(lead.as_ref()) {
-            Some(whole) => (whole, self.shrink_nearby(), FEW),
+        let (unshrunk, with_lead, small_enough) = match self.narrow_between_answers(lead.as_ref()) {
+            Some(unshrunk) => (unshrunk, self.shrink_nearby(), FEW),
             None if is_short && matches!(lead, Some(Lead::Elements(_))) => {
                 // Skip the second attempt if the result is already minimal: two operations, or one
                 // if the object can be cut to a range of offsets or turns.
@@ -204,7 +205,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         // the hint need not name the smallest.
         self.follows_leads = false;
         self.go_back_to(Shrunk {
-            operations: whole,
+            operations: unshrunk,
             notes: Vec::new(),
             anchor: None,
         });
@@ -225,18 +226,22 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     }
 
     /// Runs the fine-grained passes, on a history that is short or could not be narrowed further.
+    ///
+    /// To relax an operation is to drop it, or to forget its answer or its outcome. An anchor is an
+    /// operation after which the state is known, so that all before it can be dropped.
     fn shrink_nearby(&mut self) -> Shrunk<I, O> {
         // The limits grow with the cost of one check of all that is left.
-        let Some(first) = self.measure_check() else {
+        let Some(check_cost) = self.measure_check() else {
             return self.shrunk();
         };
-        self.check_limit = CHECK_STEPS.max(first.saturating_mul(CHECK_FACTOR));
-        let folding = if self.reductions.folds() {
+        self.check_limit = CHECK_STEPS.max(check_cost.saturating_mul(CHECK_FACTOR));
+        let folding_factor = if self.reductions.folds() {
             FOLDING_FACTOR
         } else {
             1
         };
-        self.phase_limit = PHASE_STEPS.max(first.saturating_mul(PHASE_FACTOR * folding));
+        self.phase_limit =
+            PHASE_STEPS.max(check_cost.saturating_mul(PHASE_FACTOR * folding_factor));
 
         // The passes that drop many operations at once come before those that relax single ones.
         if self.follows_leads {
@@ -249,10 +254,10 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         self.new_phase().cut();
         self.new_phase().start_late();
 
-        let start = self.shrunk();
+        let before_relaxing = self.shrunk();
         if self.current.len() > MOST_RELAXED {
             self.log.row(Pass::RELAX).out_of_budget = true;
-            return start;
+            return before_relaxing;
         }
         self.new_phase().relax();
         let from_start = self.shrunk();
@@ -271,7 +276,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
 
         // Relax again from an anchor, and keep the shorter result.
-        self.go_back_to(start);
+        self.go_back_to(before_relaxing);
         if self.new_phase().anchor() {
             self.relax();
         }
@@ -375,18 +380,23 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         Some(before)
     }
 
+    /// Whether a candidate is proven illegal within the limits, so false also if it stays
+    /// undecided. The check is charged to the budgets and counted in the log.
     fn is_illegal(&mut self, history: &History<I, O>) -> bool {
         if self.is_out_of_budget() {
             return false;
         }
 
         // A judgement that is indispensable runs without a limit.
-        let left = if self.check_limit == u64::MAX {
+        let search_steps_left = if self.check_limit == u64::MAX {
             u64::MAX
         } else {
             self.searched_most - self.searched
         };
-        let steps = self.check_limit.min(left).min(self.budget.steps);
+        let steps = self
+            .check_limit
+            .min(search_steps_left)
+            .min(self.budget.steps);
         let budget = Budget {
             steps,
             threads: 1,
@@ -397,14 +407,14 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         };
 
         // A check costs time for each operation, even if its search takes no step.
-        let steps = solution.work.steps + history.operations().len() as u64 * STEPS_PER_OPERATION;
-        self.spent += steps;
-        self.spent_in_all += steps;
+        let cost = solution.work.steps + history.operations().len() as u64 * STEPS_PER_OPERATION;
+        self.spent += cost;
+        self.spent_in_all += cost;
         self.searched += solution.work.steps;
 
         let row = self.log.row(self.pass);
         row.tried += 1;
-        row.steps += steps;
+        row.steps += cost;
         match solution.decision {
             Solved::Illegal(..) => row.accepted += 1,
             Solved::Orders(_) => row.refused += 1,
@@ -503,8 +513,9 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         true
     }
 
-    /// The history from the anchor at `place` on. Operations that returned before it are dropped,
-    /// as are pure ones that overlap it. Overlapping updates lose their answer or their outcome.
+    /// The history from the anchor at `place` on: an operation after which the state is known,
+    /// whatever came before. Operations that returned before it are dropped, as are pure ones that
+    /// overlap it. Overlapping updates lose their answer or their outcome.
     fn anchored_at(&self, place: usize, anchor: &Anchor<I, O>) -> Vec<Operation<I, O>> {
         let Operation {
             called,
@@ -512,7 +523,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             call,
             ..
         } = &self.current[place];
-        let overlaps = |op: &Operation<I, O>| {
+        let overlaps_anchor = |op: &Operation<I, O>| {
             op.returned.is_some() && Some(op.called) <= *returned && op.call != *call
         };
 
@@ -523,7 +534,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
                 matches!(anchor, Anchor::Start)
             } else {
                 op.returned.is_some_and(|end| end < *called)
-                    || (overlaps(op) && self.judge.is_pure(op))
+                    || (overlaps_anchor(op) && self.judge.is_pure(op))
             };
             keep.push(!is_dropped);
         }
@@ -532,12 +543,12 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         // The anchor becomes a write of its state. An update that overlaps it stays completed only
         // if it can happen in any state, and so before that write.
         for operation in &mut anchored {
-            if let Anchor::State(weaker) = anchor
+            if let Anchor::State(write) = anchor
                 && operation.call == *call
             {
-                operation.input = weaker.input.clone();
-                operation.outcome = weaker.outcome.clone();
-            } else if overlaps(operation) {
+                operation.input = write.input.clone();
+                operation.outcome = write.outcome.clone();
+            } else if overlaps_anchor(operation) {
                 if let Anchor::State(_) = anchor
                     && let Some(outcome) = self.reductions.anywhere(operation)
                 {
@@ -585,18 +596,19 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
     }
 
-    /// Relaxes a group of operations if that leaves the whole illegal. Whether any was left out, so
-    /// that the group's place is taken by others.
+    /// Tries to simplify the counterexample: drops the pure operations of `group`, and lets its
+    /// updates `forget` their answers or outcomes. The change is kept if the history stays illegal.
+    /// Returns whether it became shorter, so that other operations now have the group's indices.
     fn relax_group(&mut self, group: std::ops::Range<usize>, forget: Forget) -> bool {
-        let count = self.current.len();
+        let length_before = self.current.len();
         let mut relaxed = self.current.clone();
-        let mut keep = vec![true; count];
+        let mut keep = vec![true; length_before];
         let mut has_changed = false;
         let mut notes = Vec::new();
         for place in group {
             let is_open = relaxed[place].returned.is_none();
-            let is_kept = self.reductions.keeps_answer(&self.current, place);
-            if is_open || is_kept || self.is_anchor(place) || self.continues_a_drain(place) {
+            let keeps_answer = self.reductions.keeps_answer(&self.current, place);
+            if is_open || keeps_answer || self.is_anchor(place) || self.continues_a_drain(place) {
                 continue;
             }
 
@@ -622,8 +634,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
         // Each unknown outcome multiplies the orders that the confirmation has to try, so a step
         // that removes nothing may leave only a few.
-        let (relaxed, joined) = self.simplified(&select(&relaxed, &keep));
-        if forget == Forget::Outcome && relaxed.len() == count {
+        let (relaxed, merge_notes) = self.simplified(&select(&relaxed, &keep));
+        if forget == Forget::Outcome && relaxed.len() == length_before {
             let unknown = relaxed.iter().filter(|op| op.outcome == Outcome::Unknown);
             if unknown.count() > MOST_OPENED {
                 return false;
@@ -634,8 +646,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             return false;
         }
         self.notes.extend(notes);
-        self.notes.extend(joined);
-        self.current.len() < count
+        self.notes.extend(merge_notes);
+        self.current.len() < length_before
     }
 
     /// Removes the precondition of each unknown operation, if that lets other operations be
