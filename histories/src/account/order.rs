@@ -77,7 +77,9 @@ struct Fall {
 }
 
 impl Restarts {
-    /// Takes the time or the index of the next event. `process` is the dense code of its process.
+    /// Takes the time or the index of the next event, to find the lines on which another test run
+    /// begins in the same file. The sign of one is a fall: the numbers drop back into the first
+    /// half of the current run. `process` is the dense code of the event's process.
     #[inline]
     pub(crate) fn see(&mut self, number: u64, process: u32, kind: Kind, line: u32) {
         let number = number.cast_signed();

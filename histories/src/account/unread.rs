@@ -132,40 +132,50 @@ impl Profile {
 
     /// Reports an ambiguity if an unread field may tell several runs apart, or may hold the times
     /// of events.
+    ///
+    /// A field such as `run` has blocks if its values go 1, 1, 1, 2, 2, 2. With a fitting name,
+    /// that puts a violation in doubt. A pass is doubted only if the file shows signs of several
+    /// runs too: times that restart with a block, or a client whose calls overlap.
     fn doubt_series(&self, name: &Arc<str>, file: &FileFacts, ledger: &mut Ledger) {
         let words = words(name);
-        let is_everywhere = self.calls == file.calls || (file.calls == u64::MAX && self.calls > 0);
+        // A file of transactions has `u64::MAX` in place of a count of calls.
+        let has_transactions = file.calls == u64::MAX;
+        let is_on_every_call = self.calls == file.calls || (has_transactions && self.calls > 0);
 
         // The files of clients that were joined have a block for each client.
         let is_of_client = file.has_clients
             && !self.varies_in_a_client
             && self.of_clients.len() == self.seen.len();
-        let names_runs = has_word(&words, OF_RUNS)
+        let name_suggests_runs = has_word(&words, OF_RUNS)
             && !is_of_client
             && Unit::of_field(name).is_none()
             && (self.seen.len() > 1 || self.series.has_blocks());
-        let restarts = self.series.has_blocks() && self.series.restarts();
-        let shows_runs = if names_runs {
-            restarts || (file.has_overlaps && self.seen.len() as u64 * 2 <= self.calls)
+        let times_restart = self.series.has_blocks() && self.series.restarts();
+        let values_repeat = self.seen.len() as u64 * 2 <= self.calls;
+        let file_shows_runs = if name_suggests_runs {
+            times_restart || (file.has_overlaps && values_repeat)
         } else {
-            restarts && file.has_overlaps && self.varies_in_a_client && !has_word(&words, NO_KEY)
+            times_restart
+                && file.has_overlaps
+                && self.varies_in_a_client
+                && !has_word(&words, NO_KEY)
         };
 
-        if is_everywhere
-            && file.calls < u64::MAX
-            && (shows_runs || (names_runs && self.series.has_blocks()))
+        if is_on_every_call
+            && !has_transactions
+            && (file_shows_runs || (name_suggests_runs && self.series.has_blocks()))
         {
             let fields = [name].into_iter().chain(file.key.iter().flatten()).cloned();
             let key = Entry::Fields(Part::Key, fields.collect(), None);
             let question = "may tell apart several runs, each with keys of its own";
             ledger.doubt(self.unread_doubt(name, Concern::Violation, question, &key));
-            if shows_runs {
+            if file_shows_runs {
                 ledger.doubt(self.unread_doubt(name, Concern::Pass, question, &key));
             }
         }
 
         let names_time = Unit::of_field(name).is_some() || has_word(&words, OF_TIMES);
-        if is_everywhere
+        if is_on_every_call
             && self.series.orders_otherwise(names_time)
             && (names_time || !has_word(&words, NO_KEY))
         {
@@ -232,8 +242,10 @@ impl Profile {
     /// Whether the name and values of this unread field fit a key, and not a client, a node or a
     /// counter.
     fn may_be_key(&self, name: &str, file: &FileFacts) -> bool {
-        // A key that some calls lack, or that never varies, tells nothing apart.
-        if 2 * self.calls <= file.calls || (self.seen.len() < 2 && self.calls == file.calls) {
+        // A key is on most calls, and tells some of them apart.
+        let is_rare = 2 * self.calls <= file.calls;
+        let is_constant = self.seen.len() < 2 && self.calls == file.calls;
+        if is_rare || is_constant {
             return false;
         }
 
@@ -258,12 +270,14 @@ impl Profile {
         }
 
         // The field may still name a client, a single call or a node.
-        let calls = self.calls.min(SAMPLED_CALLS);
-        let is_of_client = file.has_clients && !self.varies_in_a_client;
-        let names_client = has_word(&words, OF_PEOPLE) && (is_of_client || !file.has_clients);
-        let follows_client =
-            is_of_client && file.key.is_some() && calls >= 3 * self.of_clients.len() as u64;
-        let never_repeats = self.seen.len() as u64 == calls;
+        let sampled_calls = self.calls.min(SAMPLED_CALLS);
+        let is_constant_per_client = file.has_clients && !self.varies_in_a_client;
+        let names_client =
+            has_word(&words, OF_PEOPLE) && (is_constant_per_client || !file.has_clients);
+        let follows_client = is_constant_per_client
+            && file.key.is_some()
+            && sampled_calls >= 3 * self.of_clients.len() as u64;
+        let never_repeats = self.seen.len() as u64 == sampled_calls;
         let lacks_objects = self.seen.iter().all(names_no_object) && !self.has_paths_of_one_host();
         !(names_client || follows_client || never_repeats || lacks_objects)
     }
@@ -353,22 +367,29 @@ impl Profile {
     }
 
     /// Raises a doubt for each value of the field that may mark an outcome, as `timeout=true` does.
+    ///
+    /// The field was not read, so its operations count as completed. A violation is in doubt if the
+    /// value may mean an unknown outcome or an absent key, and a pass if it may mean a failure.
+    /// `updates`, `answered` and `unanswered` count the updates, and the reads with and without a
+    /// real answer, that have the value.
     fn doubt_outcome_marks(&self, name: &Arc<str>, file: &FileFacts, ledger: &mut Ledger) {
+        // A field that marks outcomes has only a few distinct values.
         if self.has_many {
             return;
         }
 
         let words = words(name);
         let is_code = has_word(&words, OF_CODES);
-        let may_tell = is_code || !(has_word(&words, OF_SHARDS) || has_word(&words, NO_KEY));
-        let is_flag = may_tell
+        let may_tell_outcomes =
+            is_code || !(has_word(&words, OF_SHARDS) || has_word(&words, NO_KEY));
+        let is_flag = may_tell_outcomes
             && self
                 .values
                 .iter()
                 .all(|counted| matches!(counted.value, Value::Bool(_) | Value::Int(-1..=1)));
         let usual = self.usual().filter(|value| {
             let is_node = matches!(value, Value::Str(_)) && names_no_object(value);
-            may_tell && !is_node
+            may_tell_outcomes && !is_node
         });
 
         for counted in &self.values {
@@ -383,7 +404,7 @@ impl Profile {
             let word = word_of(value);
             let familiar = Meaning::of_familiar(&word);
             let is_word = matches!(value, Value::Str(_)) || (is_code && word != "1".into());
-            let fails = is_word && looks_like_failure(&word);
+            let sounds_like_failure = is_word && looks_like_failure(&word);
             let may_mean_unknown = is_flag || (is_word && familiar == Some(Meaning::Unknown));
             let may_mean_absent = is_flag || (is_word && familiar == Some(Meaning::Absent));
 
@@ -395,13 +416,16 @@ impl Profile {
 
             // If a field has one usual value, any other value may signal an error. A difference
             // between two counts, such as 2 and 3 copies, signals none.
-            let usual = usual.filter(|&usual| {
+            let departs_from = usual.filter(|&usual| {
                 let are_counts =
                     !is_code && matches!((usual, value), (Value::Int(2..100), Value::Int(2..100)));
                 usual != value && updates + unanswered > 0 && !are_counts
             });
 
-            if (updates > 0 && !is_default && may_mean_unknown) || fails || usual.is_some() {
+            if (updates > 0 && !is_default && may_mean_unknown)
+                || sounds_like_failure
+                || departs_from.is_some()
+            {
                 ledger.doubt(mark_doubt(
                     name,
                     counted,
@@ -419,15 +443,15 @@ impl Profile {
             }
 
             // A pass may rest on an update that the field marks as failed.
-            let denies = match (value, usual) {
+            let may_mean_failed = match (value, departs_from) {
                 (Value::Bool(false), Some(Value::Bool(true))) => true,
                 (Value::Int(0), Some(Value::Int(1))) => true,
                 (Value::Int(code), Some(Value::Int(0))) if *code != 1 || is_code => true,
                 (Value::Bool(true) | Value::Int(1), _) => looks_like_failure(name),
                 (Value::Bool(false), _) => Meaning::of_familiar(name) == Some(Meaning::Completed),
-                _ => fails && familiar.is_none(),
+                _ => sounds_like_failure && familiar.is_none(),
             };
-            if updates > 0 && denies {
+            if updates > 0 && may_mean_failed {
                 ledger.doubt(mark_doubt(name, counted, Concern::Pass, Meaning::Failed));
             }
         }

@@ -51,8 +51,10 @@ pub(super) struct Extras {
 }
 
 impl Extras {
-    /// The entry for an extra field, which is classified when it first appears. Returns `None` for
-    /// a field beyond [`FIELDS_MAX`], unless the reading names it.
+    /// The entry for a field that is no standard part of an event. When it first appears, its name
+    /// decides whether it marks outcomes, belongs to the key, names a transaction, or stays unread.
+    /// `None` for a field beyond [`FIELDS_MAX`], unless the user's reading (`ledger.told`) names
+    /// it.
     fn field(
         &mut self,
         name: &Arc<str>,
@@ -63,9 +65,12 @@ impl Extras {
             return self.fields.get_mut(*number);
         }
 
-        let prefix = format!("{name}=");
-        let is_told = self.key.contains(name) || ledger.told.clause_of(name).is_some();
-        if self.fields.len() >= FIELDS_MAX && !is_told && marks(&prefix, ledger).is_empty() {
+        let mark_prefix = format!("{name}=");
+        let is_named_by_user = self.key.contains(name) || ledger.told.clause_of(name).is_some();
+        if self.fields.len() >= FIELDS_MAX
+            && !is_named_by_user
+            && marks(&mark_prefix, ledger).is_empty()
+        {
             return None;
         }
 
@@ -75,7 +80,10 @@ impl Extras {
             Named::of(name).is_some_and(|named| named.part == Part::Transaction);
         if !is_ignored && !self.key.contains(name) {
             if let Some((value, meaning)) = familiar_mark(name) {
-                ledger.infer(Entry::Outcome(format!("{prefix}{value}").into(), meaning));
+                ledger.infer(Entry::Outcome(
+                    format!("{mark_prefix}{value}").into(),
+                    meaning,
+                ));
             } else if is_of_transactions && ledger.told.fields(Part::Transaction).is_none() {
                 self.transaction.get_or_insert_with(|| Arc::clone(name));
             }
@@ -96,7 +104,7 @@ impl Extras {
         self.numbers.insert(Arc::clone(name), self.fields.len());
         self.fields.push(ExtraField {
             name: Arc::clone(name),
-            marks: marks(&prefix, ledger),
+            marks: marks(&mark_prefix, ledger),
             tells_outcomes: familiar_mark(name).is_some(),
             is_kept,
             profile: is_unread.then(|| Profile::at(line)),

@@ -139,8 +139,10 @@ impl Rules {
         }
     }
 
-    /// Infers threads, arguments and answers. `functions` are those that are called, each with
-    /// whether a call lacks an argument. Returns the pairs whose argument was never learnt.
+    /// Infers three rules from the whole file: which processes are one thread, which arguments the
+    /// calls without one had, and how answers are spelled. `functions` are those that are called,
+    /// each with whether a call lacks an argument. Returns the numbers of the operations whose
+    /// argument was never recorded.
     pub(super) fn infer_operations(
         &mut self,
         model: Option<Model>,
@@ -288,6 +290,9 @@ impl Rules {
         Ok(is_silent)
     }
 
+    /// Rewrites one operation of a foreign file as our format has it, by the rules inferred so far.
+    /// Returns whether it is a compare-and-set that stays a plain failure, although its error looks
+    /// like a mismatch.
     #[inline]
     fn interpret(&self, number: u32, pair: &mut Pair) -> Result<bool, ReadError> {
         for event in pair.events_mut() {
@@ -312,6 +317,7 @@ impl Rules {
             keys::compose(&self.key, call, end.as_deref_mut());
         }
 
+        // The values of such a file have the form `[version value]`.
         if self.has_versions {
             versions::drop(call);
             if let Some(end) = end.as_deref_mut() {
@@ -325,6 +331,8 @@ impl Rules {
             chosen.complete(number, call, end.as_deref());
         }
 
+        // Clauses read an update's extra fields, such as its expected value. If answers are
+        // wrapped, as in `Some(5)`, that of the update is unwrapped first.
         if let Some(clauses) = &self.clauses {
             if self.member.is_some() {
                 let events = [Some(&mut *call), end.as_deref_mut()].into_iter().flatten();

@@ -16,18 +16,18 @@ impl Raw<'_> {
             return Ok(());
         };
 
-        let date = Unit::of_date(earliest.into());
-        let told = if self.shape == RecordShape::Settled {
+        let unit_if_dates = Unit::of_date(earliest.into());
+        let stated_unit = if self.shape == RecordShape::Settled {
             None
         } else {
             self.ledger.told.unit()
         };
-        let factor = told.map_or(1, |unit| u64::try_from(unit.nanoseconds()).unwrap_or(1));
+        let factor = stated_unit.map_or(1, |unit| u64::try_from(unit.nanoseconds()).unwrap_or(1));
 
         // Our own files have all 64 bits, and no time below zero.
         let is_below_zero = earliest < 0 && self.shape != RecordShape::Settled;
         if is_below_zero || factor > 1 {
-            let zero = if is_below_zero || date.is_some() {
+            let zero = if is_below_zero || unit_if_dates.is_some() {
                 earliest.cast_unsigned()
             } else {
                 0
@@ -38,7 +38,7 @@ impl Raw<'_> {
 
         // Two seconds in nanoseconds look like a date in seconds. But no test ends within a
         // millisecond.
-        let plausible_unit = date.filter(|unit| match unit {
+        let plausible_unit = unit_if_dates.filter(|unit| match unit {
             Unit::Nanoseconds => false,
             Unit::Seconds => latest - earliest < 1_000_000,
             _ => true,

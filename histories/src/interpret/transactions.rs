@@ -176,20 +176,20 @@ fn number_unnamed(recording: &mut Recording) {
         }
 
         let asked = event.value.as_ref().and_then(Micro::decode);
-        let alike = open
+        let matching_calls = open
             .entry(asked.map(|micros| Micro::encode_call(&micros)))
             .or_default();
         if event.kind == Kind::Invoke {
             event.process = unused.next().unwrap_or_else(unnamed_process);
-            alike.push(event.process.clone());
+            matching_calls.push(event.process.clone());
             continue;
         }
 
-        if alike.len() > 1 {
+        if matching_calls.len() > 1 {
             // A wrong guess between the calls would invent an order in time.
             recording.header.deny_real_time();
         }
-        event.process = alike
+        event.process = matching_calls
             .pop()
             .or_else(|| unused.next())
             .unwrap_or_else(unnamed_process);

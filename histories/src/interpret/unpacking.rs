@@ -96,22 +96,25 @@ impl Events {
 }
 
 impl Unpacker<'_> {
-    /// Shows each event at these positions to `see`, in order and with its position.
+    /// Unpacks the events at these positions, and shows each to `see`, in order and with its
+    /// position. The rules need a call and its completion together, so the two are unpacked as a
+    /// pair. Returns the count of compare-and-sets that were read as plain failures, but may be
+    /// mismatches.
     pub(crate) fn each(
         &self,
         positions: Range<usize>,
         mut see: impl FnMut(usize, &Placed),
     ) -> Result<Silent, ReadError> {
         let Events { packed, rules, .. } = self.events;
-        let mut silent = Silent::default();
-        let mut ends = FxHashMap::default();
+        let mut possible_mismatches = Silent::default();
+        let mut waiting_ends = FxHashMap::default();
 
         let mut steps = positions.clone().zip(&packed.steps[positions]).peekable();
         while let Some((position, step)) = steps.next() {
             let number = step.pair();
             // A completion was unpacked with its call, if that lies in this range.
             if step.is_end()
-                && let Some(end) = &mut ends.remove(&number)
+                && let Some(end) = &mut waiting_ends.remove(&number)
             {
                 see(position, self.indexed(position, end));
                 continue;
@@ -120,7 +123,7 @@ impl Unpacker<'_> {
             let mut pair = packed.pair_with(number, &self.names);
             // A pair is unpacked twice if its call lies in an earlier range, and counted once.
             if rules.apply(number, &mut pair)? && !step.is_end() {
-                silent.add(Silent(pair.end.as_ref().map(|end| Occurrences {
+                possible_mismatches.add(Silent(pair.end.as_ref().map(|end| Occurrences {
                     line: end.line,
                     times: 1,
                 })));
@@ -141,11 +144,11 @@ impl Unpacker<'_> {
             {
                 match steps.next_if(|(_, next)| next.pair() == number) {
                     Some((position, _)) => see(position, self.indexed(position, end)),
-                    None => ends.extend(pair.end.map(|end| (number, end))),
+                    None => waiting_ends.extend(pair.end.map(|end| (number, end))),
                 }
             }
         }
-        Ok(silent)
+        Ok(possible_mismatches)
     }
 
     /// Gives an event its position as its index, unless it can keep an index of its own.

@@ -39,14 +39,14 @@ impl LockNames {
 
         // If one record holds both call and completion, an `acquire`'s value was put on the
         // completion.
-        let of_record = pair.end.as_ref().filter(|end| end.line == call.line);
+        let end_in_same_record = pair.end.as_ref().filter(|end| end.line == call.line);
         let name = call
             .event
             .value
             .as_ref()
-            .or_else(|| of_record?.event.value.as_ref());
+            .or_else(|| end_in_same_record?.event.value.as_ref());
         // The record of a call that did not complete has lost its value.
-        if name.is_none() && of_record.is_some_and(|end| end.event.kind != Kind::Ok) {
+        if name.is_none() && end_in_same_record.is_some_and(|end| end.event.kind != Kind::Ok) {
             return;
         }
 

@@ -29,45 +29,52 @@ pub(crate) struct SwapAnswers {
 }
 
 impl SwapAnswers {
-    /// Takes the answer out of a completion, and returns the outcome as the answer corrects it.
+    /// Interprets an answer of a compare-and-set that is neither true nor false, and takes it out
+    /// of the completion. It may be the value that was found, or a word for the outcome.
+    ///
+    /// `suggested` is the outcome that the rest of the record suggests. It is returned unchanged,
+    /// unless an apparent success is answered with such a word. `field` names the field of the
+    /// answer.
     pub(in crate::interpret) fn read(
         &mut self,
         pair: &mut Pair,
-        said: SuggestedOutcome,
+        suggested: SuggestedOutcome,
         field: &str,
         ledger: &mut Ledger,
     ) -> SuggestedOutcome {
         let (Some(call), Some(end)) = (&pair.call, &mut pair.end) else {
-            return said;
+            return suggested;
         };
         // Beside the type `ok`, a revision or a record leaves no doubt about the success.
         let Some(answer) = end.event.result.take_if(|answer| match answer {
             Value::Null | Value::Bool(_) => false,
             Value::Str(_) | Value::Int(..=0) => true,
-            _ => said.is_some() || self.are_values,
+            _ => suggested.is_some() || self.are_values,
         }) else {
-            return said;
+            return suggested;
         };
         if answer == Value::str("") {
-            return said;
+            return suggested;
         }
 
-        if !has_succeeded(&end.event, &said) || end.event.swapped == Some(false) {
-            let is_told = ledger.told.clause_of(field) == Some(Clause::Answer);
-            self.read_failure(answer, &call.event, end, is_told);
-            return said;
+        if !has_succeeded(&end.event, &suggested) || end.event.swapped == Some(false) {
+            let user_named_field = ledger.told.clause_of(field) == Some(Clause::Answer);
+            self.read_failure(answer, &call.event, end, user_named_field);
+            return suggested;
         }
 
+        // A success that answers with the value that it expected suggests that the file's answers
+        // are found values. The counts decide how the answers of failures are read.
         let is_value = (self.are_values || truth(&answer).is_none())
             && ledger.told_meaning(&word_of(&answer)).is_none();
         if is_value && arguments(&call.event).first() == Some(&answer) {
             self.as_expected += 1;
             self.has_found_zero |= answer == Value::Int(0);
-            return said;
+            return suggested;
         }
         self.otherwise += 1;
         if end.event.swapped.is_some() {
-            return said;
+            return suggested;
         }
         Some(self.read_word(&answer, end, ledger))
     }

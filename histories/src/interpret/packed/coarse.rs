@@ -8,8 +8,9 @@ use testimony_core::{Kind, Process, Warning};
 use super::Packed;
 
 impl Packed {
-    /// A warning if the times of most operations tell no order. `clients` is how many the file
-    /// names. O(n).
+    /// A warning if the clock is so coarse that most operations seem concurrent, and a pass would
+    /// say little. A tick is one timestamp. If more operations begin and end in it than the file
+    /// has `clients`, they cannot all have been open at once. O(n).
     pub(crate) fn coarseness(&self, clients: usize) -> Option<Warning> {
         let mut first_caller = None;
         let mut has_several_callers = false;
@@ -20,32 +21,34 @@ impl Packed {
 
         for step in &self.steps {
             let slot = self.slot(*step);
+            let [call_kind, end_kind] = slot.kinds;
             if let Process::Named(_) = self.processes[slot.process as usize]
-                && slot.kinds[0].is_none()
+                && call_kind.is_none()
             {
                 continue;
             }
 
+            let call_time = slot.time(false);
             if !step.is_end() {
                 // A call without a time leaves no clock to warn about.
-                slot.time(false)?;
+                call_time?;
                 has_several_callers |= *first_caller.get_or_insert(slot.process) != slot.process;
                 continue;
             }
 
-            if slot.kinds[1] != Some(Kind::Ok) {
+            if end_kind != Some(Kind::Ok) {
                 continue;
             }
-            let time = slot.time(true)?;
+            let end_time = slot.time(true)?;
             operations += 1;
 
             // Only an operation that began and ended in the same tick shows a coarse clock.
-            if slot.time(false) != Some(time) {
+            if call_time != Some(end_time) {
                 continue;
             }
-            if tick.time != time {
+            if tick.time != end_time {
                 concurrent += tick.close(clients);
-                tick.time = time;
+                tick.time = end_time;
             }
             tick.instants += 1;
             largest_tick = largest_tick.max(tick.instants);

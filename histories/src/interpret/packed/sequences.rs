@@ -59,9 +59,9 @@ struct BusyProcess {
 }
 
 impl Packed {
-    /// Gives whole operations their processes, and puts calls and ends in the order of their times.
-    /// `has_holders` says that it matters which process did what, since it may hold a lock.
-    /// O(n log n).
+    /// Turns records of whole operations into calls and ends in the order of their times. A process
+    /// has one call open at a time, so a client whose calls overlap is split into several. That is
+    /// an error if clients may hold locks (`has_holders`). O(n log n).
     pub(crate) fn sequence(
         &mut self,
         not_clients: &[Arc<str>],
@@ -86,10 +86,10 @@ impl Packed {
                 Process::Named(name) => !not_clients.contains(name),
                 Process::Client(_) => true,
             };
-            let process = if is_client { client.process(slot) } else { 0 };
+            let nth_process = if is_client { client.process(slot) } else { 0 };
 
             // A lock belongs to its process, so a client that may hold one cannot be split.
-            if process > 0 && has_holders {
+            if nth_process > 0 && has_holders {
                 return Err(ReadError {
                     place: Place {
                         line: slot.line,
@@ -100,7 +100,7 @@ impl Packed {
             }
 
             self.slots[number as usize].process =
-                self.code(&numbers.process(&client.name, process));
+                self.code(&numbers.process(&client.name, nth_process));
         }
 
         self.steps = self.interleave(&order);

@@ -87,17 +87,17 @@ impl Tape {
     /// with `call` if the event completes one.
     pub(super) fn write(&mut self, placed: &Placed, call: Option<&Placed>, first_line: u32) {
         let event = &placed.event;
-        let at = &placed.columns;
+        let own_columns = &placed.columns;
 
         // A completion does not store again what it shares with its call.
         let has_same_key = call.is_some_and(|call| is_same_key(&call.event, event));
-        let is_in_call = has_same_key
+        let shares_record_with_call = has_same_key
             && call.is_some_and(|call| {
                 let columns = Columns {
-                    value: at.value,
+                    value: own_columns.value,
                     ..call.columns
                 };
-                call.line == placed.line && columns == *at && call.event.f == event.f
+                call.line == placed.line && columns == *own_columns && call.event.f == event.f
             });
 
         let key = if has_same_key {
@@ -125,14 +125,21 @@ impl Tape {
             | bit(event.swapped.is_some(), COMPARED)
             | bit(event.swapped == Some(true), SWAPPED)
             | bit(has_same_key, SAME_KEY)
-            | bit(is_in_call, IN_CALL);
+            | bit(shares_record_with_call, IN_CALL);
         self.number(flags);
 
-        self.number(at.value.into());
-        if !is_in_call {
+        self.number(own_columns.value.into());
+        if !shares_record_with_call {
             self.function(&event.f);
             let line = placed.line.wrapping_sub(first_line);
-            self.numbers([line, at.event, at.process, at.f, at.key, at.result]);
+            self.numbers([
+                line,
+                own_columns.event,
+                own_columns.process,
+                own_columns.f,
+                own_columns.key,
+                own_columns.result,
+            ]);
         }
 
         for value in values.into_iter().flatten() {

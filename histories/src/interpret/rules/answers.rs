@@ -27,7 +27,7 @@ pub(super) struct AnswerFacts {
     pub(super) first_number: Option<u32>,
     /// Whether a successful `acquire` has an answer, so that a missing answer means refusal. Redis
     /// answers `OK` or nil.
-    locks: bool,
+    grants_have_answers: bool,
     bits: Option<BitAnswers>,
     has_tokens: bool,
     /// Whether the removals of a set are answered with 0 and 1, so that 1 is no echo of the
@@ -67,15 +67,17 @@ impl AnswerFacts {
         if call.f != Function::Acquire {
             let number = end.value.as_ref().and_then(whole_number);
             self.balances |=
-                end.value != call.value && number.is_some_and(|told| differs(told, call));
+                end.value != call.value && number.is_some_and(|answer| differs(answer, call));
             if number.is_some() && end.result.is_none() {
                 self.first_number.get_or_insert(placed.line);
             }
             return;
         }
 
+        // An acquire that returns 0 or 1 may mean a truth value or a fencing token.
         if end.value != call.value {
-            self.locks |= !matches!(end.value, None | Some(Value::Null | Value::Bool(false)));
+            self.grants_have_answers |=
+                !matches!(end.value, None | Some(Value::Null | Value::Bool(false)));
             match end.value {
                 Some(Value::Int(bit @ (0 | 1))) => {
                     let before = self.bits.map_or(0, |bits| bits.count);
@@ -107,7 +109,16 @@ impl AnswerFacts {
 }
 
 /// Moves the answer of a successful completion into the field that our format has for it.
-pub(super) fn normalize(event: &mut Event, call: &Event, model: Option<Model>, told: &AnswerFacts) {
+///
+/// Foreign formats put every answer into `value`. Ours has `swapped` for a compare-and-set, `value`
+/// for a read, and `result` for most others. `facts` says what the whole file has shown about its
+/// answers.
+pub(super) fn normalize(
+    event: &mut Event,
+    call: &Event,
+    model: Option<Model>,
+    facts: &AnswerFacts,
+) {
     let f = model
         .unwrap_or(Model::Set)
         .function(&event.f)
@@ -135,7 +146,7 @@ pub(super) fn normalize(event: &mut Event, call: &Event, model: Option<Model>, t
             event.value = None;
         }
         (Function::Contains | Function::Remove, Some(Value::Int(found @ (0 | 1))))
-            if event.result.is_none() && (told.counts_removed || call.value != event.value) =>
+            if event.result.is_none() && (facts.counts_removed || call.value != event.value) =>
         {
             event.result = Some(Value::Bool(*found == 1));
             event.value = None;
@@ -153,7 +164,7 @@ pub(super) fn normalize(event: &mut Event, call: &Event, model: Option<Model>, t
             event.kind = Kind::Info;
         }
         // Where successful acquires have an answer, a missing one is a refusal.
-        (Function::Acquire, None | Some(Value::Null)) if told.locks => {
+        (Function::Acquire, None | Some(Value::Null)) if facts.grants_have_answers => {
             event.result.get_or_insert(Value::Bool(false));
         }
 
@@ -173,7 +184,7 @@ pub(super) fn normalize(event: &mut Event, call: &Event, model: Option<Model>, t
         }
 
         (Function::Add | Function::Increment | Function::Decrement, Some(value))
-            if told.balances
+            if facts.balances
                 && event.result.is_none()
                 && let Some(total) = whole_number(value) =>
         {

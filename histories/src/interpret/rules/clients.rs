@@ -82,8 +82,8 @@ pub(crate) fn is_known(model: Option<Model>, f: &Function) -> bool {
     model.map_or_else(|| bundled.any(knows), knows)
 }
 
-/// `client-3` is 3 unless another client has that number; `writer` takes the next number that is
-/// free.
+/// Gives each named client a process number that no other has. `client-3` gets 3 if that is free,
+/// and `writer` the lowest free number.
 fn numbers<'a>(
     processes: impl Iterator<Item = &'a Process>,
     names: &[Arc<str>],

@@ -46,7 +46,8 @@ impl<'a> Lifetimes<'a> {
         }
     }
 
-    /// Notes an operation under its key, unless it failed.
+    /// Records an operation under its key, with the time to live that it sets, so that the answers
+    /// which an expiry may explain can be found later. A failed operation is skipped.
     pub(super) fn see(&mut self, number: u32, pair: &Pair) {
         let Some((call, end)) = pair.of_client() else {
             return;
@@ -55,7 +56,7 @@ impl<'a> Lifetimes<'a> {
             return;
         }
 
-        let done = end.filter(|end| end.kind == Kind::Ok);
+        let success = end.filter(|end| end.kind == Kind::Ok);
         let start = call.time.unwrap_or(0);
         let lifetime = if is_read(&call.f) {
             None
@@ -73,11 +74,11 @@ impl<'a> Lifetimes<'a> {
         let access = KeyAccess {
             number,
             start,
-            end: done.and_then(|end| end.time).unwrap_or(u64::MAX),
+            end: success.and_then(|end| end.time).unwrap_or(u64::MAX),
             deadline: lifetime.map(|lifetime| start.saturating_add(lifetime)),
-            replaces: done.is_some()
+            replaces: success.is_some()
                 && (writes(&call.f) || removes(&call.f) || call.f == Function::Release),
-            finds_nothing: done.is_some_and(|end| finds_nothing(call, end)),
+            finds_nothing: success.is_some_and(|end| finds_nothing(call, end)),
             accumulates: is_lock || adds(&call.f) || call.f == Function::Append,
         };
         self.keys.entry(call.key.clone()).or_default().push(access);

@@ -33,6 +33,9 @@ pub(in crate::interpret) enum Role {
 }
 
 impl Role {
+    /// The role of a field in an update, such as its expected value or its time to live. The user's
+    /// reading `told` decides if it names the field. Otherwise the role is guessed from the words
+    /// of the name.
     pub(in crate::interpret) fn from_name(name: &str, holds_answers: bool, told: &Reading) -> Self {
         if holds_answers {
             return Role::Answers;
@@ -49,9 +52,9 @@ impl Role {
             return Role::Told(Clause::Previous);
         }
 
-        let last = name.rsplit('.').next().unwrap_or(name);
-        let words = words(last);
-        let part = told.part_of(name).or_else(|| Named::of(last));
+        let last_segment = name.rsplit('.').next().unwrap_or(name);
+        let words = words(last_segment);
+        let part = told.part_of(name).or_else(|| Named::of(last_segment));
         let joined = words.concat();
         // `from` names a node as often as a value.
         let names_old = part.is_some_and(|named| named.part == Part::Old) && joined != "from";

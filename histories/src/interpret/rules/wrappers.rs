@@ -35,7 +35,7 @@ const SAMPLES_MAX: usize = 64;
 const PATHS_MAX: usize = 8;
 
 /// The placeholder for the value in its wrapper, as in `Some(*)`.
-const VALUE: char = '*';
+const PLACEHOLDER: char = '*';
 
 /// The answer of a read, and its line.
 struct AnswerAt {
@@ -190,7 +190,7 @@ impl Shapes {
     /// holds one value, so that a list is a wrapper unless lists are written.
     pub(super) fn conclude(&self, holds_one: bool, ledger: &mut Ledger) {
         // Either all string answers wrap their value, as `Some(5)` does, or none does.
-        let has_plain = self
+        let has_unwrapped_answer = self
             .answers
             .iter()
             .any(|seen| self.arguments.contains(&seen.value));
@@ -200,19 +200,19 @@ impl Shapes {
         let richest = self
             .answers
             .iter()
-            .filter(|seen| !(has_plain && matches!(seen.value, Value::Str(_))))
+            .filter(|seen| !(has_unwrapped_answer && matches!(seen.value, Value::Str(_))))
             .rev()
             .map(|seen| (seen, self.places(&seen.value, holds_one)))
             .max_by_key(|(_, members)| members.len());
 
         if let Some((AnswerAt { value, line }, members)) = richest {
             // A member with a name such as `value` is adopted. Any other only raises a doubt.
-            let named = members.iter().find(|name| {
-                !name.contains(VALUE)
+            let value_member = members.iter().find(|name| {
+                !name.contains(PLACEHOLDER)
                     && Named::of(name).is_some_and(|named| named.part == Part::Value)
                     && name.starts_with(['v', 'V'])
             });
-            if let Some(member) = named {
+            if let Some(member) = value_member {
                 ledger.infer(Entry::Unwrap(Arc::clone(member)));
             } else {
                 let answer = testimony_core::place::excerpt(&value.to_string());
@@ -281,13 +281,14 @@ fn pattern(answer: &str, written: &Value) -> Option<Arc<str>> {
     let (before, after) = answer.split_once(&written)?;
     let is_apart =
         !before.ends_with(char::is_alphanumeric) && !after.starts_with(char::is_alphanumeric);
-    let is_short = (1..=32).contains(&(before.len() + after.len())) && !before.contains(VALUE);
-    (is_apart && is_short).then(|| format!("{before}{VALUE}{after}").into())
+    let is_short =
+        (1..=32).contains(&(before.len() + after.len())) && !before.contains(PLACEHOLDER);
+    (is_apart && is_short).then(|| format!("{before}{PLACEHOLDER}{after}").into())
 }
 
 /// The value at a place in an answer; `None` if the answer has no such shape.
 pub(super) fn inside(answer: &Value, place: &str) -> Option<Value> {
-    if let (Value::Str(text), Some((before, after))) = (answer, place.split_once(VALUE)) {
+    if let (Value::Str(text), Some((before, after))) = (answer, place.split_once(PLACEHOLDER)) {
         let inner = text
             .strip_prefix(before)
             .and_then(|rest| rest.strip_suffix(after));

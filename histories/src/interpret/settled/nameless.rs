@@ -11,6 +11,9 @@ use crate::reading::definition::Entry;
 use crate::reading::fields::Part;
 
 impl Raw<'_> {
+    /// Raises doubts if no field names the client, so that the order of each client's calls is
+    /// lost. They offer the unread fields that may name it, and the choice of stating that none
+    /// does.
     pub(super) fn doubt_clients(&mut self, packed: &Packed) {
         if self.has_clients || self.shape == RecordShape::Settled {
             return;
@@ -30,25 +33,31 @@ impl Raw<'_> {
         }
 
         let question = "no field names the client";
-        let separate = Entry::Fields(Part::Process, Vec::new(), None);
-        let named = self.possible_clients();
+        let no_client_field = Entry::Fields(Part::Process, Vec::new(), None);
+        let candidate_fields = self.possible_clients();
 
         // Where times do not order two calls, their client does, and that under every property.
         if self.clock_error() > 0 || (self.order == Order::Time && packed.has_ties()) {
-            for entry in &named {
+            for entry in &candidate_fields {
                 let doubt = Doubt::new(
                     Concern::Pass,
                     first.line,
                     question.to_owned(),
                     entry.clone(),
                 );
-                self.ledger.doubt(doubt.confirmed_by(separate.clone()));
+                self.ledger
+                    .doubt(doubt.confirmed_by(no_client_field.clone()));
             }
         }
 
         self.ledger.doubt(Doubt {
-            further: named,
-            ..Doubt::new(Concern::Sessions, first.line, question.to_owned(), separate)
+            further: candidate_fields,
+            ..Doubt::new(
+                Concern::Sessions,
+                first.line,
+                question.to_owned(),
+                no_client_field,
+            )
         });
     }
 

@@ -34,7 +34,8 @@ pub(crate) fn name(
     Some((has_clients.then(|| call.process.clone()), id.clone()))
 }
 
-/// Joins the steps of each transaction into one operation. O(n).
+/// For a file with one record for each step of a transaction, joins the steps into one operation.
+/// `field` says to which transaction a step belongs. O(n).
 pub(crate) fn join(
     recording: &mut Recording,
     field: &Arc<str>,
@@ -49,8 +50,8 @@ pub(crate) fn join(
     for (number, steps) in (0..).zip(transactions) {
         // In a file that records no commits, a transaction completed if all its steps did.
         let is_whole = !has_commits && !steps.has_unsuccessful_step && steps.open == 0;
-        let unclosed = if is_whole { Kind::Ok } else { Kind::Info };
-        let kind = steps.closed.unwrap_or(unclosed);
+        let implied_kind = if is_whole { Kind::Ok } else { Kind::Info };
+        let kind = steps.closed.unwrap_or(implied_kind);
         let process = if has_clients {
             recording.events[steps.first].process.clone()
         } else {

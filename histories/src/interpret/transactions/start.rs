@@ -21,7 +21,7 @@ pub(super) fn take_first_rows(recording: &mut Recording) {
 
     let mut is_kept = vec![true; recording.events.len()];
     let mut first_values = FirstValues::new();
-    let mut open = FxHashMap::default();
+    let mut open_inits = FxHashMap::default();
     // The databases in which a transaction or an earlier `init` may have run.
     let mut begun = FxHashSet::default();
     for (at, event) in recording.events.iter_mut().enumerate() {
@@ -33,10 +33,12 @@ pub(super) fn take_first_rows(recording: &mut Recording) {
             // Jepsen polls with these until the rows are everywhere, and does not judge them.
             "await-init" => is_kept[at] = false,
             "init" => {
+                // An `init` of unknown outcome marks its database as begun too, but only a
+                // completed one gives first values.
                 let rows = as_inserts(event);
                 if event.kind == Kind::Invoke {
-                    open.insert(event.process.clone(), (at, event.key.clone(), rows));
-                } else if let Some((call, database, Some(rows))) = open.remove(&event.process)
+                    open_inits.insert(event.process.clone(), (at, event.key.clone(), rows));
+                } else if let Some((call, database, Some(rows))) = open_inits.remove(&event.process)
                     && event.kind != Kind::Fail
                     && begun.insert(database.clone())
                     && event.kind == Kind::Ok

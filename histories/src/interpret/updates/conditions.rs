@@ -40,6 +40,9 @@ fn is_expression(condition: &Value) -> bool {
 
 impl ClauseInference<'_> {
     /// Forbids a pass if an unread field may be a condition that a successful update violated.
+    ///
+    /// No model checks such a condition, so a violation would go unnoticed. One sign is two
+    /// successful writes to a key that both expected version 3.
     pub(super) fn doubt_condition(
         &mut self,
         name: &Arc<str>,
@@ -74,7 +77,7 @@ impl ClauseInference<'_> {
 
         // A resulting version would be on every write. One that only some have may be a condition.
         let is_optional = usage.writes < self.updates.completed;
-        let holds_once = if is_condition {
+        let can_hold_only_once = if is_condition {
             !ends_in(name, IF_PRESENT)
         } else {
             names_version(name) && is_optional
@@ -85,7 +88,7 @@ impl ClauseInference<'_> {
         let repeated = successful_writes
             .filter(|update| {
                 let is_stated = !matches!(update.value, Value::Bool(_)) && !is_blank(&update.value);
-                self.creates(name, usage, role, &update.value) || (holds_once && is_stated)
+                self.creates(name, usage, role, &update.value) || (can_hold_only_once && is_stated)
             })
             .find(|update| !seen.insert((&update.call.key, &update.value)));
 
