@@ -229,19 +229,20 @@ fn read_once<'a>(
 ) -> Result<Attempt, CompactError> {
     let mut source = open()?;
     let mut start = beginning(&mut source)?;
-    let is_plain = Saved::of(&start) == Saved::Plainly;
+    let is_plain_text = Saved::of(&start) == Saved::Plainly;
     let format = options
         .read
         .format
         .or_else(|| detection::detect(&start, conventions));
-    if is_plain && format.is_none() {
+    if is_plain_text && format.is_none() {
         return Err(detection::no_history(&start).into());
     }
 
-    // The scanner knows only the words of the bundled models.
-    let is_own = options.model.or(suggested) == Some(Model::Own);
+    // Our own format is scanned quickly, block by block, unless options change its events. The
+    // scanner knows only the functions of the bundled models.
+    let has_own_model = options.model.or(suggested) == Some(Model::Own);
     let is_as_stated = !options.read.sort_by_time && !parse::rereads(&options.read, conventions);
-    if is_plain && !is_own && format == Some(Format::JsonLines) && is_as_stated {
+    if is_plain_text && !has_own_model && format == Some(Format::JsonLines) && is_as_stated {
         let text = start.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&start);
         let mut lines = JsonLines::start(text.chain(source), options)?;
         if conventions.clock_error > 0 {

@@ -188,7 +188,9 @@ pub(crate) fn parse_file(
     Ok(parsed)
 }
 
-/// Parses the bytes of a file whose format and encoding are settled.
+/// Parses the bytes of a file whose format and encoding are known. The result is `Stated` if its
+/// events can be taken as they stand. Otherwise they go through `raw`, which applies the user's
+/// reading and infers the rest.
 fn read_foreign(
     format: Format,
     bytes: &[u8],

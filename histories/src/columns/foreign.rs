@@ -118,7 +118,10 @@ pub fn read_account<R: Read + Send>(
     Ok(Some((settled.account, model.or(settled.suggested))))
 }
 
-/// Pairs the events of a file that has been read.
+/// Chooses the model of a parsed file, and pairs its calls and completions into operations.
+///
+/// A stated file needed no inference and has whole events. A settled one was interpreted, and its
+/// events may still be packed. Those go straight into columns where the model allows it.
 pub(super) fn pair(
     parsed: ParsedFile,
     options: &CompactOptions,

@@ -208,12 +208,14 @@ impl ColumnPairing {
         }
     }
 
-    /// Takes the next event. `named` yields the batch's events of named processes, in order.
+    /// Takes the next event: checks its time, records where it stands in the file, and pairs it if
+    /// it is a client's. `named_events` yields the batch's other events, such as those of the
+    /// nemesis, in order.
     fn row(
         &mut self,
         row: &EventRow,
         batch: &mut NumberedBatch<'_>,
-        named: &mut impl Iterator<Item = Event>,
+        named_events: &mut impl Iterator<Item = Event>,
     ) -> Result<(), ReadError> {
         let line = self.lines.saturating_add(row.line).saturating_add(1);
         if let Some(time) = self.ordering_time(row) {
@@ -246,7 +248,7 @@ impl ColumnPairing {
                 }
             }
             RowProcess::Named => {
-                if let Some(mut event) = named.next() {
+                if let Some(mut event) = named_events.next() {
                     if let Process::Named(name) = &event.process {
                         self.oddities.named(name, event.kind, line);
                     }
@@ -285,7 +287,9 @@ impl ColumnPairing {
         Ok(())
     }
 
-    /// Opens the operation that a process invokes.
+    /// Adds the operation that a process invokes to the history, and returns the step by which the
+    /// caller ranks it in time. Fails if the process has an open call, or the call does not fit the
+    /// model.
     fn call(
         &mut self,
         row: &EventRow,
@@ -342,13 +346,15 @@ impl ColumnPairing {
         })
     }
 
-    /// Ends an operation, which returns unless its outcome is unknown.
+    /// Records the outcome of a process's open operation, and returns the step by which the caller
+    /// ranks its return in time. That is `None` for an unknown outcome, since such an operation
+    /// never returns.
     fn end(
         &mut self,
         row: &EventRow,
         batch: &mut NumberedBatch<'_>,
         process: u64,
-        number: u32,
+        event_number: u32,
         origin: Origin,
     ) -> Result<Option<RankStep>, HistoryError> {
         let state = self.processes.state(process);
@@ -364,7 +370,7 @@ impl ColumnPairing {
             })?;
         }
 
-        self.history.origins.end(open, number, origin.time);
+        self.history.origins.end(open, event_number, origin.time);
         let (fate, answer) = match row.kind {
             Kind::Invoke | Kind::Info => {
                 self.processes.end_unknown(process);

@@ -215,7 +215,8 @@ impl Scanner {
         whole.then_some(row)
     }
 
-    /// Reads the value of a key into the row. Answers the key's bit.
+    /// Reads the value of a JSON key into the row, and returns the key's bit for the set of keys
+    /// seen. `None` if the key or its value needs the general parser.
     fn field(
         &mut self,
         key: &[u8],
@@ -237,39 +238,39 @@ impl Scanner {
             }
             b"index" => {
                 row.index = Some(cursor.natural()?);
-                1 << 3
+                INDEX
             }
             b"time" => {
                 row.time = Some(cursor.natural()?);
-                1 << 4
+                TIME
             }
             b"key" => {
                 row.key = self.value(cursor)?;
-                1 << 5
+                KEY
             }
             b"value" => {
                 row.value = self.value_or_pair(cursor)?;
-                1 << 6
+                VALUE
             }
             b"result" => {
                 row.result = self.value_or_list(cursor)?;
-                1 << 7
+                RESULT
             }
             b"actual" => {
                 row.actual = self.value(cursor)?;
-                1 << 8
+                ACTUAL
             }
             b"swapped" => {
                 row.swapped = Some(cursor.truth()?);
-                1 << 9
+                SWAPPED
             }
             b"node" => {
                 cursor.string()?;
-                1 << 10
+                NODE
             }
             b"error" => {
                 cursor.string()?;
-                1 << 11
+                ERROR
             }
             _ => return None,
         })
@@ -343,6 +344,15 @@ const LIKELY_LENGTH: usize = 64;
 const PROCESS: u16 = 1 << 0;
 const TYPE: u16 = 1 << 1;
 const F: u16 = 1 << 2;
+const INDEX: u16 = 1 << 3;
+const TIME: u16 = 1 << 4;
+const KEY: u16 = 1 << 5;
+const VALUE: u16 = 1 << 6;
+const RESULT: u16 = 1 << 7;
+const ACTUAL: u16 = 1 << 8;
+const SWAPPED: u16 = 1 << 9;
+const NODE: u16 = 1 << 10;
+const ERROR: u16 = 1 << 11;
 const MANDATORY: u16 = PROCESS | TYPE | F;
 
 const EMPTY: EventRow = EventRow {

@@ -17,8 +17,9 @@ pub(crate) fn scanners<S>(threads: usize, make: impl FnMut() -> S) -> Vec<S> {
     all.take(threads.clamp(1, THREADS_MAX)).collect()
 }
 
-/// Scans each of `parts` and takes it, until `take` fails. The first scanner runs on the calling
-/// thread, and each further one on a thread of its own.
+/// Runs `scan` on the parts in parallel, and hands the results to `take` one at a time and in
+/// order, until it fails. The first scanner runs on the calling thread, and each further one on a
+/// thread of its own.
 pub(crate) fn run<S: Send, Part, Found, Stop: Send>(
     scanners: &mut [S],
     parts: impl Iterator<Item = Part> + Send,

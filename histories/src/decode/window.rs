@@ -133,7 +133,8 @@ impl<'a> Window<'a> {
             }
         }
 
-        // The last character may lack some of its bytes.
+        // The last character may lack some of its bytes, so it waits for the next refill. It starts
+        // at the last byte that is no UTF-8 continuation byte.
         if self.source.is_some()
             && let Some(last) = bytes.iter().rposition(|byte| byte & 0xc0 != 0x80)
             && !bytes[last].is_ascii()
@@ -186,11 +187,11 @@ impl<'a> Window<'a> {
         let text = &*self.text;
         let mut lines = self.lines;
         let mut start = at;
-        let (mark, skipped) = starts.mark(&text.as_bytes()[at..]);
+        let (mark, record_offset) = starts.mark(&text.as_bytes()[at..]);
         let finder = memchr::memmem::Finder::new(mark);
         let parts = std::iter::from_fn(|| {
             let rest = text.as_bytes().get(start + size..)?;
-            let end = start + size + finder.find(&rest[..rest.len().min(PART)])? + skipped;
+            let end = start + size + finder.find(&rest[..rest.len().min(PART)])? + record_offset;
             lines.place(text.as_bytes(), start);
             Some(PartRange {
                 at: std::mem::replace(&mut start, end),
@@ -203,7 +204,7 @@ impl<'a> Window<'a> {
         // its end.
         let mut reached = at;
         let mut unusual_until = at + size;
-        let mut counted = self.lines;
+        let mut lines_reached = self.lines;
         let outcome = relay::run(
             scanners,
             parts,
@@ -216,15 +217,15 @@ impl<'a> Window<'a> {
                 // A scanner that stopped may have counted lines behind the start of its last
                 // record.
                 if lines.counted <= at {
-                    counted = lines;
+                    lines_reached = lines;
                 }
                 if at == end { Ok(()) } else { Err(None) }
             },
         );
 
-        self.lines = counted;
+        self.lines = lines_reached;
         // Starting again after each unusual record would scan the following parts many times.
-        self.is_unusual_until = counted.dropped + unusual_until;
+        self.is_unusual_until = lines_reached.dropped + unusual_until;
         match outcome {
             Err(Some(error)) => Err(error),
             Ok(()) | Err(None) => Ok(reached),

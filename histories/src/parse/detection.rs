@@ -44,6 +44,7 @@ fn behind_comments(bytes: &[u8]) -> &[u8] {
     rest
 }
 
+/// Guesses the format of a file from its first bytes. `None` if it looks like no history.
 fn detect_from_start(bytes: &[u8], conventions: &Conventions) -> Option<Format> {
     let binary = sessions::detect_binary(bytes);
     let bytes = content(bytes);
@@ -53,25 +54,25 @@ fn detect_from_start(bytes: &[u8], conventions: &Conventions) -> Option<Format> 
     }
 
     // JSON and EDN share their brackets, so what stands inside them decides.
-    let line = start.lines().next().unwrap_or("");
-    let inside = start.trim_start_matches(|next: char| {
+    let first_line = start.lines().next().unwrap_or("");
+    let inside_brackets = start.trim_start_matches(|next: char| {
         next.is_whitespace() || matches!(next, '[' | '(' | '{' | ',')
     });
     match bytes {
         [] => Some(Format::JsonLines),
-        [b'{', ..] if line.starts_with("{:process ") && is_porcupine_kv(line) => {
+        [b'{', ..] if first_line.starts_with("{:process ") && is_porcupine_kv(first_line) => {
             Some(Format::PorcupineKv)
         }
-        [b'{', ..] if inside.starts_with([':', ';', '#']) => Some(Format::Edn),
+        [b'{', ..] if inside_brackets.starts_with([':', ';', '#']) => Some(Format::Edn),
         [b'{', ..] if is_header(bytes) => Some(Format::JsonLines),
         [b'{', ..] => Some(Format::Records),
-        [b'[', ..] if inside.starts_with('"') => Some(Format::Records),
+        [b'[', ..] if inside_brackets.starts_with('"') => Some(Format::Records),
         [b'[', next, ..] if next.is_ascii_alphanumeric() && is_log(bytes) => {
             Some(Format::JepsenLog)
         }
         [b'[' | b'(' | b';', ..] => Some(Format::Edn),
         [b'#', next, ..] if !next.is_ascii_whitespace() => Some(Format::Edn),
-        _ => detect_lines(bytes, &start, line, conventions),
+        _ => detect_lines(bytes, &start, first_line, conventions),
     }
 }
 

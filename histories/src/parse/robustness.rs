@@ -258,18 +258,18 @@ impl Robustness {
             return Ok(());
         };
 
-        let told = output.at("Txn");
+        let response = output.at("Txn");
         let revision = output.number("Revision")?;
-        let branch = if told.at("Failure").is_set() {
+        let branch = if response.at("Failure").is_set() {
             on_failure
         } else {
             on_success
         };
-        if !told.is_set() || told.at("Results").items().count() != branch.items().count() {
+        if !response.is_set() || response.at("Results").items().count() != branch.items().count() {
             return Err("the transaction has not one result for each operation".to_owned());
         }
 
-        let changes = self.changes(branch, Some(told.at("Results")))?;
+        let changes = self.changes(branch, Some(response.at("Results")))?;
         if changes.is_empty() {
             self.pass_over("transactions that changed nothing");
             return Ok(());

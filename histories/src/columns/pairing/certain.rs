@@ -12,7 +12,8 @@ use crate::columns::batch::NumberedBatch;
 use crate::columns::row::{Datum, EventRow};
 
 impl ColumnPairing {
-    /// The call in a row; `None` if the row may be invalid and needs the general rules.
+    /// The fast path for a call: checks its key and argument against what the model's function
+    /// takes, and interns them. `None` if the row may be invalid and needs the general rules.
     pub(super) fn certain_call(
         &mut self,
         row: &EventRow,
@@ -138,7 +139,9 @@ impl ColumnPairing {
         vocabulary::is_unjudged(tells, value.as_ref(), result.as_ref(), row.swapped)
     }
 
-    /// The answer of a completion, if it is unambiguous.
+    /// The fast path for a successful completion of the operation `open`: takes the answer from the
+    /// field in which the model's function tells it. `None` if the row may be invalid or ambiguous,
+    /// and needs the general rules.
     pub(super) fn certain_answer(
         &mut self,
         row: &EventRow,

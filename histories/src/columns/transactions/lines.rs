@@ -230,6 +230,8 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
         })
     }
 
+    /// Scans the micro-operations of a transaction, such as `[["append", 1, 5], ["r", 1, [5]]]`.
+    /// `None` if they need the general parser.
     #[inline(always)]
     fn micros(&mut self, into: &mut Scanned) -> Option<()> {
         self.expect(b'[')?;

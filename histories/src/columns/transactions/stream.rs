@@ -40,7 +40,9 @@ pub fn scan_transactions(
 /// A longer first line is left to the general readers.
 const HEADER_MAX: usize = 1 << 28;
 
-/// Like [`scan_transactions`], and also returns how the file was read.
+/// The fast path for a file of transactions in JSON lines or EDN: reads its header, scans blocks of
+/// lines in parallel, and pairs them in order. `None` for any other file, and for one with an
+/// error, which the general readers then report.
 pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> Option<Intake> {
     let mut start = Vec::new();
     source.take(1 << 12).read_to_end(&mut start).ok()?;
@@ -187,6 +189,7 @@ impl TransactionPairing {
     }
 
     /// Pairs the lines of the next block. `has_newline` says whether the block ends with one.
+    /// `None` leaves the file to the general readers.
     fn take(&mut self, scanned: &Scanned, has_newline: bool) -> Option<()> {
         for (at, line) in scanned.lines.iter().enumerate() {
             self.line = match scanned.numbers.get(at) {
@@ -252,22 +255,25 @@ impl TransactionPairing {
             .take(step, is_timed, &mut self.builder.history.spans);
     }
 
-    /// Opens the transaction that a line invokes.
+    /// Opens the transaction that a line invokes. `None`, which leaves the file to the general
+    /// readers, if it is empty or its process has one open already.
     fn call(&mut self, line: &ClientLine, scanned: &Scanned) -> Option<()> {
         let operation = self.builder.history.numbers().end;
         let caller = self.processes.call(line.process, operation);
-        if self.open.len() == caller.code as usize {
+        let session = caller.code as usize;
+        if self.open.len() == session {
             self.open.push(SessionCall::default());
             self.called.push(None);
         }
 
-        self.called[caller.code as usize] = line.time.map(|time| self.orders.call(time, self.line));
+        // The times may contradict the order of the lines, or show that another run begins.
+        self.called[session] = line.time.map(|time| self.orders.call(time, self.line));
         if let Some(time) = line.time {
             self.restarts.see(time, caller.code, line.kind, self.line);
         }
 
         // The steps depend on the outcome, so the micro-operations wait for the completion.
-        let SessionCall { open, asked } = &mut self.open[caller.code as usize];
+        let SessionCall { open, asked } = &mut self.open[session];
         if open.replace(operation).is_some() || line.parts.is_empty() {
             return None;
         }
@@ -288,7 +294,8 @@ impl TransactionPairing {
         Some(())
     }
 
-    /// Ends the open transaction of a line's process, and adds its steps.
+    /// Ends the open transaction of a line's process, and adds its micro-operations to the history.
+    /// `None` leaves the file to the general readers.
     fn end(&mut self, line: &ClientLine, scanned: &Scanned) -> Option<()> {
         let state = self.processes.state(line.process);
         let operation = state.open?;
@@ -319,16 +326,16 @@ impl TransactionPairing {
         // A completion that does not repeat its call step by step is left to the general readers.
         let SessionCall { open, asked } = &mut self.open[session];
         self.builder.begin(open.take()?, Fate::Completed);
-        for (part, asked) in scanned.parts[line.parts.clone()].iter().zip(&*asked) {
+        for (part, invoked) in scanned.parts[line.parts.clone()].iter().zip(&*asked) {
             let (key, values) = scanned.values[part.values.clone()].split_first()?;
-            let is_same = part.verb == asked.verb && *key == asked.key;
-            if !is_same || !(part.verb.reads() || values[0] == asked.value) {
+            let is_same = part.verb == invoked.verb && *key == invoked.key;
+            if !is_same || !(part.verb.reads() || values[0] == invoked.value) {
                 return None;
             }
 
             if part.is_list {
                 self.builder.list(key, values).ok()?;
-            } else if asked.deletes() {
+            } else if invoked.deletes() {
                 self.builder.delete(key, part.verb).ok()?;
             } else {
                 self.builder.single(part.verb, key, &values[0]).ok()?;

@@ -188,6 +188,8 @@ impl Maps<'_, '_> {
                 return Ok(());
             }
         }
+
+        // No chunk was read, so read one event by itself.
         let mut placed = None;
         let is_ours = raw.shape == RecordShape::Settled;
         let read = map(self.text, start, &mut self.keys, is_ours, &mut placed);
@@ -241,8 +243,9 @@ fn next_map(text: &str, at: usize) -> Option<usize> {
     }
 }
 
-/// Reads the map at `at` into `slot`, since an event is too large to be moved often. Returns where
-/// it ends, and what it shows of whether the values of its file are pairs.
+/// Reads the EDN map at `at` as an event. It goes into `slot`, since an event is too large to be
+/// moved often. Returns where the map ends, and its evidence on whether the file's values are
+/// `[key value]` pairs. `is_ours` says that Testimony wrote the file.
 fn map(
     text: &mut Window<'_>,
     at: usize,

@@ -233,7 +233,8 @@ impl JsonParts {
         })
     }
 
-    /// Reads the value of a known key. The outer error is one of syntax.
+    /// Reads the value of a key that our format defines. The outer error is one of JSON syntax, and
+    /// the inner one says that the value does not fit the key.
     fn known(
         &mut self,
         syntax: &mut JsonSyntax<'_, '_>,

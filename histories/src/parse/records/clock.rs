@@ -314,8 +314,11 @@ impl Clock {
         Some(self.wrapped(time))
     }
 
-    /// Checks that all times have one unit, and returns the first if they are dates or go below
-    /// zero, else 0.
+    /// The nanoseconds to subtract from every time: the earliest time if the times are dates or go
+    /// below zero, and otherwise 0. Fails unless one unit fits all times.
+    ///
+    /// `self.counted` is the range of the bare numbers, in billionths ([`FINE`]), and `self.known`
+    /// the earliest time that has a unit. `self.usual` is the unit that the format suggests.
     pub(super) fn zero(&self) -> Result<u64, ReadError> {
         let (start, is_date) = match self.counted {
             None => {
@@ -323,11 +326,11 @@ impl Clock {
                 (start, Unit::of_date(start).is_some())
             }
             Some([least, most]) => {
-                let first_unit = Unit::of_date(least.number / FINE);
-                let last_unit = Unit::of_date(most.number / FINE);
+                let first_date_unit = Unit::of_date(least.number / FINE);
+                let last_date_unit = Unit::of_date(most.number / FINE);
                 // Nanoseconds since a start pass through the range of dates in seconds.
-                let are_counted = first_unit.is_none() && self.usual.is_some();
-                if (first_unit != last_unit && !are_counted) || self.known.is_some() {
+                let are_since_start = first_date_unit.is_none() && self.usual.is_some();
+                if (first_date_unit != last_date_unit && !are_since_start) || self.known.is_some() {
                     let line = self.known.unwrap_or(least).place.line;
                     return Err(ReadError {
                         place: most.place,
@@ -337,8 +340,9 @@ impl Clock {
 
                 // The unit was guessed from the first records, and must fit the whole file.
                 let latest = most.number.saturating_mul(self.suggested().nanoseconds()) / FINE;
-                let is_cut = are_counted && !self.has_usual_span();
-                let loses_digits = self.has_fractions && (is_cut || latest > u64::MAX.into());
+                let is_span_too_short = are_since_start && !self.has_usual_span();
+                let loses_digits =
+                    self.has_fractions && (is_span_too_short || latest > u64::MAX.into());
                 if loses_digits || self.unit.is_some_and(|unit| unit != self.suggested()) {
                     return Err(ReadError {
                         place: most.place,
@@ -347,7 +351,7 @@ impl Clock {
                 }
 
                 let start = least.number.saturating_mul(self.suggested().nanoseconds()) / FINE;
-                (start, first_unit.is_some())
+                (start, first_date_unit.is_some())
             }
         };
 
@@ -371,31 +375,32 @@ impl Clock {
     /// promises with a duration, and a clock error, depend on the unit.
     pub(super) fn doubt(
         &self,
-        first: Place,
+        first_place: Place,
         clock_error: u64,
         ledger: &mut Ledger,
     ) -> Result<Option<Warning>, ReadError> {
+        // Only bare numbers need a guess.
         let Some([least, most]) = self.counted else {
             return Ok(None);
         };
 
         // The size of a date shows its unit, and a plausible span confirms the format's own.
-        let is_usual = self.usual.is_some() && self.has_usual_span();
-        if Unit::of_date(least.number / FINE).is_some() || is_usual {
+        let fits_format_unit = self.usual.is_some() && self.has_usual_span();
+        if Unit::of_date(least.number / FINE).is_some() || fits_format_unit {
             return Ok(None);
         }
         if clock_error > 0 && self.usual.is_none() {
             return Err(ReadError {
-                place: first,
+                place: first_place,
                 problem: ReadProblem::TimesWithoutUnit,
             });
         }
 
         // Another unit is plausible if the test then lasts less than a month.
         let unit = self.suggested();
-        let line = first.line;
+        let line = first_place.line;
         let span = most.number.saturating_sub(least.number) / FINE;
-        let month = 30 * 86_400 * 1_000_000_000;
+        let month_in_nanoseconds = 30 * 86_400 * 1_000_000_000;
         for other in [
             Unit::Milliseconds,
             Unit::Seconds,
@@ -403,7 +408,7 @@ impl Clock {
             Unit::Nanoseconds,
         ] {
             let splits_nanoseconds = other == Unit::Nanoseconds && self.has_fractions;
-            let is_too_long = span.saturating_mul(other.nanoseconds()) >= month;
+            let is_too_long = span.saturating_mul(other.nanoseconds()) >= month_in_nanoseconds;
             if other == unit || splits_nanoseconds || is_too_long {
                 continue;
             }

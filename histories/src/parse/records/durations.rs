@@ -65,6 +65,7 @@ pub(super) fn settle(records: &[Record], layout: &mut Layout, ledger: &mut Ledge
             named.part = Part::End;
         }
     } else if 2 * as_start.overlapping > as_start.successions {
+        // Most calls of a client overlap, so the durations may be in another unit.
         doubt_unit(first, layout, ledger);
     }
 }

@@ -245,7 +245,7 @@ impl Fields {
         record.begin(place);
 
         // Until the first record, an object may be the one that encloses the list of records.
-        let may_list = !self.has_records;
+        let may_enclose_list = !self.has_records;
         let mut has_list = false;
         let mut syntax = JsonSyntax::new(text.text(), &mut self.strings);
         syntax.at = start;
@@ -254,7 +254,7 @@ impl Fields {
             let position = record.cells.len();
 
             // Most records have the fields of the record before, which saves looking up the key.
-            let field = if !may_list
+            let field = if !may_enclose_list
                 && let Some(&expected) = self.expected.get(position)
                 && let Some(known) = layout.fields.get(expected as usize)
                 && known.is_plain
@@ -263,7 +263,7 @@ impl Fields {
                 expected
             } else {
                 let key = syntax.key()?;
-                if may_list
+                if may_enclose_list
                     && LISTS.iter().any(|list| list.eq_ignore_ascii_case(&key))
                     && syntax.upcoming() == Some(b'[')
                 {
@@ -320,6 +320,8 @@ impl Parser for Fields {
         self.next_object(text.text(), end)
     }
 
+    /// The fast path for a JSON object whose keys have all been seen before. Returns where the next
+    /// object starts, or `None` to leave this one to the general parser.
     fn parse_usual(
         &mut self,
         text: &mut Window<'_>,

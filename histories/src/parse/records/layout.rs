@@ -318,6 +318,9 @@ impl Layout {
 
     /// Replaces the map in a cell by one cell for each member, if it describes a call or an answer.
     /// A map that is itself a stored value stays whole.
+    ///
+    /// So `"input": {"key": "x", "value": 1}` becomes a cell for the key and one for the value. A
+    /// part is the role of a field in an operation.
     fn open(&mut self, record: &mut Record, at: usize) {
         let cell = &record.cells[at];
         let Value::Map(entries) = &cell.value else {
@@ -340,7 +343,7 @@ impl Layout {
         // The members of a field without a part get no part from their names.
         let is_answer = field.part() == Some(Part::Output);
         self.opens_answers |= is_answer;
-        let inside: fn(Named) -> Option<Named> = if field.named.is_none() {
+        let part_of_member: fn(Named) -> Option<Named> = if field.named.is_none() {
             |_| None
         } else if is_answer {
             in_answer
@@ -350,7 +353,7 @@ impl Layout {
 
         record.remove(at);
         for (name, value) in entries.iter() {
-            let field = self.member(parent, name, inside);
+            let field = self.member(parent, name, part_of_member);
             self.fields[field as usize].is_met = true;
             record.cells.push(Cell::new(field, value.clone(), column));
             record.place_cell(record.cells.len() - 1, self.fields[field as usize].named);

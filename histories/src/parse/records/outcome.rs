@@ -162,6 +162,10 @@ impl RecordOutcomes {
     }
 
     /// The outcome given by a record's status, its error or else its answer, if any.
+    ///
+    /// Each of these fields holds a word, such as `ok` or `timeout`. A meaning of `None` below
+    /// stands for a word that is unfamiliar. Its outcome is unknown, unless the user has explained
+    /// it.
     fn words(&self, record: &Record, f: &Function, ledger: &mut Ledger) -> Option<(Meaning, Why)> {
         let error = record.cell(Part::Error).map(|cell| &cell.value);
         let error_word = error.filter(|error| !self.is_no_error(error)).map(word_of);
@@ -177,18 +181,20 @@ impl RecordOutcomes {
             };
         }
 
-        // The error counts, unless the status says "no such key", or is exact where the error is
-        // unfamiliar, or the error itself tells of success.
+        // If the record has both, the error counts, with three exceptions.
         let has_error = error_word.is_some();
         let by_error = error_word.map(|word| (meaning(&word, f, record, ledger), word));
         let by_status = status_word.map(|word| (meaning(&word, f, record, ledger), word));
         let (mut meant, mut word) = match (by_error, by_status) {
+            // The status says "no such key".
             (_, Some(absent @ (Some(Meaning::Absent), _))) => absent,
+            // The error is unfamiliar, and the status says exactly what went wrong.
             (Some((None, _)), Some((Some(meaning), word)))
                 if meaning != Meaning::Completed && !is_vague(&word) =>
             {
                 (Some(meaning), word)
             }
+            // The error itself tells of success.
             (Some((Some(Meaning::Completed), _)), Some(status)) => status,
             (error, status) => error.or(status)?,
         };

@@ -80,6 +80,8 @@ impl<P: Parser> RecordScanner<P> {
 }
 
 impl<P: Parser> PartScanner for RecordScanner<P> {
+    /// Parses and stores the record at `at`, and returns where the next starts. A record is usual
+    /// if the fast path can read it. `None` leaves it to the collector, which reads sequentially.
     fn record(&mut self, text: &mut Window<'_>, at: usize) -> Option<usize> {
         // After many unusual records in a row, the fast path is tried only now and then.
         if (self.unusual < PAUSE_MAX || self.unusual.is_multiple_of(PAUSE_MAX))

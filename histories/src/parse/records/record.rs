@@ -169,7 +169,8 @@ impl Record {
         has_any.then(|| Value::list(parts))
     }
 
-    /// The fields that no part was read from, and the one that names a transaction.
+    /// Takes the fields that stay on the event as extra ones: those from which no part, such as the
+    /// key or the value, was read, and the one that names a transaction. `None` if there are none.
     pub(super) fn rest(&mut self, layout: &Layout, are_events: bool) -> Option<Extra> {
         let f = self.f.as_ref();
         let mut rest = Vec::new();

@@ -55,36 +55,39 @@ fn id(record: &Record, field: u32) -> Option<&Value> {
 }
 
 impl Returns {
-    /// How the completions among the first records name their calls, if they do not repeat them.
-    /// `needs_ids` says that a client has several open calls somewhere in the file.
+    /// Finds the field by which completions refer to their calls, as `id` in
+    /// `{"type":"ok","id":7}`, from the first records. `needs_ids` says that a client has several
+    /// open calls somewhere in the file. `None` if completions need no such field, or none pairs
+    /// them.
     pub(in crate::parse::records) fn infer(records: &[Record], needs_ids: bool) -> Option<Self> {
         let ends: Vec<&Record> = records
             .iter()
             .filter(|record| is_completion(record))
             .collect();
-        let first = ends.iter().find(|end| {
+        let example = ends.iter().find(|end| {
             let has_function = end.value(Part::F).is_some() || end.has_micros();
             let may_be_linked = needs_ids && !end.is_of_nemesis();
             may_be_linked || !has_function || end.value(Part::Process).is_none()
         })?;
         let names_client = ends.iter().all(|end| end.value(Part::Process).is_some());
 
-        let client = if names_client && !needs_ids {
-            first.cell(Part::Process)
+        // The client is tried first, and then each field that is unread or an index.
+        let client_cell = if names_client && !needs_ids {
+            example.cell(Part::Process)
         } else {
             None
         };
-        let ids = first
+        let id_cells = example
             .cells
             .iter()
             .filter(|cell| cell.named.is_none_or(|named| named.part == Part::Index));
-        let mut candidates = client
+        let mut candidates = client_cell
             .into_iter()
-            .chain(ids)
+            .chain(id_cells)
             .map(|cell| Returns {
                 field: cell.field,
                 names_client,
-                has_ids: client.is_none_or(|client| client.field != cell.field),
+                has_ids: client_cell.is_none_or(|client| client.field != cell.field),
                 has_rival: false,
                 open: FxHashMap::default(),
                 calls: 0,
@@ -92,6 +95,7 @@ impl Returns {
             })
             .filter(|returns| returns.pairs(records) && (!needs_ids || returns.is_unique(records)));
 
+        // If the field repeats and another pairs the events too, this one may really be the key.
         let mut returns = candidates.next()?;
         returns.has_rival = candidates.next().is_some() && !returns.is_unique(records);
         Some(returns)
@@ -147,6 +151,8 @@ impl Returns {
         let Some(name) = self.name(record) else {
             return Ok(None);
         };
+
+        // The id is used up here. If it may also be the key, it stays on the call, to be doubted.
         let is_call = invokes(record).is_some();
         let stays_unread = is_call && self.has_rival;
         if !stays_unread
@@ -173,6 +179,7 @@ impl Returns {
             return Ok(self.has_ids.then_some(number));
         }
 
+        // A completion that names its own function can do without a remembered call.
         let Some(call) = self.open.remove(&name) else {
             if has_function || record.has_micros() {
                 return Ok(None);
