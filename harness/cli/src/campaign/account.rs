@@ -208,44 +208,55 @@ impl Account {
     /// Copies a group of failed runs from another attempt, for the seeds that had a better outcome
     /// in this attempt.
     fn adopt(&mut self, cause: &Cause) {
-        let as_bad = self
+        // Leave out the runs that have failed at least as badly in this attempt. A hunt's first
+        // runs are identified by their names, and all others by their seeds.
+        let at_least_as_bad = self
             .causes
             .iter()
             .filter(|known| known.outcome >= cause.outcome && known.stands());
-        let known: BTreeSet<&u64> = as_bad.clone().flat_map(|known| &known.seeds).collect();
-        let new: BTreeSet<u64> = cause
+        let counted_seeds: BTreeSet<&u64> = at_least_as_bad
+            .clone()
+            .flat_map(|known| &known.seeds)
+            .collect();
+        let worsened_seeds: BTreeSet<u64> = cause
             .seeds
             .iter()
-            .filter(|seed| !known.contains(seed))
+            .filter(|seed| !counted_seeds.contains(seed))
             .copied()
             .collect();
         let mut first_runs = cause.first_runs.clone();
-        first_runs.retain(|name| !as_bad.clone().any(|known| known.first_runs.contains(name)));
-        if new.is_empty() && first_runs.is_empty() {
+        first_runs.retain(|name| {
+            !at_least_as_bad
+                .clone()
+                .any(|known| known.first_runs.contains(name))
+        });
+        if worsened_seeds.is_empty() && first_runs.is_empty() {
             return;
         }
 
         self.first_runs
             .extend(first_runs.iter().map(|name| (*name, cause.outcome)));
 
-        // Each seed counts once, so the new ones leave their milder causes, or else the passes.
-        let mut moved = 0;
+        // Each seed counts once, so it leaves its milder cause, or else the passes.
+        let mut from_milder_causes = 0;
         for milder in &mut self.causes {
-            moved += milder.drop_seeds(|seed| new.contains(&seed));
+            from_milder_causes += milder.drop_seeds(|seed| worsened_seeds.contains(&seed));
         }
-        let count = new.len() as u64;
-        self.passed = self.passed.saturating_sub(count.saturating_sub(moved));
+        let count = worsened_seeds.len() as u64;
+        self.passed = self
+            .passed
+            .saturating_sub(count.saturating_sub(from_milder_causes));
 
         // The counts of settings, faults and log lines cannot be split by seed, so they are copied
         // only if all seeds are.
         let mut circumstances = CircumstanceCounts::default();
-        if new.len() == cause.seeds.len() {
+        if worsened_seeds.len() == cause.seeds.len() {
             circumstances.add(&cause.circumstances);
         }
         self.note(Cause {
             circumstances,
             count: count + first_runs.len() as u64,
-            seeds: new.into_iter().collect(),
+            seeds: worsened_seeds.into_iter().collect(),
             first_runs,
             ..cause.clone()
         });

@@ -21,6 +21,8 @@ pub(crate) struct Merger {
 }
 
 impl Merger {
+    /// Adds the results of a shard, or of several, to those of the whole campaign.
+    ///
     /// # Errors
     /// If the results are of another campaign than the earlier ones.
     pub(crate) fn add(&mut self, results: Results) -> Result<()> {

@@ -132,7 +132,7 @@ impl Repetition<'_> {
             sweep.wanted = Some(Wanted::Findings(earlier.hits_missing()));
         }
         let race_search = RaceSearch::new(goal);
-        let make = |id: RunId| {
+        let make_run = |id: RunId| {
             let perform_whole = |plan| workers.perform_until(id, plan, &stop_request);
             let plan = self.plan_of(id.seed)?;
             let mut run = if let (Goal::Rate(_), Some(finding)) = (goal, self.finding) {
@@ -147,26 +147,27 @@ impl Repetition<'_> {
             Ok(run)
         };
 
-        let mut red = None;
-        let ends_at_red = !matches!(goal, Goal::Rate(_));
-        let has_ended = |red: &Option<DecidedRun>| ends_at_red && red.is_some();
+        let mut kept_violation = None;
+        let ends_at_violation = !matches!(goal, Goal::Rate(_));
+        let has_ended = |kept: &Option<DecidedRun>| ends_at_violation && kept.is_some();
         let mut repeated = self.read(sweep.results(), goal);
         // Runs that test nothing are made up for in a further round.
-        while !has_ended(&red) && !repeated.is_over(goal) && !sweep.is_late() {
+        while !has_ended(&kept_violation) && !repeated.is_over(goal) && !sweep.is_late() {
             if let Some(passes) = repeated.passes_wanted(goal) {
                 sweep.end_after(passes - repeated.rate.runs);
             }
 
             let mut failure = None;
-            sweep.run(&make, &mut |results, run| {
+            sweep.run(&make_run, &mut |results, run| {
                 let so_far = self.read(results, goal);
                 if jobs == 1 {
                     console::progress(&format!("run {}: {}", so_far.made, run.in_brief()));
                 }
-                if let Err(error) = self.keep_or_remove(&run, goal, &mut red) {
+                if let Err(error) = self.keep_or_remove(&run, goal, &mut kept_violation) {
                     failure.get_or_insert(error);
                 }
-                failure.is_none() && !has_ended(&red) && !so_far.is_over(goal)
+                // The sweep goes on while this is true.
+                failure.is_none() && !has_ended(&kept_violation) && !so_far.is_over(goal)
             })?;
             if let Some(failure) = failure {
                 return Err(failure);
@@ -174,10 +175,10 @@ impl Repetition<'_> {
             repeated = self.read(sweep.results(), goal);
         }
 
-        if repeated.is_hopeless() && !has_ended(&red) && !repeated.is_interrupted {
+        if repeated.is_hopeless() && !has_ended(&kept_violation) && !repeated.is_interrupted {
             return Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim())));
         }
-        repeated.red = red;
+        repeated.red = kept_violation;
         Ok(repeated)
     }
 
@@ -282,15 +283,15 @@ impl Repetition<'_> {
     /// Sums up the runs so far: the finding's rate, other findings, and the runs that tested
     /// nothing.
     fn read(&self, results: &Results, goal: Goal) -> Repeated {
-        let is_other = |cause: &&Cause| {
+        let is_other_finding = |cause: &&Cause| {
             cause.outcome == RunOutcome::Violation && !self.is_the_finding(Some(&cause.signature))
         };
         let is_untested = |cause: &&Cause| {
-            let may_hide_finding = matches!(goal, Goal::Absence(_)) && is_other(cause);
+            let may_hide_finding = matches!(goal, Goal::Absence(_)) && is_other_finding(cause);
             cause.outcome != RunOutcome::Violation || may_hide_finding
         };
 
-        let others = results.count_where(is_other);
+        let others = results.count_where(is_other_finding);
         let untested = results.count_where(is_untested);
         let hits = results.count(RunOutcome::Violation) - others;
         let mut rate = Rate::of(hits, results.runs() - untested);
@@ -309,22 +310,25 @@ impl Repetition<'_> {
         // Report the main reason for untested runs: an unexplained symptom if there is one, or else
         // the most frequent reason.
         let causes = results.accounts.iter().flat_map(|account| &account.causes);
-        let obstacle = causes
+        let main_obstacle = causes
             .clone()
             .filter(is_untested)
             .max_by_key(|cause| (cause.open, cause.count));
-        let other = causes.clone().find(is_other).map(|cause| &cause.smallest);
+        let other_run = causes
+            .clone()
+            .find(is_other_finding)
+            .map(|cause| &cause.smallest);
 
         Repeated {
             rate,
             made: results.runs() + results.unfinished().len() as u64,
             others,
-            other_finding: other.map(|run| format!("{}: {}", run.finding, run.brief())),
+            other_finding: other_run.map(|run| format!("{}: {}", run.finding, run.brief())),
             red: None,
             is_interrupted: results.is_interrupted(),
-            has_open_run: obstacle.is_some_and(|cause| cause.open),
+            has_open_run: main_obstacle.is_some_and(|cause| cause.open),
             untested: untested - unserved,
-            why_untested: obstacle
+            why_untested: main_obstacle
                 .map(|cause| cause.smallest.what.clone())
                 .unwrap_or_default(),
             panic: results.panics().into_iter().next(),

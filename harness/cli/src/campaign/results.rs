@@ -198,13 +198,13 @@ impl Results {
         if self.is_whole {
             for siblings in self.accounts.chunk_by(|a, b| a.part.is_sibling_of(b.part)) {
                 // The accounts are in the order of their shards, so absent ones are the gaps.
-                let any = siblings[0].part;
-                let mut previous = 0;
+                let first_part = siblings[0].part;
+                let mut previous_shard = 0;
                 for account in siblings {
-                    missing.extend(absence(any, previous, account.part.part - 1));
-                    previous = account.part.part;
+                    missing.extend(absence(first_part, previous_shard, account.part.part - 1));
+                    previous_shard = account.part.part;
                 }
-                missing.extend(absence(any, previous, any.of));
+                missing.extend(absence(first_part, previous_shard, first_part.of));
             }
         }
 

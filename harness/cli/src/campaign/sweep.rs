@@ -227,7 +227,7 @@ impl Sweep {
         let jobs = self.jobs.count.min(planned.unwrap_or(usize::MAX));
 
         // A run in this process shows its own progress, so the sweep then shows none.
-        let is_alone = self.jobs.place == Place::Here;
+        let runs_in_this_process = self.jobs.place == Place::Here;
         let now = self.watch.seconds();
         let shared = Mutex::new(Shared {
             runs_before: self.results.runs(),
@@ -237,13 +237,13 @@ impl Sweep {
             is_timed_out: false,
             running: 0,
             processor: Processor::watch(),
-            bar: if is_alone {
+            bar: if runs_in_this_process {
                 None
             } else {
                 Bar::of(BAR_STEPS.into())
             },
             begun_at: now,
-            line_due: if is_alone {
+            line_due: if runs_in_this_process {
                 f64::MAX
             } else {
                 now + PROGRESS_SECONDS
@@ -252,7 +252,7 @@ impl Sweep {
         });
 
         lock(&shared).tick();
-        if is_alone {
+        if runs_in_this_process {
             work(&shared, make);
         } else {
             pool::run_on_threads(jobs, &|| work(&shared, make), &mut || lock(&shared).tick());
@@ -389,16 +389,19 @@ impl Shared<'_, '_> {
         // The sweep ends with its last run or at its time limit, whichever comes first.
         let spent = now - self.begun_at;
         let made = runs - self.runs_before;
-        let by_runs = match planned {
+        let left_by_runs = match planned {
             Some(all) if made > 0 => Some(spent * all.saturating_sub(runs) as f64 / made as f64),
             _ => None,
         };
-        let by_time = self
+        let left_by_time = self
             .sweep
             .stop
             .duration
             .map(|limit| (limit.as_secs_f64() - now).max(0.0));
-        let left = by_runs.into_iter().chain(by_time).reduce(f64::min);
+        let left = left_by_runs
+            .into_iter()
+            .chain(left_by_time)
+            .reduce(f64::min);
 
         let done = match planned {
             Some(planned) if matches!(self.sweep.wanted, Some(Wanted::Findings(_))) => {
@@ -409,7 +412,7 @@ impl Shared<'_, '_> {
         };
         let findings = counted(self.sweep.results.count(RunOutcome::Violation), "finding");
         let is_closed =
-            self.sweep.schedule.is_closed() || by_time.is_some_and(|seconds| seconds <= 0.0);
+            self.sweep.schedule.is_closed() || left_by_time.is_some_and(|seconds| seconds <= 0.0);
         if is_closed && self.running > 0 {
             let words = format!("{done}, {findings}; waiting for the runs that have begun");
             return (1.0, words);

@@ -111,16 +111,18 @@ impl CampaignFolder {
         }
     }
 
+    /// Reads what the log of a shard's attempt has gained since the last call. Its results and its
+    /// end go into `attempt`, and the recordings of its runs are unpacked.
     fn read_log(
         &mut self,
         path: &Path,
         shard: u64,
-        number: u32,
+        attempt_number: u32,
         attempt: &mut Attempt,
     ) -> Result<()> {
-        let runs = self.runs_of(shard, number);
+        let runs_folder = self.runs_of(shard, attempt_number);
         let mut file = File::open(path)?;
-        let offset = self.read.entry((shard, number)).or_default();
+        let offset = self.read.entry((shard, attempt_number)).or_default();
         file.seek(SeekFrom::Start(*offset))?;
 
         // A line without its newline is still being written, and is left for the next call.
@@ -133,8 +135,9 @@ impl CampaignFolder {
                 Some(Frame::Results(json)) => attempt.results = Some(Results::from_json(&json)?),
                 // Only warn if unpacking fails, so that the results after it are still read.
                 Some(Frame::Run(run)) => {
-                    let unpacked = pack::extract(&mut &run[..], &runs)
-                        .with_context(|| format!("a run cannot be unpacked in {}", runs.display()));
+                    let unpacked = pack::extract(&mut &run[..], &runs_folder).with_context(|| {
+                        format!("a run cannot be unpacked in {}", runs_folder.display())
+                    });
                     console::warn_on_error(unpacked.map_err(Failure::Broken));
                 }
                 Some(Frame::End(end)) => attempt.end = Some(end),

@@ -80,7 +80,8 @@ impl<'a> Watch<'a> {
         }
     }
 
-    /// Asks the engine, reads the logs, and submits the retries that are needed.
+    /// Polls the campaign once: asks the cluster's scheduler for the states of the shards, reads
+    /// their logs, prints what is new, and submits the retries that are needed.
     pub(crate) fn look(&mut self, engine: &mut dyn Engine) -> Result<()> {
         // Ask for the states before reading the logs, so that an ended shard's log is read to its
         // end.
@@ -104,7 +105,8 @@ impl<'a> Watch<'a> {
             .any(|state| *state == ShardState::Running);
         for shard in 1..=self.job.shards {
             let need = self.need(shard);
-            for trouble in self.shards[&shard].troubles(need != Need::Time) {
+            let is_attempt_over = need != Need::Time;
+            for trouble in self.shards[&shard].troubles(is_attempt_over) {
                 self.tell_once(format!("shard {shard}/{}, {trouble}", self.job.shards));
             }
             // Print why shards wait only if none runs. Otherwise the cluster is usually just full.
@@ -251,7 +253,8 @@ impl<'a> Watch<'a> {
                     why: format!("{name} {why}"),
                 });
             }
-            let troubles = attempts.troubles(self.need(shard) != Need::Time);
+            let is_attempt_over = self.need(shard) != Need::Time;
+            let troubles = attempts.troubles(is_attempt_over);
             notes.extend(troubles.iter().map(|trouble| format!("{name}, {trouble}")));
         }
 

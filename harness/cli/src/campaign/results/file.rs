@@ -58,6 +58,8 @@ fn troubles_by_seed<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<u64, 
 }
 
 impl Results {
+    /// Parses a results file of this release or an older one, and refuses it if its counts do not
+    /// add up.
     pub(crate) fn from_json(json: &[u8]) -> Result<Self> {
         let mut file: ResultsFile = serde_json::from_slice(&as_utf8(json))?;
         ensure!(!file.parts.is_empty(), "it names no seeds");
@@ -116,6 +118,8 @@ impl ResultsFile {
     /// Rebuilds the accounts of an older file, which has only sums over its parts and a list of
     /// violations.
     fn accounts_from_sums(&self) -> Vec<Account> {
+        // A part is one shard of a range of seeds. A failed run belongs to the part that has its
+        // seed, or to the first part if the file lacks that one.
         let mut ranges = self.parts.clone();
         ranges.dedup_by(|part, other| part.is_sibling_of(*other));
         let present: BTreeSet<&Part> = self.parts.iter().collect();
@@ -129,13 +133,13 @@ impl ResultsFile {
 
         let mut causes: BTreeMap<Part, Vec<Cause>> = BTreeMap::new();
         for found in &self.findings {
-            let known = causes.entry(owner_of(found.seed)).or_default();
-            match known.last_mut() {
+            let causes_of_part = causes.entry(owner_of(found.seed)).or_default();
+            match causes_of_part.last_mut() {
                 Some(cause) if is_just_one_more(cause, found) => {
                     cause.count += 1;
                     cause.seeds.push(found.seed);
                 }
-                _ => known.push(cause_of(found)),
+                _ => causes_of_part.push(cause_of(found)),
             }
         }
         for cause in self.troubles_from_sums() {
@@ -146,7 +150,7 @@ impl ResultsFile {
         }
 
         // The file does not say which part had which passes, so they fill the parts in order.
-        let mut passes = self.passed;
+        let mut passes_left = self.passed;
         let mut accounts = Vec::new();
         for part in &self.parts {
             let planned = part.share_of(part.end - part.first);
@@ -157,8 +161,8 @@ impl ResultsFile {
                 .iter()
                 .map(|cause| cause.count)
                 .fold(0, u64::saturating_add);
-            account.passed = passes.min(planned.saturating_sub(failed));
-            passes -= account.passed;
+            account.passed = passes_left.min(planned.saturating_sub(failed));
+            passes_left -= account.passed;
             account.runs = account.passed + failed;
             account.finished = account.runs >= planned;
             accounts.push(account);

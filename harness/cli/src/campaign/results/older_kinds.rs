@@ -13,21 +13,25 @@ use crate::campaign::account::record::HuntRecord;
 const FIXED_TIME: &str = "whether time is set";
 
 impl Results {
-    /// The kinds of `hunt`, which is this hunt or one that it remembers. The seeds give the
-    /// lengths. Each finding is taken to need the longest of them, and breakpoints if this hunt had
-    /// any.
+    /// Estimates how many runs of each kind a hunt had, if its release did not count them. `hunt`
+    /// is this hunt, or an earlier one that it remembers.
+    ///
+    /// The length of a run follows from its seed. Each finding is assumed to need the longest of
+    /// those lengths, and breakpoints if this hunt had any.
     pub(crate) fn estimated_kinds(&self, hunt: &HuntRecord) -> RunsByKind {
         let races = self.hunt_facts().and_then(|facts| facts.races);
         let mut kind = RunKind {
             has_breakpoints: races.is_some_and(|races| races.instructions > 0),
             ..RunKind::default()
         };
+
         let mut kinds = RunsByKind::default();
         if LabKind::of(&self.subject.lab).is_simulated() || hunt.scope.contains_key(FIXED_TIME) {
             kinds.entry(kind).passed = hunt.passed;
         } else {
-            let all = hunt.seeds.end.saturating_sub(hunt.seeds.start);
-            let failed = all.saturating_sub(hunt.passed);
+            // It is not known which seeds failed, so all failures are subtracted from each length.
+            let all_seeds = hunt.seeds.end.saturating_sub(hunt.seeds.start);
+            let failed = all_seeds.saturating_sub(hunt.passed);
             for length in Length::ALL {
                 let seeds = count_seeds(&hunt.seeds, length);
                 if seeds > 0 {

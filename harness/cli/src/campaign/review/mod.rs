@@ -121,19 +121,19 @@ impl<'a> Review<'a> {
     /// Gives each finding its trend over the `earlier` hunts, and lists their findings that this
     /// hunt lacks.
     fn compare_with(&mut self, earlier: &[HuntRecord]) {
-        let own = self.record();
-        let hunts: Vec<&HuntRecord> = earlier.iter().chain([&own]).collect();
+        let this_hunt = self.record();
+        let hunts: Vec<&HuntRecord> = earlier.iter().chain([&this_hunt]).collect();
 
         // An entry of `hunt.known` splits the runs of a signature into the known bug and the rest,
         // and each part has its own trend.
-        let unknown = match &self.reach {
+        let outside_known_bugs = match &self.reach {
             Some(reach) => RunsOf::NoEntry(&reach.facts.known_entries),
             None => RunsOf::All,
         };
         for finding in self.findings.iter_mut().chain(&mut self.known) {
             let part = match &finding.cause.known {
                 Some(known) => RunsOf::Entry(&known.entry),
-                None => unknown,
+                None => outside_known_bugs,
             };
             finding.trend =
                 TrackedFinding::new(&finding.cause.signature, part, &hunts).through(&hunts);
@@ -142,9 +142,9 @@ impl<'a> Review<'a> {
         // This hunt also lacks an earlier finding if `hunt.known` now covers all runs that have it.
         let sightings: BTreeMap<_, _> = earlier.iter().flat_map(|hunt| &hunt.findings).collect();
         for (signature, sighting) in sightings {
-            let part = match own.findings.get(signature) {
+            let part = match this_hunt.findings.get(signature) {
                 None => RunsOf::All,
-                Some(now) if now.runs == total(now.known.values().copied()) => unknown,
+                Some(now) if now.runs == total(now.known.values().copied()) => outside_known_bugs,
                 Some(_) => continue,
             };
             if let Some(trend) = TrackedFinding::new(signature, part, &hunts).through(&hunts) {

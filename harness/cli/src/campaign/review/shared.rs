@@ -107,8 +107,9 @@ fn candidates(all: &CircumstanceCounts) -> Vec<Circumstance> {
     candidates
 }
 
-/// The sets of a setting's values that are worth testing: each word, each frequent number, and the
-/// numbers below and above a few cuts.
+/// The sets of a setting's values that are worth testing, given how many runs had each value. They
+/// are each word, each frequent number, and the numbers on either side of a few cuts: a cut between
+/// 10 and 20 in 5, 10, 20, 40 gives the ranges 5 to 10 and 20 to 40.
 fn value_sets(values: &Counts) -> Vec<ValueSet> {
     let runs_per_part = total(values.values().copied()).div_ceil(PARTS);
     let mut sets = Vec::new();

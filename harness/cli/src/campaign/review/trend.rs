@@ -129,19 +129,20 @@ impl<'f> TrackedFinding<'f> {
         let episode = self.last_episode(hunts);
         let latest = *hunts.last()?;
         let first = *episode.present.first()?;
-        let (last, before) = episode.present.split_last()?;
+        let (last_with_finding, earlier_hunts) = episode.present.split_last()?;
 
+        // `gone_for` counts hunts. It is 0 until enough runs have passed to call the finding gone.
         let mark = match episode.gone_for {
             0 if episode.untested_for > GONE_LISTED => return None,
             0 if !self.shows_in(latest) => Mark::Unseen,
-            0 if before.is_empty() => Mark::New,
+            0 if earlier_hunts.is_empty() => Mark::New,
             0 => Mark::Ongoing,
             1..=GONE_LISTED => Mark::Gone,
             _ => return None,
         };
 
         let rates = self.rates_by_kind(&episode);
-        let since = RunsSince::of(&episode.absent, &rates);
+        let runs_since = RunsSince::of(&episode.absent, &rates);
         let mut trend = Trend {
             mark,
             rate: self.rate_over(&episode.present),
@@ -150,24 +151,24 @@ impl<'f> TrackedFinding<'f> {
             first_seen: first.started.clone(),
             has_returned: episode.has_returned,
             risen_from: None,
-            passes_since: since.passed,
-            other_findings_since: since.with_other_findings,
+            passes_since: runs_since.passed,
+            other_findings_since: runs_since.with_other_findings,
             passes_needed: None,
             differences: Vec::new(),
         };
 
         if mark == Mark::Ongoing {
-            let was = self.rate_over(&independent(before));
-            let now = self.rate_over(&[latest]);
-            let is_higher = now.share() > RISE_MIN * was.share();
-            if is_higher && now.chance_of_lead_over(was) <= RISE_CHANCE {
-                trend.risen_from = Some(was);
+            let earlier_rate = self.rate_over(&independent(earlier_hunts));
+            let latest_rate = self.rate_over(&[latest]);
+            let is_higher = latest_rate.share() > RISE_MIN * earlier_rate.share();
+            if is_higher && latest_rate.chance_of_lead_over(earlier_rate) <= RISE_CHANCE {
+                trend.risen_from = Some(earlier_rate);
             }
         } else if mark == Mark::Unseen {
             trend.passes_needed = self
                 .rate_to_beat(&episode, &rates)
-                .passes_needed_beside(since.open);
-            trend.differences = latest.differences_from(last);
+                .passes_needed_beside(runs_since.open);
+            trend.differences = latest.differences_from(last_with_finding);
             if trend.differences.is_empty() {
                 trend.differences.extend(rates.lack_in(&latest.kinds));
             }
@@ -186,6 +187,7 @@ impl<'f> TrackedFinding<'f> {
                     episode = Episode::default();
                     episode.has_returned = true;
                 }
+                // The bug was there in the hunts that missed it, so they count for its rate.
                 episode.present.append(&mut episode.absent);
                 episode.present.push(hunt);
                 episode.untested_for = 0;
@@ -200,6 +202,7 @@ impl<'f> TrackedFinding<'f> {
                 episode.untested_for = 0;
                 episode.absent.push(hunt);
 
+                // The finding is gone once too many runs have passed for its earlier rate.
                 let rates = self.rates_by_kind(&episode);
                 let since = RunsSince::of(&episode.absent, &rates);
                 let rate = self.rate_to_beat(&episode, &rates);

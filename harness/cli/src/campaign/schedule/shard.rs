@@ -89,38 +89,40 @@ pub(crate) fn parse_shard(text: &str) -> Result<Shard, String> {
     }
 }
 
-/// The shard that the environment names.
+/// Finds out which shard this process is, from the environment variables in which a job scheduler
+/// gives a job's index and the number of jobs.
 fn from_environment(variable: &dyn Fn(&str) -> Option<String>) -> Result<Shard, String> {
     for scheduler in &SCHEDULERS {
         let Some(index) = number_in(scheduler.index, variable)? else {
             continue;
         };
 
-        let mut count = scheduler.count;
-        let mut first = scheduler.first;
+        let mut count_variable = scheduler.count;
+        let mut first_index = scheduler.first;
         let mut step = 1;
         // A Slurm array may have any first index and step. One that reruns a few tasks does not
         // show the number of shards, so `TESTIMONY_SHARDS` has to give it.
         if scheduler.name == "Slurm" && variable(SHARDS).is_some() {
-            count = SHARDS;
+            count_variable = SHARDS;
         } else if scheduler.name == "Slurm" {
-            first = number_in("SLURM_ARRAY_TASK_MIN", variable)?.unwrap_or(first);
+            first_index = number_in("SLURM_ARRAY_TASK_MIN", variable)?.unwrap_or(first_index);
             step = number_in("SLURM_ARRAY_TASK_STEP", variable)?
                 .unwrap_or(step)
                 .max(1);
         }
 
         let name = scheduler.name;
-        let place = scheduler.index;
-        let Some(parts) = number_in(count, variable)? else {
+        let index_variable = scheduler.index;
+        let Some(parts) = number_in(count_variable, variable)? else {
             return Err(format!(
-                "{place} is set, as under {name}, but {count} is not"
+                "{index_variable} is set, as under {name}, but {count_variable} is not"
             ));
         };
-        return match index.checked_sub(first).map(|offset| offset / step) {
+        return match index.checked_sub(first_index).map(|offset| offset / step) {
             Some(part) if part < parts => Ok(Shard { part, parts }),
             _ => Err(format!(
-                "{place} is {index} and {count} is {parts}, but the first job has {first}"
+                "{index_variable} is {index} and {count_variable} is {parts}, but the first job \
+                 has {first_index}"
             )),
         };
     }

@@ -47,6 +47,7 @@ impl Results {
         text + &self.headline() + "\n"
     }
 
+    /// One line with the campaign's outcome, the number of runs of each outcome, and the work done.
     pub(super) fn headline(&self) -> String {
         let seconds = self.seconds;
         let virtual_seconds = self.virtual_seconds();

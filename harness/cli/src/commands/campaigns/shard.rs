@@ -102,6 +102,8 @@ pub(crate) fn run(arguments: &ShardArguments) -> Result<u8, Failure> {
     Ok(end.code)
 }
 
+/// Starts the shard's command as a child process, which writes its files to `scratch` and both of
+/// its streams to `output`.
 fn start(arguments: &ShardArguments, scratch: &Path, output: File) -> Result<Child, Failure> {
     // The job carries the scenario and the regressions in variables, and the command needs files.
     let mut words = arguments.words.clone();
@@ -189,17 +191,21 @@ impl Relay<'_> {
         if file != self.file
             && let Ok(results) = self.read(&file)
         {
-            has_news |= self.results.as_ref().is_none_or(|known| {
-                known.causes().len() != results.causes().len()
-                    || known.findings.len() != results.findings.len()
+            has_news |= self.results.as_ref().is_none_or(|previous| {
+                previous.causes().len() != results.causes().len()
+                    || previous.findings.len() != results.findings.len()
             });
             self.file = file;
             self.results = Some(results);
         }
 
         let now = self.clock.seconds();
-        let is_due = (has_news || now >= self.due) && (is_last || self.bytes < PLANS_UP_TO);
-        if is_due && let Some(mut results) = self.results.clone() {
+        let is_due = has_news || now >= self.due;
+        let has_room = is_last || self.bytes < PLANS_UP_TO;
+        if is_due
+            && has_room
+            && let Some(mut results) = self.results.clone()
+        {
             if !is_last {
                 // Only the final results include the counts of settings, faults and log lines,
                 // which would otherwise fill the log.
@@ -207,6 +213,7 @@ impl Relay<'_> {
                     account.forget_circumstances();
                 }
             }
+            // Updates become rarer as the shard gets older, since the log's size is limited.
             self.due = now + (now / 20.0).max(2.0);
             self.send(&Frame::Results(results.to_json().into_bytes()).to_line())?;
             self.relay_runs(&results, &runs)?;

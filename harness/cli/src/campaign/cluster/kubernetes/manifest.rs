@@ -17,6 +17,7 @@ pub(super) const CONTAINER: &str = "shard";
 /// The time that a terminated shard gets to heal its cluster, judge its runs and have its log read.
 const GRACE_SECONDS: u32 = 90;
 
+/// The manifest of the Kubernetes job that runs all shards, or only the shard of `retry`.
 pub(super) fn build(job: &Job, retry: Option<Retry>) -> Value {
     let mut labels = json!({ CAMPAIGN: job.name });
     let mut name = job.name.clone();

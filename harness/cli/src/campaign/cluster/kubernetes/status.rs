@@ -27,6 +27,7 @@ pub(super) struct Pod {
 
 /// The states of the shards, and the pods, from what `kubectl get jobs,pods` has listed.
 pub(super) fn parse(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>, Vec<Pod>) {
+    // A shard that has no job any more was cancelled.
     let mut states: BTreeMap<u64, ShardState> = (1..=shards)
         .map(|shard| (shard, ShardState::Cancelled))
         .collect();
@@ -38,6 +39,7 @@ pub(super) fn parse(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>,
     for job in jobs {
         let labels = &job["metadata"]["labels"];
         let Some(shard) = number(&labels[SHARD]) else {
+            // This is the original job, which has an index for each shard.
             states.extend((1..=shards).map(|shard| (shard, state_in(job, shard - 1))));
             continue;
         };
@@ -58,13 +60,14 @@ pub(super) fn parse(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>,
         .filter_map(pod)
         .collect();
     for pod in &pods {
-        let first = first_attempts.get(&pod.shard).copied().flatten();
-        let is_of_latest_job = first <= Some(pod.attempt.into());
+        let first_attempt = first_attempts.get(&pod.shard).copied().flatten();
+        let is_of_latest_job = first_attempt <= Some(pod.attempt.into());
         if is_of_latest_job
             && let Some(code) = pod.unnoticed_exit
             && let Some(state) = states.get_mut(&pod.shard)
         {
             *state = match code {
+                // A violation, a usage error and an undecided run are not retried.
                 1..=3 => ShardState::Failed,
                 _ => ShardState::Ended,
             };
