@@ -119,8 +119,8 @@ pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
             _ => bail!("{name:?} is not a regular file"),
         }
 
-        // Skip hidden top-level files. They are Testimony's own bookkeeping, and a foreign one
-        // could point to any folder.
+        // Skip hidden files at the top of the run's folder, whose name is the first part of each
+        // path. They are Testimony's own bookkeeping, and a foreign one could point to any folder.
         let top = name.iter().filter(|part| *part != ".").nth(1);
         if top.is_some_and(|top| top.as_encoded_bytes()[0] == b'.') {
             continue;

@@ -132,6 +132,7 @@ impl Reading {
     }
 }
 
+/// Translates the user's options for reading a history into the settings of the parser.
 fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
     let mut conventions = Conventions::new().threads(limits::cores());
     let starts_filled = !matches!(reading.initial.as_deref(), None | Some("null" | UNKNOWN));

@@ -171,7 +171,7 @@ impl Runs {
         // A folder that has changed since its run may hold the user's own files.
         let mut runs = self.marked();
         runs.retain(|run| contents::is_untouched(run));
-        let mut taken = size(&runs);
+        let mut used_bytes = size(&runs);
         runs.retain(|run| run != newest);
 
         for order in [PruneOrder::Passes, PruneOrder::Data, PruneOrder::Others] {
@@ -180,32 +180,32 @@ impl Runs {
             } else {
                 limit.min(room)
             };
-            if taken <= limit {
+            if used_bytes <= limit {
                 break;
             }
 
-            let mut count = 0;
+            let mut pruned_runs = 0;
             for run in &runs {
-                if taken <= limit - limit / 10 {
+                if used_bytes <= limit - limit / 10 {
                     break;
                 }
                 let freed = order.remove_from(run);
-                taken = taken.saturating_sub(freed);
+                used_bytes = used_bytes.saturating_sub(freed);
                 if freed > 0 {
-                    count += 1;
+                    pruned_runs += 1;
                 }
             }
 
-            if count > 0 {
+            if pruned_runs > 0 {
                 let out = self.out.display();
-                let what = order.in_words(count);
+                let what = order.in_words(pruned_runs);
                 let limit = disk::in_words(limit);
                 console::tell(&format!(
                     "{out}: removed {what}, to stay below {limit} (--out-limit)"
                 ));
             }
         }
-        taken
+        used_bytes
     }
 }
 

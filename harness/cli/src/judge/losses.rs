@@ -50,13 +50,15 @@ pub(super) fn count(judged: &mut JudgedHistory, summary: &RunSummary, faults: &[
         detailed.detail.losses = losses(&file.history, setting);
     }
 
+    // If the violation follows a kill, note whether writes were missing after that restart, before
+    // a fault of another kind could have hidden them.
     let found = detailed.judgement.verdict.counterexample();
     let operations = found.iter().flat_map(|found| found.operations.operations());
-    let answered = operations.filter_map(|operation| operation.end?.time).max();
-    if let Some(calm) = answered.and_then(|time| calm_after_a_kill(faults, time))
+    let last_answer_at = operations.filter_map(|operation| operation.end?.time).max();
+    if let Some(after_kill) = last_answer_at.and_then(|time| calm_after_a_kill(faults, time))
         && file.promise().is_none()
     {
-        let missing = lost_in_restart(&file.history, setting, &calm);
+        let missing = lost_in_restart(&file.history, setting, &after_kill);
         detailed.detail.misses_writes_after_restart = missing.is_some();
     }
 }

@@ -126,6 +126,8 @@ fn shrink_again(protocol: Protocol, run: &Path, options: &Options) -> Result<Rep
     report_of_shrunk(protocol, shrunk)
 }
 
+/// Runs a Rust test of a protocol as a hunt in the simulator, or replays the one run that
+/// `TESTIMONY_REPLAY` names.
 fn test(protocol: Protocol, variety: Variety, options: &Options) -> Result<Report, Failure> {
     let (mut draft, info) = protocol.target(options)?;
     let seeds = seeds(options)?;
@@ -134,7 +136,7 @@ fn test(protocol: Protocol, variety: Variety, options: &Options) -> Result<Repor
         out: options.out_folder(),
         ..Storage::default()
     };
-    let hunting = HuntOptions {
+    let hunt_options = HuntOptions {
         variety,
         duration: options.duration,
         runs: seeds.count,
@@ -159,8 +161,9 @@ fn test(protocol: Protocol, variety: Variety, options: &Options) -> Result<Repor
         limits: &protocol.limits(),
         simulator: protocol.simulator,
     };
-    let mut setup = HuntSetup::new(hunting, None, draft.clone(), info, Choices::default())?;
+    let mut setup = HuntSetup::new(hunt_options, None, draft.clone(), info, Choices::default())?;
     setup.set_promises(Promises::default());
+
     // `TESTIMONY_REPLAY` applies to every test of the crate. Tests of other protocols ignore it,
     // and run as usual.
     let replayed = variable(REPLAY)
@@ -177,12 +180,17 @@ fn test(protocol: Protocol, variety: Variety, options: &Options) -> Result<Repor
             "{REPLAY} names a run of another protocol or mode, so this test runs as usual"
         ));
     }
-    let trial = setup.plan(Draft {
+
+    // Refuse a test whose runs could not be replayed, or that could not notice a lost command.
+    let trial_plan = setup.plan(Draft {
         seed: Some(0),
         time: draft.time.or(Some(TRIAL_TIME)),
         ..draft
     });
-    if !simulation::repeats(protocol.simulator, trial.as_ref().unwrap_or(&setup.usual))? {
+    if !simulation::repeats(
+        protocol.simulator,
+        trial_plan.as_ref().unwrap_or(&setup.usual),
+    )? {
         return Err(Failure::usage(anyhow!(protocol.not_deterministic())));
     }
     if !(protocol.can_show_losses)() {
@@ -217,6 +225,7 @@ fn report_of_hunt(
         folder: None,
         counts: Some(Box::new(Counts::of(results))),
     };
+
     if report.outcome == RunOutcome::Pass {
         announce_pass(setup, results);
         if options.records_a_pass {
@@ -232,7 +241,8 @@ fn report_of_hunt(
         return Ok(report);
     }
 
-    let Some(first) = finished.first else {
+    // Without a finding, show the first run that did not pass.
+    let Some(first_finding) = finished.first else {
         if let Some(&seed) = results.troubles.keys().next()
             && let Ok(plan) = setup.plan(setup.draft(seed)?)
             && let Ok(run) = replay(protocol, &plan, &setup.options.storage.out)
@@ -242,7 +252,7 @@ fn report_of_hunt(
         }
         return Ok(report);
     };
-    if first.is_erratic {
+    if first_finding.is_erratic {
         report.text += &format!("\nwarning: {}\n", protocol.not_deterministic());
         return Ok(report);
     }
@@ -255,14 +265,14 @@ fn report_of_hunt(
     let run = match of_shrunk {
         Some(run) => run,
         None => {
-            let folder = RunFolder::open(first.run.folder.as_ref())?;
+            let folder = RunFolder::open(first_finding.run.folder.as_ref())?;
             report_of(protocol, &DecidedRun::load(folder, &protocol.limits())?)
         }
     };
     report.text += &format!("\n{}", run.text);
     report.folder = run.folder;
-    if !first.is_regression {
-        let seed = first.found.seed;
+    if !first_finding.is_regression {
+        let seed = first_finding.found.seed;
         report.text += &format!("find it again, on any machine: {SEED}={seed} cargo test\n");
     }
     Ok(report)

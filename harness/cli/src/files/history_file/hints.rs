@@ -102,7 +102,8 @@ fn has_no_operations(name: &str, error: &CompactError) -> bool {
     }
 }
 
-/// A hint about the fields of a table or JSON file. `None` if the error needs none.
+/// Advises the user which fields of a table or JSON file to name with `--columns`, after reading it
+/// has failed. `draft` holds what the reader could guess. `None` if the error is not about fields.
 fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
     if draft.needs_json {
         return Some(format!(
@@ -112,7 +113,8 @@ fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
         ));
     }
 
-    let drafted: Vec<&str> = draft.lacking.iter().map(|part| part.name()).collect();
+    // Find the parts of an operation, such as its key, for which no field is known.
+    let lacking_in_draft: Vec<&str> = draft.lacking.iter().map(|part| part.name()).collect();
     let lacking = match error {
         CompactError::History(error)
             if matches!(error.problem, HistoryProblem::MissingArgument { .. }) =>
@@ -125,7 +127,11 @@ fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
             vec!["key"]
         }
         CompactError::Read(error) => match &error.problem {
-            ReadProblem::LacksColumns(_) | ReadProblem::NoRecord if !drafted.is_empty() => drafted,
+            ReadProblem::LacksColumns(_) | ReadProblem::NoRecord
+                if !lacking_in_draft.is_empty() =>
+            {
+                lacking_in_draft
+            }
             ReadProblem::MissingPart(part) => {
                 let missing = match *part {
                     "f" => Part::F.name(),
@@ -133,8 +139,8 @@ fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
                     other => other,
                 };
                 // A draft that has this part has mistaken the shape of the records.
-                if drafted.contains(&missing) {
-                    drafted
+                if lacking_in_draft.contains(&missing) {
+                    lacking_in_draft
                 } else {
                     vec![missing]
                 }
@@ -145,12 +151,14 @@ fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
         },
         _ => return None,
     };
+
     if lacking.is_empty() {
         return Some(format!(
             "no reading changes how a value is spelt; unless this is the wrong field \
              (--print-reading), {CONVERT}"
         ));
     }
+
     let columns: Vec<String> = lacking.iter().map(|part| format!("{part}=FIELD")).collect();
     let unread: Vec<&str> = draft.unread.iter().take(12).map(|field| &**field).collect();
     Some(if unread.is_empty() {

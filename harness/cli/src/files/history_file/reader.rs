@@ -44,15 +44,16 @@ impl io::Read for Metered {
     }
 }
 
-/// The history; `None` if it does not fit the memory limit.
+/// Parses the history in `source`, and collects the warnings about it. `None` if it does not fit
+/// the memory limit.
 pub(super) fn read(
     name: &str,
     source: &Source,
     reading: &Reading,
-    understood: &ReadSettings,
+    settings: &ReadSettings,
 ) -> Result<Option<Intake>, Failure> {
     let options = CompactOptions {
-        read: understood.options,
+        read: settings.options,
         model: reading.model()?,
         threads: limits::cores(),
         ..CompactOptions::default()
@@ -65,19 +66,20 @@ pub(super) fn read(
             limit: reading.memory,
         })
     };
-    let mut intake = match read_compact_by(open, &options, &understood.conventions) {
+    let mut intake = match read_compact_by(open, &options, &settings.conventions) {
         Ok(intake) => intake,
         Err(error) if is_out_of_memory(&error) => return Ok(None),
-        Err(error) => return Err(hints::explained(name, error, source, understood)),
+        Err(error) => return Err(hints::explained(name, error, source, settings)),
     };
+
     let CompactRecording {
         header, warnings, ..
     } = &mut intake.recording;
     if let Some(account) = &intake.account {
         account.complete(warnings);
     }
-    let keys = misspelt::keys(header);
-    warnings.extend(keys.map(|(found, known)| Warning::MisspeltKey { found, known }));
+    let misspelt_keys = misspelt::keys(header);
+    warnings.extend(misspelt_keys.map(|(found, known)| Warning::MisspeltKey { found, known }));
     warnings.extend(header.not_judged().into_iter().map(Warning::NotJudged));
     Ok(Some(intake))
 }

@@ -261,7 +261,7 @@ fn section(title: &str, account: &Account, belongs: fn(&Entry) -> bool) -> Strin
 }
 
 /// Lists each ambiguity of a history once, as TOML comments, with the entries that would resolve
-/// it.
+/// it. If the file has a verdict, only the `decisive` ones are listed, which would change it.
 fn questions(all: &[Doubt], decisive: Option<&[Doubt]>) -> String {
     // If the file has no verdict, omit the doubts about whether a field's value marks an outcome.
     // The file has bigger problems.

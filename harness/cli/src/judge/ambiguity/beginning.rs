@@ -24,13 +24,14 @@ pub(super) fn search(file: &HistoryFile, limits: &Limits) -> Option<AnyBeginning
 /// Other interpretations of a violation, in which the objects had initial values instead of
 /// starting empty.
 pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
-    if let Some(any) = subject.from_any {
-        return match &any.judgement.verdict {
+    // For linearizability, the whole history has already been searched for initial values.
+    if let Some(from_any_start) = subject.from_any {
+        return match &from_any_start.judgement.verdict {
             Verdict::Linearizable(_) => {
                 // Suggest a value only if it suits all keys, since `--initial` also applies to the
                 // keys that started empty.
-                let common = any.common().filter(|value| {
-                    any.beginnings.len() == any.judgement.partitions
+                let common = from_any_start.common().filter(|value| {
+                    from_any_start.beginnings.len() == from_any_start.judgement.partitions
                         || linearizability(subject.file, Some(value), subject.limits)
                             == Standing::Holds
                 });
@@ -47,6 +48,7 @@ pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
         };
     }
 
+    // Without that search, ask whether initial values could explain the counterexample.
     let file = subject.file;
     let (Beginning::Unstated, Some(found)) = (file.beginning, subject.found) else {
         return Vec::new();
@@ -56,10 +58,10 @@ pub(super) fn filled(subject: &Doubted<'_>) -> Vec<Alternative> {
     let may_be_filled = if let Some(census) = subject.census() {
         census.may_have_started_filled
     } else {
-        let any = check_from_plausible(file.model(), &found.operations, &budget);
-        match any.judgement.verdict {
+        let from_any_start = check_from_plausible(file.model(), &found.operations, &budget);
+        match from_any_start.judgement.verdict {
             // If no key needs an initial value, the keys contradict each other from any start.
-            Verdict::Linearizable(_) => !any.beginnings.is_empty(),
+            Verdict::Linearizable(_) => !from_any_start.beginnings.is_empty(),
             Verdict::Undecided(_) => true,
             Verdict::Illegal(_) => false,
         }

@@ -43,13 +43,14 @@ pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) 
     } else {
         None
     };
-    let first = file
+    let judgement = file
         .as_mut()
         .and_then(|file| AsRead::judge(file, limits).ok());
-    let judged = file.as_ref().zip(first.as_ref());
-    let as_read = judged.map(|(file, first)| first.subject(file, limits));
+    let judged = file.as_ref().zip(judgement.as_ref());
+    let as_read = judged.map(|(file, judgement)| judgement.subject(file, limits));
     let subject = as_read.filter(is_decided);
 
+    // Keep the doubts of an earlier conversion, but decide anew on the one about initial values.
     let mut kept = KeptDoubts {
         entries: doubts_in(&original.recording.header).to_vec(),
         ..KeptDoubts::default()
@@ -61,6 +62,8 @@ pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) 
         kept.entries.extend(beginning.as_doubt());
     }
 
+    // Try the other interpretations. Without a verdict to compare with, a file that may hold
+    // several runs leaves both a pass and a violation in doubt.
     if let Some(subject) = &subject {
         let mut alternatives = readings::of_reader(subject);
         alternatives.retain(|alternative| can_combine(alternative.concern));

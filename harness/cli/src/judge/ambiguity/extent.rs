@@ -71,24 +71,25 @@ pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
     accused.first()?.call.time?;
 
     // Files that share a client are separate runs, and their first lines usually show that.
-    let other = file.others().next()?;
+    let other_name = file.others().next()?;
     if let Some(own) = TimedFile::read_head(&file.name, file.source(), file)
-        && let Some(other) = TimedFile::read_head(other, Source::File(other.into()), file)
+        && let Some(other) = TimedFile::read_head(other_name, Source::File(other_name.into()), file)
         && !own.clients.is_disjoint(&other.clients)
     {
         return None;
     }
 
     let own = TimedFile::read(&file.name, file.source(), file)?;
-    let times: BTreeSet<u64> = own
+    let own_times: BTreeSet<u64> = own
         .operations
         .iter()
         .flat_map(|operation| own.span(operation))
         .collect();
 
-    let mut seen = values_of(accused);
-    let steps: Vec<_> = seen.iter().filter_map(Micro::of).collect();
-    seen.extend(steps.iter().flat_map(|step| parts(&step.value)).cloned());
+    // Collect the counterexample's values and keys, also those in the steps of transactions.
+    let mut accused_values = values_of(accused);
+    let steps: Vec<_> = accused_values.iter().filter_map(Micro::of).collect();
+    accused_values.extend(steps.iter().flat_map(|step| parts(&step.value)).cloned());
     if own.clients.is_empty() {
         // Without client names, only a value that this file never wrote suggests that the run has
         // more files.
@@ -97,19 +98,19 @@ pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
             .iter()
             .flat_map(|operation| updates(&operation.input));
         for value in calls.filter_map(|call| call.value) {
-            seen.remove(&value);
+            accused_values.remove(&value);
         }
-        seen.remove(&Value::Null);
-        if seen.is_empty() {
+        accused_values.remove(&Value::Null);
+        if accused_values.is_empty() {
             return None;
         }
     }
 
-    let mut keys: Vec<_> = accused
+    let mut accused_keys: Vec<_> = accused
         .iter()
         .map(|operation| operation.input.key.clone())
         .collect();
-    keys.extend(steps.into_iter().map(|step| Some(step.key)));
+    accused_keys.extend(steps.into_iter().map(|step| Some(step.key)));
 
     for name in file.others() {
         let Some(other) = TimedFile::read(name, Source::File(name.into()), file) else {
@@ -119,14 +120,14 @@ pub(super) fn other_files(subject: &Doubted<'_>) -> Option<Alternative> {
             return None;
         }
 
-        let earliest = times.first()?.saturating_sub(HEAD_START);
-        let period = earliest..=*times.last()?;
+        let earliest = own_times.first()?.saturating_sub(HEAD_START);
+        let period = earliest..=*own_times.last()?;
         let update = other.operations.iter().find(|operation| {
             operation.outcome != Outcome::Failed
                 && other.span(operation).any(|time| period.contains(&time))
                 && updates(&operation.input).iter().any(|call| {
-                    keys.contains(&call.key)
-                        && matters(file.model(), &call.f, call.value.as_ref(), &seen)
+                    accused_keys.contains(&call.key)
+                        && matters(file.model(), &call.f, call.value.as_ref(), &accused_values)
                 })
         });
         if let Some(update) = update {
@@ -159,12 +160,15 @@ struct TimedFile {
 }
 
 impl TimedFile {
+    /// Reads a file with the same options as the file `like`. `None` if that gives no history.
     fn read(name: &str, source: Source, like: &HistoryFile) -> Option<Self> {
         let read = like.read_alike(name, source)?;
         // One client need not call every function, so its file may suggest a smaller model.
         let mut models = [like.model(), Model::CasRegister, Model::Kv].into_iter();
         let (history, _) = models.find_map(|model| read.recording.history(model).ok())?;
 
+        // Clients are compared across files, so only the names that the file itself gives them
+        // count.
         let mut clients: BTreeSet<String> = history
             .operations()
             .iter()

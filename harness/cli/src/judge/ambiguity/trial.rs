@@ -87,7 +87,8 @@ pub(super) struct Trial {
 }
 
 impl Trial {
-    /// Tries alternatives until one changes the verdict.
+    /// Judges the file under each alternative interpretation, and returns the first that changes
+    /// the verdict or leaves it in doubt. `None` means that the verdict stands.
     pub(super) fn run(
         &mut self,
         subject: &Doubted<'_>,
@@ -99,6 +100,8 @@ impl Trial {
         let mut combinations = HashSet::new();
         let mut watch = Stopwatch::start();
         while let Some(alternative) = queue.pop_front() {
+            // An alternative that settles several doubts at once is a combination. Each is tried
+            // once, and their number and time are limited.
             if let Advice::Entries(doubts) = &alternative.advice
                 && doubts.len() > 1
             {
@@ -126,8 +129,9 @@ impl Trial {
         None
     }
 
-    /// Judges the file under one alternative. If the verdict stays, adds the combinations that
-    /// extend this alternative to `queue`.
+    /// Rewrites the file as one alternative interprets it, and judges it again. Returns the new
+    /// verdict, which is undecided if the alternative cannot be tried. If the verdict stays,
+    /// returns `None` and adds the combinations that extend this alternative to `queue`.
     fn try_one(
         &mut self,
         subject: &Doubted<'_>,
@@ -165,6 +169,9 @@ impl Trial {
             };
             detailed.insert(whole).judgement.verdict.standing()
         };
+
+        // Search for initial values that explain a violation. If the user has declared them
+        // unknown, that search gives the verdict. Otherwise only the nested trial needs it.
         let mut from_any = None;
         if standing == Standing::Broken
             && (standing == subject.standing || file.beginning == Beginning::Any)
@@ -182,7 +189,7 @@ impl Trial {
         }
 
         // The verdict is the same, but the rewritten operations may have alternatives of their own.
-        let other = Doubted {
+        let rewritten = Doubted {
             file: &file,
             detailed: detailed.as_ref(),
             found: detailed
@@ -191,12 +198,14 @@ impl Trial {
             from_any: from_any.as_ref(),
             ..*subject
         };
-        let mut further = Trial {
+        let mut nested_trial = Trial {
             finds_closest: self.finds_closest && shown_as.is_some(),
             ..Trial::default()
         };
         let is_refusal = matches!(advice, Advice::Refusal(_));
-        if !is_refusal && let Some(changed) = further.run(&other, of_operations(&other)) {
+        if !is_refusal
+            && let Some(changed) = nested_trial.run(&rewritten, of_operations(&rewritten))
+        {
             return Some(withheld(match (advice, changed.advice) {
                 (Advice::PassesIf(outer), Advice::PassesIf(inner)) => {
                     Advice::PassesIf(format!("{inner}, and {outer}"))
@@ -204,6 +213,7 @@ impl Trial {
                 (advice, _) => advice,
             }));
         }
+
         if self.combines
             && let Advice::Entries(doubts) = &advice
         {
@@ -212,21 +222,27 @@ impl Trial {
         if self.finds_closest
             && let Some(name) = shown_as
         {
-            let together = further.closest.map(|closest| Closest {
-                name: format!("{name} and {}", closest.name),
-                ..closest
-            });
-            let alone = Closest {
-                contradictions: contradictions(&file),
-                file,
-                name,
-            };
-            let rivals = [self.closest.take(), Some(alone), together]
-                .into_iter()
-                .flatten();
-            self.closest = rivals.min_by_key(|rival| rival.contradictions);
+            self.keep_closest(file, name, nested_trial.closest);
         }
         None
+    }
+
+    /// Keeps the interpretation with the fewest contradictions: the best so far, the one called
+    /// `name` that gave `file`, or that one together with the `nested` one.
+    fn keep_closest(&mut self, file: HistoryFile, name: String, nested: Option<Closest>) {
+        let together = nested.map(|closest| Closest {
+            name: format!("{name} and {}", closest.name),
+            ..closest
+        });
+        let alone = Closest {
+            contradictions: contradictions(&file),
+            file,
+            name,
+        };
+        let rivals = [self.closest.take(), Some(alone), together]
+            .into_iter()
+            .flatten();
+        self.closest = rivals.min_by_key(|rival| rival.contradictions);
     }
 }
 

@@ -35,7 +35,11 @@ enum EarlierUpdates {
 }
 
 impl JudgedHistory {
-    /// Judges again without what the run's faults excuse, unless the whole history passes.
+    /// Judges a history again, if it has not passed and its scenario allows stale reads or lost
+    /// writes under some faults.
+    ///
+    /// Reads that may be stale are dropped. The history is then cut at the times in which writes
+    /// may be lost, and it passes if each remaining stretch does.
     pub(in crate::judge) fn without_excused(
         self,
         plan: &RunSpec,
@@ -43,13 +47,13 @@ impl JudgedHistory {
         ending: Option<&EndRecord>,
         limits: &Limits,
     ) -> Result<Self, Failure> {
-        let times: Vec<FaultTime> = faults
+        let fault_times: Vec<FaultTime> = faults
             .iter()
             .map(|fault| fault.time(plan, ending))
             .collect();
-        let losses = excused_nanos(Excusable::LostWrites, plan, &times);
-        let stale = excused_nanos(Excusable::StaleReads, plan, &times);
-        let has_excuse = !losses.is_empty() || !stale.is_empty();
+        let loss_times = excused_nanos(Excusable::LostWrites, plan, &fault_times);
+        let stale_times = excused_nanos(Excusable::StaleReads, plan, &fault_times);
+        let has_excuse = !loss_times.is_empty() || !stale_times.is_empty();
         let asks_linearizability = self.file.property() == Property::Linearizable;
         if !has_excuse || !asks_linearizability || self.detailed.judgement.verdict.holds() {
             return Ok(self);
@@ -66,14 +70,14 @@ impl JudgedHistory {
 
         let mut excused = ExcusedAnswers::default();
         excused.results = results_after_first_fault(&operations, faults);
-        operations.retain(|operation| !is_excused_read(operation, &stale));
-        let mut judgement = self.detailed.judgement.clone();
-        judgement.verdict = Verdict::Linearizable(Witness::default());
-        judgement.operations = 0;
+        operations.retain(|operation| !is_excused_read(operation, &stale_times));
+        let mut pass = self.detailed.judgement.clone();
+        pass.verdict = Verdict::Linearizable(Witness::default());
+        pass.operations = 0;
 
         // Writes may be lost in the excused times, so judge each stretch between them alone.
         let mut undecided = None;
-        for stretch in between(losses) {
+        for stretch in between(loss_times) {
             let history = seen_in(&operations, &stretch, EarlierUpdates::Unknown);
             let completed = history
                 .operations()
@@ -83,7 +87,7 @@ impl JudgedHistory {
             if completed == 0 {
                 continue;
             }
-            judgement.operations += completed;
+            pass.operations += completed;
             excused.judged += results_after_first_fault(history.operations(), faults);
 
             let judged = JudgedHistory::judge_recorded(self.file.with_history(&history), limits)?;
@@ -114,7 +118,7 @@ impl JudgedHistory {
             excused.first = self.report().cause().map(|(_, text)| text);
         }
         Ok(JudgedHistory {
-            detailed: DetailedJudgement::new(judgement, self.detailed.check_seconds),
+            detailed: DetailedJudgement::new(pass, self.detailed.check_seconds),
             excused: Some(excused),
             ..self
         })

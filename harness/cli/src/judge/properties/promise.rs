@@ -28,6 +28,7 @@ impl Check for WeakerPromise {
         let mut circumstances = Circumstances::of(&file.recording.header);
         circumstances.initial = file.initial.as_ref();
 
+        // A large history may be decided without the full search, which is the `Inquiry` below.
         if file.history.len() >= LARGE
             && let Some(found) = shortcut(&file.history, self.0, circumstances, &budget)
         {
@@ -66,6 +67,7 @@ impl Check for WeakerPromise {
             return detailed;
         }
 
+        // The verdict is known. The rest only adds details for the report.
         detailed.detail.other_promises = limits.search_after_verdict(|budget| {
             inquiry.stop_with(budget);
             inquiry.others(self.0)

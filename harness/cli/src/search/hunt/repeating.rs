@@ -34,12 +34,12 @@ impl HuntRuns<'_, '_> {
     ) -> Result<RunResult, Failure> {
         // The run without faults is the baseline for the other runs, and has no baseline itself.
         let is_control = first.id.first_run.is_some_and(FirstRun::is_without_faults);
-        let has_control = |proof| !is_control && self.control(setup).seen.contains(&proof);
+        let is_seen_in_control = |proof| !is_control && self.control(setup).seen.contains(&proof);
 
-        let mut runs = vec![first.proofs.clone()];
-        let mut has_left_the_box = false;
+        let mut proofs_of_runs = vec![first.proofs.clone()];
+        let mut has_used_real_time = false;
         let settlement = loop {
-            let repeat = match repeats::next(&runs, &has_control) {
+            let repeat = match repeats::next(&proofs_of_runs, &is_seen_in_control) {
                 Next::Settle(settlement) => break settlement,
                 Next::Repeat(repeat) => repeat,
             };
@@ -47,10 +47,10 @@ impl HuntRuns<'_, '_> {
                 break Settlement::Unsettled;
             }
 
-            if !setup.lab.is_simulated() && !has_left_the_box {
+            if !setup.lab.is_simulated() && !has_used_real_time {
                 console::progress(&format!("repeating {}: {}", first.id, first.in_brief()));
             }
-            has_left_the_box |= repeat.leaves_the_box;
+            has_used_real_time |= repeat.leaves_the_box;
             let Some(run) = self.repeat(setup, draft, &first, repeat)? else {
                 break Settlement::Unsettled;
             };
@@ -63,7 +63,7 @@ impl HuntRuns<'_, '_> {
             if run.is_interrupted || self.is_too_late() {
                 break Settlement::Unsettled;
             }
-            runs.push(run.proofs);
+            proofs_of_runs.push(run.proofs);
         };
 
         first.settlement = Some(settlement);

@@ -93,6 +93,7 @@ fn stop(
     })
 }
 
+/// Prints the state of a stopped replica. A long disk is usually shown only with `--verbose`.
 fn print(replica: &StoppedReplica) -> Result<(), Failure> {
     let state = match replica.view {
         None => " is down",
@@ -105,11 +106,11 @@ fn print(replica: &StoppedReplica) -> Result<(), Failure> {
 
     // Always print the disk of a live replica without a state machine, such as a register's, since
     // only the disk shows its values.
-    let has_store = replica.store.is_some() || replica.view.is_none();
+    let may_omit_disk = replica.store.is_some() || replica.view.is_none();
     let long_disk = replica
         .disk
         .as_ref()
-        .filter(|disk| has_store && disk.len() > DISK_BYTES);
+        .filter(|disk| may_omit_disk && disk.len() > DISK_BYTES);
     let disk = match long_disk {
         Some(disk) => Some(format!("{} bytes, which --verbose shows", disk.len())),
         None => replica.disk.clone(),

@@ -146,10 +146,14 @@ impl<'a> ScenarioChanges<'a> {
         self.has_changed(key) || (is_plain && KeyRole::of(key) == KeyRole::Setting)
     }
 
+    /// The stored plan, with the values that today's scenario has for the keys in `taken`. Fails if
+    /// the system would then be checked for another property, or without its leader being known.
     fn plan_with(&self, taken: &[String]) -> Result<RunSpec, Failure> {
         if taken.is_empty() {
             return Ok(self.plan.clone());
         }
+
+        // A key that today's scenario no longer has is removed.
         let mut written = self.stored.clone();
         let mut hashes = self.hashes.clone();
         for key in taken {
