@@ -80,6 +80,8 @@ impl<'a> Chain<'a> {
         Chain::with_requests(run, |_| run.hunt.repertoire.declared_strikes(run.nodes))
     }
 
+    /// Draws the faults from which a run's triggers choose: cuts of the network, kills, and the
+    /// admin requests that `draw_requests` gives.
     pub(super) fn with_requests(
         run: &'a Run<'a>,
         draw_requests: impl FnOnce(&mut Chance) -> Vec<Strike>,
@@ -204,6 +206,9 @@ impl<'a> Chain<'a> {
             calm = span(REAL_CALM, run.time / CALM_PARTS);
             episode = Some(span(REAL_EPISODE, run.time / EPISODE_PARTS));
         }
+
+        // An episode may also wait for the cluster to recover, but only if the conductor draws the
+        // calls that show it.
         let awaits = if !run.hunt.load.is_drawn {
             None
         } else if run.recipe.catches_up {
@@ -211,6 +216,7 @@ impl<'a> Chain<'a> {
         } else {
             episode.map(|_| Awaited::Update)
         };
+
         Trigger {
             percent: if run.time < BRIEF_RUN { 100 } else { PERCENT },
             peer: self.chance.one_of(PEER_PERCENTS),
@@ -318,8 +324,8 @@ impl<'a> Chain<'a> {
         triggers
     }
 
-    /// Draws the triggers on held disk calls. Servers sync all the time and seldom rename, so each
-    /// kind of call has a trigger of its own.
+    /// Draws two triggers that strike just before a node's disk call, one for syncs and one for
+    /// renames. They are separate because servers sync all the time and seldom rename.
     fn before_disk_calls(&mut self) -> [Trigger; 2] {
         /// The percentage of runs that fail calls, as `postgres-fsync` needs. A kill would hide how
         /// the server handles a failed call, so a run has only one of the two.
@@ -340,7 +346,8 @@ impl<'a> Chain<'a> {
             syncs: self.chance.log_uniform_u32_in(SYNC_PERCENT),
             renames: RENAME_PERCENT,
         });
-        let before = |call, percent| {
+
+        let trigger_before = |call, percent| {
             let pattern = CallPattern {
                 call: Some(call),
                 ..CallPattern::default()
@@ -353,8 +360,8 @@ impl<'a> Chain<'a> {
             }
         };
         [
-            before(DiskCall::Sync, percents.syncs),
-            before(DiskCall::Rename, percents.renames),
+            trigger_before(DiskCall::Sync, percents.syncs),
+            trigger_before(DiskCall::Rename, percents.renames),
         ]
     }
 }

@@ -35,8 +35,11 @@ const AFTERMATH: u64 = 4_000;
 const HEALS_PERCENT: u32 = 50;
 
 impl Hunt {
-    /// The continuation with this `number` of a `pinned` plan, whose run has broken an invariant so
-    /// long after its faults began. `None` if the scenario allows no such faults.
+    /// Draws another future for a run that has broken an invariant, in which a client may see the
+    /// harm. `None` if the scenario allows no suitable faults.
+    ///
+    /// `pinned` lists the run's faults, and the invariant broke `broken_after` their beginning. The
+    /// new plan keeps the faults up to then, and adds others, which differ for each `number`.
     #[doc(hidden)]
     pub fn continuation(
         &self,
@@ -68,11 +71,11 @@ impl Hunt {
         }
 
         let mut at = start;
-        let first_id = pinned.injections.iter().map(|fault| fault.id).max();
+        let last_pinned_id = pinned.injections.iter().map(|fault| fault.id).max();
         for count in 1..=chance.between_in(FAULTS) {
             let strike = chance.one_of(&strikes);
             let injection = PlannedInjection {
-                id: first_id.unwrap_or(0) + count,
+                id: last_pinned_id.unwrap_or(0) + count,
                 at,
                 ..drawn_fault(&run, pinned, strike, chance)?
             };

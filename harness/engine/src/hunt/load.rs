@@ -70,13 +70,15 @@ pub(super) struct Load {
 }
 
 impl Load {
+    /// Works out which parts of the load a hunt may vary, because neither the scenario nor the
+    /// target fixes them. `usual` is the scenario's plan without any variation.
     pub(super) fn new(scenario: &Scenario, target: &TargetInfo, usual: &RunSpec) -> Self {
         let draft = &scenario.draft;
         let profile = target.profile_of(usual.mode.as_deref());
-        let named = draft.workload.clone().unwrap_or_default();
+        let scenario_workload = draft.workload.clone().unwrap_or_default();
 
         // A scenario's workload settings and promises may hold for that workload only.
-        let is_open = draft.workload.is_none()
+        let may_change_workload = draft.workload.is_none()
             && draft.script.is_none()
             && profile.workload == WorkloadDraft::default()
             && usual.promise().is_none()
@@ -85,7 +87,7 @@ impl Load {
         let may_draw = |name: &WorkloadKind| {
             let mut other = scenario.clone();
             other.draft.workload.get_or_insert_default().name = Some(*name);
-            is_open && *name != usual.workload.name && other.resolve(target).is_ok()
+            may_change_workload && *name != usual.workload.name && other.resolve(target).is_ok()
         };
 
         let others = WorkloadKind::all()
@@ -103,7 +105,7 @@ impl Load {
             pace: None,
             is_drawn: draft.script.is_none() && usual.workload_program().is_none(),
             has_fixed_clients: profile.clients.is_some() || draft.script.is_some(),
-            has_fixed_keys: named.keys.or(profile.workload.keys).is_some(),
+            has_fixed_keys: scenario_workload.keys.or(profile.workload.keys).is_some(),
             others,
             may_watch,
         }
@@ -173,16 +175,18 @@ impl Load {
             .or((!self.has_fixed_clients).then_some(clients));
     }
 
+    /// Draws the kind of a run's workload, its number of keys and its share of reads. Keys and a
+    /// mix that `workload` already has are kept.
     fn draw_workload(&self, workload: &mut WorkloadDraft, recipe: RunRecipe, chance: &mut Chance) {
         // If no other workload makes the recipe's calls, the usual one stays.
         let kinds = self.kinds(recipe.calls);
-        let other = kinds.get(chance.index(kinds.len())).copied();
-        workload.name = other.or(workload.name);
-        let kind = other.unwrap_or(self.usual.name);
-        let mut mix = other.map_or(self.usual.mix, WorkloadKind::default_mix);
+        let other_kind = kinds.get(chance.index(kinds.len())).copied();
+        workload.name = other_kind.or(workload.name);
+        let kind = other_kind.unwrap_or(self.usual.name);
+        let mut mix = other_kind.map_or(self.usual.mix, WorkloadKind::default_mix);
 
         let focuses_on_appends = recipe.calls == CallMix::Appends;
-        if other.is_none() && !kind.is_transactional() {
+        if other_kind.is_none() && !kind.is_transactional() {
             let keys = chance.log_uniform_u32_in(KEYS);
             if !self.has_fixed_keys {
                 workload.keys.get_or_insert(keys);
@@ -206,8 +210,10 @@ impl Load {
                 chance.one_of(READ_PERCENTS)
             };
             // Give reads the weight with which they make up that percentage of all calls.
-            let rest = mix.total() - u64::from(mix.read);
-            let weight = (rest * read_percent).div_ceil(100 - read_percent).max(1);
+            let other_weights = mix.total() - u64::from(mix.read);
+            let weight = (other_weights * read_percent)
+                .div_ceil(100 - read_percent)
+                .max(1);
             mix.read = u32::try_from(weight).unwrap_or(u32::MAX);
         }
 

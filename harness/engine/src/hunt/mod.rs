@@ -112,16 +112,16 @@ impl Hunt {
         }
 
         // A small cluster has three nodes, or as near to three as the scenario and target allow.
-        let declared = keys
+        let nearest_to_three = keys
             .nodes
             .iter()
             .copied()
             .min_by_key(|nodes| nodes.abs_diff(3));
         // Listed faults that take a minority of the usual nodes could take a majority of fewer.
-        let listed_for = draft.injections.as_ref().map(|_| usual.nodes);
-        let given = draft.nodes.or(declared).or(listed_for);
+        let nodes_of_listed_faults = draft.injections.as_ref().map(|_| usual.nodes);
+        let given_nodes = draft.nodes.or(nearest_to_three).or(nodes_of_listed_faults);
         let mut small = scenario.clone();
-        small.draft.nodes = given.or(profile.nodes).or(Some(3));
+        small.draft.nodes = given_nodes.or(profile.nodes).or(Some(3));
         let few_nodes = small
             .resolve(&target)
             .map_or(usual.nodes, |plan| plan.nodes);

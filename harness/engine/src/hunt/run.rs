@@ -127,7 +127,7 @@ impl<'a> Run<'a> {
 
     /// The user's scenario with the drawn size, load, faults and settings.
     pub(super) fn scenario(&self) -> Result<Scenario, PlanError> {
-        let row = self.recipe.opening.row();
+        let opening = self.recipe.opening.row();
         let mut scenario = self.hunt.scenario.clone();
         let draft = &mut scenario.draft;
         draft.seed = Some(self.seed);
@@ -138,11 +138,13 @@ impl<'a> Run<'a> {
                 draft.warm_up.get_or_insert(SHORT_WARM_UP);
             }
         }
-        if row.is_varied {
+
+        if opening.is_varied {
             draft.nodes = Some(self.nodes);
             let chance = &mut self.chance("hunt load");
             self.hunt.load.draw(draft, self.recipe, chance);
         }
+
         if self.hunt.is_simulated() {
             let failovers = self.hunt.failover().saturating_mul(PATIENT_FAILOVERS);
             let patience = failovers.max(self.hunt.usual.recovery);
@@ -153,10 +155,12 @@ impl<'a> Run<'a> {
                 scenario.draft.verify_timeout.get_or_insert(patience);
             }
         }
-        (row.draw)(self, &mut scenario);
+
+        // The opening is the run's style of faults, such as long partitions, and draws them.
+        (opening.draw)(self, &mut scenario);
         self.hunt.fit_to_pace(&mut scenario.draft);
         self.fit_schedule(&mut scenario)?;
-        if row.is_varied {
+        if opening.is_varied {
             self.draw_settings(&mut scenario);
         }
         Ok(scenario)

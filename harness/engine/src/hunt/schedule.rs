@@ -72,19 +72,22 @@ impl Run<'_> {
         if self.needs_power_losses() && self.has_only_planned_faults() {
             kinds.push(FaultKind::PowerLoss);
         }
-        let mut around = |middles| {
+
+        let mut draw_range = |middles| {
             let middle = chance.log_uniform_in(middles);
             self.range(middle / 2..=middle * 2)
         };
-        let duration = around(MIDDLE_DURATION);
-        let gap = around(MIDDLE_GAP);
-        let named = self.named_nemesis();
+        let duration = draw_range(MIDDLE_DURATION);
+        let gap = draw_range(MIDDLE_GAP);
+        let scenario_nemesis = self.named_nemesis();
         Some(NemesisDraft {
             kinds: Some(kinds.into_iter().collect()),
-            duration: named.duration.or(Some(duration)),
-            gap: named.gap.or(Some(gap)),
-            overlap: named.overlap.or(Some(chance.one_of(OVERLAP_PERCENTS))),
-            ..named
+            duration: scenario_nemesis.duration.or(Some(duration)),
+            gap: scenario_nemesis.gap.or(Some(gap)),
+            overlap: scenario_nemesis
+                .overlap
+                .or(Some(chance.one_of(OVERLAP_PERCENTS))),
+            ..scenario_nemesis
         })
     }
 

@@ -177,7 +177,8 @@ impl Draft {
             .is_some_and(|(own, others)| own != others)
     }
 
-    /// The part of [`overlay`](Self::overlay) that concerns the fields of this struct.
+    /// Merges two drafts field by field, and prefers the values of `over`. This is the part of
+    /// [`overlay`](Self::overlay) that concerns the fields of this struct.
     pub(super) fn overlay_fields(self, over: Draft) -> Draft {
         let mut settings = self.settings;
         settings.extend(over.settings);

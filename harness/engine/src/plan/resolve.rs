@@ -19,7 +19,9 @@ use crate::workload::{WorkloadKind, WorkloadParams};
 const DECLARED_WEIGHT: u32 = 6;
 
 impl Scenario {
-    /// The typed form of [`Plan::resolve`].
+    /// Turns the scenario into a complete plan for `target`: fills in the defaults, draws the
+    /// schedule of faults, and checks that the run is possible. [`Plan::resolve`] is the untyped
+    /// form.
     pub(crate) fn resolve(mut self, target: &TargetInfo) -> Result<RunSpec, PlanError> {
         self.check_readable()?;
         let mut target = target.clone();
@@ -98,7 +100,8 @@ impl Scenario {
 
         // The first validation did not see the injections.
         spec.validate()?;
-        // A scenario may name its version too, but hardly every limit as well.
+        // These checks spare stored plans, which name both their version and `start_wait`. A
+        // scenario hardly ever names both.
         if draft.version.is_none() || draft.start_wait.is_none() {
             spec.check_unstored()?;
         }
@@ -182,6 +185,8 @@ impl RunSpec {
         Ok(drawn)
     }
 
+    /// The parameters from which a schedule of faults is drawn: the possible kinds with their
+    /// weights, and the draft's durations and gaps or else the defaults.
     fn nemesis(
         &self,
         draft: &NemesisDraft,
@@ -388,6 +393,8 @@ fn settings(
     Ok(settings)
 }
 
+/// The run's workload: the draft's settings over those of the target's profile. Fails if the target
+/// does not support it.
 fn workload(
     draft: &Draft,
     profile: &RunProfile,

@@ -158,6 +158,8 @@ fn check_workload(workload: &WorkloadParams) -> Result<(), PlanError> {
     check_mix(workload)
 }
 
+/// Checks that the workload's mix has only its own operations, and can test something: it has to
+/// both change the state and observe it.
 fn check_mix(workload: &WorkloadParams) -> Result<(), PlanError> {
     let allowed = workload.name.row().weighted;
     for (function, weight) in workload.mix.weights() {
@@ -170,17 +172,17 @@ fn check_mix(workload: &WorkloadParams) -> Result<(), PlanError> {
     }
 
     // Without the operation that shows the state, such as a read, a lost update goes unnoticed.
-    let watch = workload.name.watch();
-    let watch_weight = weight_in(workload, &watch);
-    if watch_weight == 0 {
+    let observer = workload.name.watch();
+    let observer_weight = weight_in(workload, &observer);
+    if observer_weight == 0 {
         return Err(PlanError::Size {
-            field: watched_field(&watch),
+            field: watched_field(&observer),
             value: "0".into(),
-            problem: unwatched(&watch),
+            problem: unwatched(&observer),
         });
     }
 
-    let update_weight = workload.mix.total() - watch_weight - u64::from(workload.mix.contains);
+    let update_weight = workload.mix.total() - observer_weight - u64::from(workload.mix.contains);
     if update_weight == 0 {
         // A workload with a single operation, such as unique ids or echo, needs no update in its
         // mix.
@@ -189,14 +191,14 @@ fn check_mix(workload: &WorkloadParams) -> Result<(), PlanError> {
         }
         return Err(PlanError::Size {
             field: "workload.mix",
-            value: format!("only {}", watch.name()),
+            value: format!("only {}", observer.name()),
             problem: "the mix has no update: give an update a weight",
         });
     }
     if update_weight == weight_in(workload, &Function::Remove) {
         return Err(PlanError::Size {
             field: "workload.mix",
-            value: format!("only {} and remove", watch.name()),
+            value: format!("only {} and remove", observer.name()),
             problem: "the mix adds nothing to remove: give an operation that adds a value a weight",
         });
     }

@@ -29,10 +29,13 @@ pub(in crate::hunt) struct Repertoire {
 }
 
 impl Repertoire {
+    /// Works out which kinds of faults a hunt may draw. They are those that the scenario chooses,
+    /// or else the target, as far as the target, the lab and this machine support them. `usual` is
+    /// the scenario's plan without any variation.
     pub(in crate::hunt) fn new(scenario: &Scenario, target: &TargetInfo, usual: &RunSpec) -> Self {
         let profile = target.profile_of(usual.mode.as_deref()).nemesis;
-        let named = scenario.draft.nemesis.clone().unwrap_or_default();
-        let nemesis = profile.overlay(&named);
+        let scenario_nemesis = scenario.draft.nemesis.clone().unwrap_or_default();
+        let nemesis = profile.overlay(&scenario_nemesis);
 
         let declared = scenario.declared_faults();
         let supported: BTreeSet<FaultKind> = target
@@ -43,7 +46,7 @@ impl Repertoire {
             .collect();
 
         let mut chosen = nemesis.kinds.unwrap_or_else(|| target.faults.clone());
-        if named.kinds.is_none() && chosen.contains(&FaultKind::KillAll) {
+        if scenario_nemesis.kinds.is_none() && chosen.contains(&FaultKind::KillAll) {
             chosen.insert(FaultKind::PowerLoss);
         }
         chosen.retain(|kind| supported.contains(kind) && nemesis.weights.get(kind) != Some(&0));
@@ -57,7 +60,7 @@ impl Repertoire {
         let left_out = &chosen & impossible;
         let chosen = &chosen - impossible;
 
-        let excluded = named
+        let excluded = scenario_nemesis
             .weights
             .iter()
             .filter(|(_, weight)| **weight == 0)

@@ -33,8 +33,11 @@ pub(super) fn fits(run: &Run<'_>) -> bool {
     run.allows(Strike::Remove) && run.hunt.may_add_triggers() && run.hunt.bounds.are_open()
 }
 
+/// Adds triggers to the scenario that keep changing the cluster's members. Each episode of faults
+/// begins with the removal of a node, and further faults are aimed into each change.
 pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     let mut chain = Chain::new(run);
+    // A trigger draws evenly from its list, so three removals come for one replacement.
     let mut removals = vec![Strike::Remove; 3];
     if run.allows(Strike::Replace) {
         removals.push(Strike::Replace);
@@ -46,18 +49,18 @@ pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     }
     aimed.retain(|trigger| !trigger.strike.is_empty() && trigger.percent > 0);
 
-    let calm = chain.after_calm(removals);
-    let first = Trigger {
+    let after_calm = chain.after_calm(removals);
+    let first_removal = Trigger {
         percent: 100,
         peer: PEER_PERCENT,
         duration: run.range(TIME_OUTSIDE),
         episode: Some(run.span(chain.chance.log_uniform_in(EPISODE))),
-        awaits: calm
+        awaits: after_calm
             .awaits
             .or(run.hunt.load.is_drawn.then_some(Awaited::Update)),
-        ..calm
+        ..after_calm
     };
-    let mut triggers = chain.following(first);
+    let mut triggers = chain.following(first_removal);
     triggers.extend(aimed);
 
     scenario.draft.nemesis = run.nemesis_beside(&triggers);

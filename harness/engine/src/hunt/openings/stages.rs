@@ -235,15 +235,16 @@ impl Staging<'_> {
         is_quiet: bool,
         chance: &mut Chance,
     ) -> u64 {
-        // The leader is first in `order`. `spare` is how many nodes the majority side can lose.
+        // The leader is first in `order`. The majority side survives the loss of `may_lose` nodes.
         let order = self.order(chance);
         let minority = (order.len() - 1) / 2;
-        let spare = match cut {
+        let may_lose = match cut {
             Cut::LeaderInMinority | Cut::FollowersBehind => 0,
             _ => minority - 1,
         };
-        let second = self.second(spare, is_quiet, chance);
+        let second_fault = self.second(may_lose, is_quiet, chance);
 
+        // The followers that are to fall behind may be killed instead of being cut off.
         let kills_laggards = is_quiet && cut == Cut::FollowersBehind && self.kills_laggards();
         let killed = if kills_laggards { minority } else { 0 };
         let (living, dead) = order.split_at(order.len() - killed);
@@ -255,7 +256,7 @@ impl Staging<'_> {
             stages.updates_until = Some(self.run.span(second_at));
             second_at += QUIET_TIME;
         }
-        let cut_after_second = match second {
+        let cut_after_second = match second_fault {
             SecondFault::LoseLeaderAndHeal => STEP_GAP,
             SecondFault::Restart => CUT_AFTER_RESTART,
             SecondFault::BareMajority | SecondFault::Request | SecondFault::Nothing => {
@@ -264,9 +265,9 @@ impl Staging<'_> {
         };
         let cut_end = second_at + cut_after_second;
 
-        let second_step = match second {
+        let second_step = match second_fault {
             SecondFault::BareMajority => {
-                self.down(&order[order.len() - spare..], start, cut_end, chance)
+                self.down(&order[order.len() - may_lose..], start, cut_end, chance)
             }
             SecondFault::LoseLeaderAndHeal => self.down(
                 &order[..minority],

@@ -65,6 +65,7 @@ impl Limit {
         }
     }
 
+    /// The plan's value with advice, if it breaks this limit. `None` if it is allowed or not set.
     fn excess_in(&self, spec: &RunSpec) -> Option<Excess> {
         match self {
             Limit::None => None,

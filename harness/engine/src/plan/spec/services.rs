@@ -34,6 +34,7 @@ impl RunSpec {
         problem.map_or(Ok(()), |problem| Err(PlanError::Own(problem)))
     }
 
+    /// The first mistake in the scenario's services, as a sentence for the user.
     fn service_problem(&self) -> Option<String> {
         let names = self.service_names();
         if names.len() > SERVICES_MAX {

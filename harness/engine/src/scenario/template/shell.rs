@@ -67,7 +67,9 @@ struct HereDocument {
 }
 
 impl Reader<'_> {
-    /// Reads commands; those `in_parentheses` up to the closing one.
+    /// Scans shell commands, to find out how the value has to be quoted at the end of the script.
+    /// Breaks with the quoted value if the script ends here. With `in_parentheses`, continues after
+    /// the closing parenthesis.
     fn commands(&mut self, in_parentheses: bool) -> ControlFlow<String> {
         let mut command = SimpleCommand::default();
         let mut documents = Vec::new();
