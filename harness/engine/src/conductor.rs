@@ -123,7 +123,7 @@ impl Conductor {
         Conductor::of(&RunSpec::of(plan))
     }
 
-    /// Like [`new`](Self::new), for a typed plan.
+    /// A conductor whose run has not begun. This is [`new`](Self::new) for a typed plan.
     pub fn of(spec: &RunSpec) -> Self {
         let (plan, monitor) = &monitoring::prepare(spec);
         let keys = spec.keys();
@@ -279,6 +279,8 @@ impl Conductor {
         summary
     }
 
+    /// Updates the run's state for one signal from the lab, and returns the commands that follow
+    /// directly from it.
     fn handle_signal(&mut self, signal: Signal) -> Vec<Command> {
         match signal {
             Signal::Started => self.start(),

@@ -372,12 +372,15 @@ impl Injections {
         self.cut_off
     }
 
+    /// Tries to begin the injection at `index`, and returns the command for the lab. `None` if the
+    /// injection has to wait, or is dropped.
     fn begin(
         &mut self,
         index: usize,
         now: Nanos,
         status: Option<&ClusterStatus>,
     ) -> Option<Command> {
+        // A kind is futile if it cannot take effect, such as a slow disk that is never synced.
         if self.futile.contains(&self.list[index].planned.kind) {
             self.give_up(index, Trouble::Skipped, FUTILE);
             return None;

@@ -63,6 +63,7 @@ impl Conductor {
             if calls.is_shrunk && self.monitor.is_decided() {
                 return self.end_healing(Recovery::NotAsked);
             }
+            // No listed update has taken effect, so probes have to show that the nodes serve.
             if calls.lack_service() {
                 if is_late || !self.processes.any_open() {
                     calls.turn_to_probes();
@@ -79,8 +80,8 @@ impl Conductor {
             self.lower_rate.note_waiting(is_late);
         }
 
-        let mut silent = self.silent();
-        if silent.is_empty() {
+        let mut unserved_nodes = self.silent();
+        if unserved_nodes.is_empty() {
             self.monitor.recovered(self.now);
             let after = self.now.since(healed_at);
             self.recovered_after = Some(after);
@@ -91,20 +92,20 @@ impl Conductor {
         }
 
         // The time is up, but a node that was not asked in time could not have answered.
-        silent.retain(|name| self.had_time(name));
-        if silent.is_empty() && self.may_ask_longer() {
+        unserved_nodes.retain(|name| self.had_time(name));
+        if unserved_nodes.is_empty() && self.may_ask_longer() {
             self.deadline = self.now + ASKING_STEP;
             return;
         }
-        if let Some(longer) = self.patience_for(&silent) {
+        if let Some(longer) = self.patience_for(&unserved_nodes) {
             self.deadline = self.now + longer;
             return;
         }
 
-        if silent.is_empty() {
+        if unserved_nodes.is_empty() {
             self.end_healing(Recovery::NotAsked);
         } else {
-            let silent = silent.iter().map(ToString::to_string).collect();
+            let silent = unserved_nodes.iter().map(ToString::to_string).collect();
             self.end_healing(Recovery::NotRecovered { silent });
         }
     }

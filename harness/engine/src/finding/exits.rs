@@ -184,7 +184,8 @@ impl Ended {
         }
     }
 
-    /// Whether the circumstance that an excuse names was there.
+    /// Whether `excuse` applies to this exit of a node. For example, `DiskFull` applies if the
+    /// machine lacked disk space.
     fn has(&self, excuse: Excuse, run: &Circumstances<'_>) -> bool {
         let is_clean = self.deliberate_code() == Some(0);
 
@@ -329,33 +330,34 @@ pub fn in_sentences<'a>(ended: impl Iterator<Item = (&'a NodeName, Exit, &'a str
     findings.into_iter().map(|finding| finding.text).collect()
 }
 
-fn sentence(nodes: &[NodeName], alike: &[&Ended]) -> String {
-    let by = if nodes.len() == 1 {
+/// The text of the finding for `nodes`, whose exits all have the same cause.
+fn sentence(nodes: &[NodeName], exits: &[&Ended]) -> String {
+    let pronoun = if nodes.len() == 1 {
         "itself"
     } else {
         "themselves"
     };
-    let when = match alike[0].occasion {
+    let when = match exits[0].occasion {
         Some(Occasion::HealedDisk) => " at a start on its healed disk",
         Some(Occasion::GracefulStop) => " after SIGTERM",
         Some(Occasion::PaddedValue) => " at the first write of a long text (`value_size`)",
         // The logs are no longer read at that time.
         Some(Occasion::EndOfRun) => {
-            return format!("{} ended with {}.", listed(nodes), alike[0].cause());
+            return format!("{} ended with {}.", listed(nodes), exits[0].cause());
         }
         _ => "",
     };
-    let ended = format!("{} ended by {by}{when}", listed(nodes));
+    let ended = format!("{} ended by {pronoun}{when}", listed(nodes));
 
     // Exits with one cause may differ in their numbers, which the sentence then leaves out.
-    let mut reasons = alike.iter().filter_map(|ended| reason(&ended.lines));
+    let mut reasons = exits.iter().filter_map(|ended| reason(&ended.lines));
     let reason = match reasons.next() {
         Some(first) if reasons.all(|other| other == first) => Some(first),
         Some(first) => Some(without_numbers(&first)),
         None => None,
     };
 
-    match (reason, alike[0].exit) {
+    match (reason, exits[0].exit) {
         (Some(reason), Some(exit)) => format!("{ended}: {reason} ({exit})."),
         (Some(reason), None) => format!("{ended}: {reason}."),
         (None, Some(exit)) => format!("{ended} with {exit} and said nothing on standard error."),

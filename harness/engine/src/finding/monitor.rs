@@ -180,8 +180,10 @@ impl Monitor {
             self.report(finding.because(&pattern.to_string()).with_any(excuse));
         }
         self.note_exit_texts(now, node, line);
+
+        // The node's recent log returns the lines of a panic, if this line belongs to one.
         let tail = self.tails.entry(node.clone()).or_default();
-        let Some(lines) = tail
+        let Some(panic_lines) = tail
             .push(now, stream, line)
             .filter(|panic| !is_unfinished(panic))
         else {
@@ -196,13 +198,13 @@ impl Monitor {
             Some(Excuse::FailedDisk)
         } else if self.faults.damaged.contains(node) {
             Some(Excuse::DamagedData)
-        } else if self.faults.explains_panic(node, lines, since) {
+        } else if self.faults.explains_panic(node, panic_lines, since) {
             Some(Excuse::ExitingFault)
         } else {
             self.excuses.excuse(Excusable::Panic, now)
         };
         self.panics
-            .logged(now, node, lines, self.rules.panic, excuse);
+            .logged(now, node, panic_lines, self.rules.panic, excuse);
     }
 
     /// Takes a new status answer of a real server that promises one leader in each term.

@@ -80,16 +80,16 @@ impl Service {
         self.serving.clear();
     }
 
-    /// The reason why the system may not be to blame for a real node's silence. `all` is the number
-    /// of nodes.
+    /// The reason why the system may not be to blame that a real node has not served since the last
+    /// heal. `None` if there is no such excuse.
     pub(super) fn excuse_of(
         &self,
         node: &NodeName,
         silence: &Silence,
         faults: &Faults,
-        all: usize,
+        node_count: usize,
     ) -> Option<Excuse> {
-        if let Some(excuse) = self.lab_excuse(silence.unanswering.len() == all) {
+        if let Some(excuse) = self.lab_excuse(silence.unanswering.len() == node_count) {
             return Some(excuse);
         }
         if !faults.damaged.is_empty() {
@@ -99,24 +99,24 @@ impl Service {
         // An unhealed kill or pause of a silent node is no excuse: its heal fails because the node
         // does not come back, which is the stall.
         for action in faults.in_effect() {
-            let is_awaited = action
+            let hits_silent_node = action
                 .lives()
                 .iter()
                 .any(|node| silence.nodes.contains(node));
             let is_of_disk = matches!(action, Action::LockDisk { .. });
             let is_stop = action.restarts() || matches!(action, Action::Pause { .. });
-            if !is_awaited || is_of_disk || !is_stop {
+            if !hits_silent_node || is_of_disk || !is_stop {
                 return Some(Excuse::Unhealed);
             }
         }
 
         // A node that answers but takes no update may be a replica that never does.
-        let could_serve = if silence.nodes.len() == all {
+        let has_served_before = if silence.nodes.len() == node_count {
             self.has_any_served
         } else {
             self.have_all_served
         };
-        if !could_serve && !silence.unanswering.contains(node) {
+        if !has_served_before && !silence.unanswering.contains(node) {
             return Some(Excuse::NeverServed);
         }
         None

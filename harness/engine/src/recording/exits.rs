@@ -111,7 +111,8 @@ impl ExitWatch {
         crashed.any(|absence| self.exits[absence.exit].injection == injection)
     }
 
-    /// Returns the injection that has caused this exit, if one has.
+    /// Records a node's exit, if it `is_explained` and a fault that allows exits is armed for the
+    /// node. Returns that fault's injection, or `None` if no new exit was recorded.
     pub(super) fn exited(
         &mut self,
         now: Nanos,

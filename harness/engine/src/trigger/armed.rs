@@ -120,6 +120,8 @@ struct Deferred {
 }
 
 impl ArmedTriggers {
+    /// Sets up a run's triggers. Those with the same `chain` form a group, in which a trigger on
+    /// `calm` begins each episode of faults.
     pub(crate) fn new(triggers: &[Trigger], nodes: Vec<NodeName>, seed: u64) -> Self {
         let mut armed = Vec::with_capacity(triggers.len());
         for trigger in triggers {

@@ -130,9 +130,11 @@ impl Rarity {
         self.burst = self.failover / BURSTS_IN_A_FAILOVER;
     }
 
-    /// Counts an event. If it is rare after so many `episodes`, returns its signature and its
-    /// weight in percent. The weight falls as the count rises, so each signature is struck about
-    /// equally often. Where no episodes are counted, the weight alone decides.
+    /// Counts an event under its signature, which alike events share. Returns `None` if it is too
+    /// frequent for the number of `episodes` of faults so far, where those are counted.
+    ///
+    /// A rare event gets a weight in percent, which scales the chance that a trigger fires. The
+    /// weight falls as the count rises, so each signature is struck about equally often.
     pub(super) fn count(
         &mut self,
         now: Nanos,

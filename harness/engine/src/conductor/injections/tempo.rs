@@ -161,16 +161,19 @@ impl Injections {
         now: Nanos,
     ) -> Nanos {
         let conditions = &pacing.tempo.until;
-        let until = conditions.get(&injection.planned.kind).copied();
+        let end_condition = conditions.get(&injection.planned.kind).copied();
 
         // The default lengths assume a quick failover, so a slower one adds its excess.
-        let is_measured = pacing.tempo.measures(&injection.planned);
+        let follows_failover = pacing.tempo.measures(&injection.planned);
         let end = match pacing.first_failover {
-            Some(failover) if is_measured => planned_end + failover.saturating_sub(USUAL_FAILOVER),
+            Some(failover) if follows_failover => {
+                planned_end + failover.saturating_sub(USUAL_FAILOVER)
+            }
             _ => planned_end,
         };
 
-        if until == Some(Until::NodeBack) {
+        // While a fault waits for something, its end stays one `STEP` ahead of the present.
+        if end_condition == Some(Until::NodeBack) {
             for other in &self.list {
                 let takes_down = other
                     .action
@@ -185,15 +188,15 @@ impl Injections {
             }
         }
 
-        if until == Some(Until::Progress)
+        if end_condition == Some(Until::Progress)
             && let Some(since) = self.stalled_since
             && since + STALL_MIN <= end
         {
             return end.max(now + STEP);
         }
 
-        let needs_leader =
-            until == Some(Until::NewLeader) || (is_measured && !pacing.keeps_its_leader);
+        let needs_leader = end_condition == Some(Until::NewLeader)
+            || (follows_failover && !pacing.keeps_its_leader);
         if !needs_leader {
             return end;
         }
@@ -202,6 +205,7 @@ impl Injections {
             (Some(at), _) => end.max(at + AFTER_FAILOVER.min(injection.planned.duration)),
             (None, Some(since)) if now < since + pacing.patience => end.max(now + STEP),
             (None, Some(_)) => {
+                // No node took over in time, so later faults wait only if their `until` says so.
                 pacing.keeps_its_leader = true;
                 end
             }

@@ -12,6 +12,8 @@ use crate::finding::is_failure;
 const ERROR_MAX: usize = 200;
 
 impl Conductor {
+    /// Records how a call has ended. If it was calm, which means that no fault was in effect since
+    /// it began, it shows what load the healthy system can take and which functions work.
     pub(super) fn note_calm_call(&mut self, open: &OpenCall, ending: &Ending) {
         let has_completed = matches!(ending, Ending::Ok(_));
         let took = self.now.since(open.invoked_at);
@@ -20,6 +22,7 @@ impl Conductor {
             calls.failed_at_end = 0;
         }
         if !has_completed && matches!(open.purpose, Purpose::FinalRead(_)) {
+            // A read that fails this quickly got an error, and did not time out.
             observations.is_read_refused = took < self.plan.call_timeout / 2;
         }
 

@@ -23,7 +23,9 @@ impl Monitor {
         self.exited_with(now, node, exit, Shortage::default())
     }
 
-    /// Like [`exited`](Self::exited), with the lab's measurement of memory and disk space.
+    /// Records that a node has ended by itself, as [`exited`](Self::exited) does. `shortage` says
+    /// whether the machine lacked memory or disk space. Returns whether the scenario or a fault
+    /// explains the exit.
     #[doc(hidden)]
     pub fn exited_with(
         &mut self,
@@ -32,7 +34,7 @@ impl Monitor {
         exit: Option<Exit>,
         shortage: Shortage,
     ) -> bool {
-        let tail = self.tails.remove(node).unwrap_or_default();
+        let log_tail = self.tails.remove(node).unwrap_or_default();
         let ended = Ended {
             time: now,
             node: node.clone(),
@@ -41,14 +43,15 @@ impl Monitor {
             excuse: None,
             occasion: None,
         };
-        let ended = self.with_circumstances(ended, &tail, shortage);
+        let ended = self.with_circumstances(ended, &log_tail, shortage);
 
+        // After an expected exit the node is restarted, with a delay if it keeps exiting.
         let is_expected = ended.is_expected();
         if is_expected && !self.faults.damaged.contains(node) {
             let since = now - self.patience.aftermath();
             let earlier = self.ended.iter().rfind(|earlier| earlier.node == *node);
-            let is_retry = earlier.is_some_and(|earlier| earlier.time >= since);
-            let delay = if is_retry {
+            let keeps_exiting = earlier.is_some_and(|earlier| earlier.time >= since);
+            let delay = if keeps_exiting {
                 RESTART_DELAY
             } else {
                 Duration::ZERO

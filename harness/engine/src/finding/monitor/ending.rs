@@ -317,24 +317,30 @@ impl Monitor {
         self.report(finding.showing(Symptom::Slowdown).with_excuse(excuse));
     }
 
-    /// The plan's time for recovery is over. Returns how much longer to wait for the silent nodes;
-    /// otherwise their silence is judged now.
+    /// Decides about the silent nodes, which have not served since the last heal although the
+    /// plan's time for recovery is over. Returns how much longer to wait for them. `None` ends the
+    /// wait, and a stall or a crash has then been reported if the rules call for one.
     pub(crate) fn not_recovered(&mut self, now: Nanos, silence: &Silence) -> Option<Duration> {
         let is_required = self.required.recovery.is_some();
         if silence.nodes.is_empty() || self.has_any_died() || !(self.rules.stall || is_required) {
             return None;
         }
+
+        // A removed node cannot serve, so the lab asks to add it, and the wait begins anew.
         let may_be_outside = |node| self.members.may_be_outside(node);
         if silence.nodes.iter().any(may_be_outside) && self.members.begin_to_ask() {
             self.recovery = Some(self.patience.begin(now));
             return Some(silence.recovery);
         }
+
+        // Unless the scenario sets a limit, real servers may get longer than the plan's time.
         let limit = match self.required.recovery {
             Some(limit) => limit,
             None if !self.is_real => silence.recovery,
             None if silence.is_interrupted || self.is_decided() => return None,
             None => self.limit().max(silence.recovery),
         };
+
         // If any silent node has no excuse, the finding is about those nodes alone.
         let mut nodes = silence.nodes.clone();
         let mut excuse = self.excuse_of(&nodes[0], silence);
@@ -345,6 +351,7 @@ impl Monitor {
             nodes.retain(|node| self.excuse_of(node, silence).is_none());
             excuse = None;
         }
+
         // Wait for the whole time limit only if the silence can become a violation, or can end
         // under a lower load.
         let is_repeat = self.rules.recurred.contains(&Proof::Service);
@@ -366,11 +373,11 @@ impl Monitor {
             Some(_) => now.since(wait.since),
             None => self.patience.waited(wait, now),
         };
-        let left = limit.saturating_sub(waited);
-        if silence.is_interrupted && !left.is_zero() {
+        let time_left = limit.saturating_sub(waited);
+        if silence.is_interrupted && !time_left.is_zero() {
             return None;
         }
-        if !left.is_zero() && now < wait.end(limit) {
+        if !time_left.is_zero() && now < wait.end(limit) {
             let notice = format!(
                 "still waiting for {} to serve again; the limit is {}",
                 listed(&nodes),
@@ -379,13 +386,16 @@ impl Monitor {
             self.notice.get_or_insert(Notice::new(notice));
             // Wait a second at most: the lab's next report may show that a node is gone, or the
             // user may interrupt.
-            return Some(left.min(Duration::from_secs(1)));
+            return Some(time_left.min(Duration::from_secs(1)));
         }
+
+        // The wait is over. If time is still left, the machine was too busy to give it to the
+        // nodes.
         if let Some(crash) = crash {
             self.report(crash);
             return None;
         }
-        if !left.is_zero() {
+        if !time_left.is_zero() {
             excuse = Some(Excuse::Starved);
         }
         self.report_silence(now, nodes, limit, excuse, silence);

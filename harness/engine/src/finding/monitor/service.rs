@@ -47,17 +47,19 @@ impl Monitor {
         self.function_lapses.call_ended(function, ending);
     }
 
-    /// Counts the time since the last tick for the watchers that were running, or were off.
+    /// Adds the time since the last tick to the lapses, which measure how long a node or a function
+    /// has not served. While a stall is excused or a node has exited, they do not grow, and a run
+    /// that requires progress counts the time as unwatched.
     pub(super) fn pass_time(&mut self, now: Nanos) {
-        let time = now.since(self.ticked_at);
+        let elapsed = now.since(self.ticked_at);
         self.ticked_at = self.ticked_at.max(now);
 
-        let is_off = self.excuses.cover(Excusable::Stall, now) || !self.exited.is_empty();
-        if is_off && self.required.progress.is_some() && self.recovery.is_none() {
+        let is_unwatched = self.excuses.cover(Excusable::Stall, now) || !self.exited.is_empty();
+        if is_unwatched && self.required.progress.is_some() && self.recovery.is_none() {
             let unwatched = &mut self.end.observations.progress_unwatched;
-            *unwatched = *unwatched + time;
+            *unwatched = *unwatched + elapsed;
         }
-        if is_off || !self.watches_lapses() || !self.service.has_any_served() {
+        if is_unwatched || !self.watches_lapses() || !self.service.has_any_served() {
             return;
         }
 
@@ -75,10 +77,10 @@ impl Monitor {
             is_calm,
             has_settled,
         };
-        self.lapses.pass(time, &effects);
+        self.lapses.pass(elapsed, &effects);
 
         if is_calm && has_settled {
-            self.function_lapses.pass(time);
+            self.function_lapses.pass(elapsed);
             self.note_overdue_functions();
         }
     }
@@ -136,7 +138,8 @@ impl Monitor {
         }
     }
 
-    /// Reports a node that has used up its patience under no fault, while others may still serve.
+    /// Reports a stall of a single node: one that has completed no update for the whole time limit
+    /// while no fault was in effect. Other nodes may still serve.
     pub(super) fn judge_lapses(&mut self, now: Nanos, status: &ClusterStatus) {
         let mut suspects = self.suspects();
         if self.is_under_fault()
@@ -149,14 +152,17 @@ impl Monitor {
 
         let limit = self.limit();
         for node in suspects {
+            // A wait does not count the time in which the machine is starved, but has a last
+            // possible end. If only that end is reached, the machine excuses the node.
             let wait = *self
                 .lapse_waits
                 .entry(node.clone())
                 .or_insert(self.patience.begin(now));
-            let is_used_up = self.patience.waited(wait, now) >= limit
+            let has_failed_for_limit = self.patience.waited(wait, now) >= limit
                 && self.lapses.failed_updates(&node) >= ATTEMPTS_MIN;
             // The silence of the whole cluster has a finding of its own.
-            let is_over = (is_used_up && self.long_outage(now).is_none()) || now >= wait.end(limit);
+            let is_over =
+                (has_failed_for_limit && self.long_outage(now).is_none()) || now >= wait.end(limit);
             if !is_over || self.is_decided() {
                 continue;
             }
@@ -166,9 +172,9 @@ impl Monitor {
                 wait.since,
                 span::format(limit)
             );
-            let are_all_mute = status.nodes.values().all(|node| !node.alive);
-            let excuse = if is_used_up {
-                self.service.lab_excuse(are_all_mute)
+            let is_no_node_answering = status.nodes.values().all(|node| !node.alive);
+            let excuse = if has_failed_for_limit {
+                self.service.lab_excuse(is_no_node_answering)
             } else {
                 Some(Excuse::Starved)
             };

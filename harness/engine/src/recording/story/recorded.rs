@@ -27,6 +27,7 @@ pub fn of_recording(
     story
 }
 
+/// The moments of the story at which clients made their calls and learnt how they ended.
 fn calls(events: &[Event]) -> Vec<Moment> {
     let mut moments = Vec::new();
     // The open call of each process, in words, and the node that was asked.
@@ -39,11 +40,11 @@ fn calls(events: &[Event]) -> Vec<Moment> {
         let process = ProcessId(*number).to_string();
 
         let what = if let Some(ending) = ending(event) {
-            let Some((call, asked)) = open.remove(number) else {
+            let Some((call, called_node)) = open.remove(number) else {
                 continue;
             };
             let other_node = match &event.node {
-                Some(node) if event.node != asked => format!(", from {node}"),
+                Some(node) if event.node != called_node => format!(", from {node}"),
                 _ => String::new(),
             };
             Happening::Ended {
@@ -95,6 +96,8 @@ fn ending(event: &Event) -> Option<Ending> {
     })
 }
 
+/// The moments of the story for one injection: its start and its heal, and the pauses, crashes and
+/// restarts of nodes that come with them.
 fn faults(record: &InjectionRecord) -> Vec<Moment> {
     let injection = record.injection;
     let action = record.action.to_string();

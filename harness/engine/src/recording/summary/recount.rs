@@ -40,14 +40,15 @@ impl RunSummary {
 
         // A fault that was in effect when the run died has no record, only a start in the history.
         let started: BTreeSet<u64> = events.iter().filter_map(started).collect();
-        let mut due: BTreeSet<u64> = injections.iter().map(|record| record.injection).collect();
+        let mut counted_ids: BTreeSet<u64> =
+            injections.iter().map(|record| record.injection).collect();
         for planned in &plan.injections {
-            if started.contains(&planned.id) && due.insert(planned.id) {
+            if started.contains(&planned.id) && counted_ids.insert(planned.id) {
                 summary.injections.entry(planned.kind).or_default().verified += 1;
             }
         }
 
-        summary.injections_cut_off = plan.injections.len().saturating_sub(due.len()) as u64;
+        summary.injections_cut_off = plan.injections.len().saturating_sub(counted_ids.len()) as u64;
         summary
     }
 

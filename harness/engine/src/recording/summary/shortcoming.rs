@@ -275,6 +275,8 @@ fn missing_functions(summary: &RunSummary, completed: u64) -> Vec<Shortcoming> {
         .collect()
 }
 
+/// The reasons why a run's faults tested too little: they ran out of time, too few took effect, or
+/// a heal failed.
 fn faults(summary: &RunSummary) -> Vec<Shortcoming> {
     let all = summary.all_injections();
     let mut found = Vec::new();

@@ -154,6 +154,8 @@ impl Key {
         }
     }
 
+    /// Updates what is known about this key when a call on it ends: which values it was seen to
+    /// have, and whether it has an update that no read has shown yet.
     pub(super) fn note_outcome(&mut self, call: &Call, ending: &Ending, is_full_read: bool) {
         if is_full_read {
             self.reading = self.reading.saturating_sub(1);
