@@ -207,23 +207,27 @@ pub fn decide(evidence: &Evidence<'_>) -> Decision {
     let mut gaps = gaps::find_all(evidence, &findings);
     findings::accuse_recurrence(evidence, &mut findings, &mut gaps);
 
+    // A requirement starts as met if the run finished the step that checks it. Gaps, which are the
+    // reasons against a pass, and then violations override that.
     let has_violation = findings.iter().any(Finding::is_violation);
     let mut proofs = BTreeMap::new();
-    let mut unseen = Vec::new();
+    let mut skipped_checks = Vec::new();
     for proof in owed::by(evidence) {
         match owed::gap_in(proof, evidence) {
-            Some(gap) => unseen.push(gap),
+            Some(gap) => skipped_checks.push(gap),
             None => drop(proofs.insert(proof, ProofState::Seen)),
         }
     }
+
     // If a requirement is unmet for several reasons, the first real symptom decides its state. It
     // is `Thin` (too little tested) only if all reasons are.
-    for gap in gaps.iter().chain(&unseen).rev() {
+    for gap in gaps.iter().chain(&skipped_checks).rev() {
         let state = proofs.entry(gap.proof).or_insert(gap.state);
         if gap.state != ProofState::Thin || *state == ProofState::Seen {
             *state = gap.state;
         }
     }
+
     for finding in findings.iter().filter(|finding| finding.is_violation()) {
         proofs.insert(owed::contradicted_by(finding), ProofState::Failed);
     }
@@ -237,8 +241,9 @@ pub fn decide(evidence: &Evidence<'_>) -> Decision {
     // if nothing else explains them.
     let is_explained = |gap: &Gap| gap.state != ProofState::Thin || gap.proof == Proof::Recording;
     if !has_violation && evidence.history != Standing::VIOLATED && !gaps.iter().any(is_explained) {
-        gaps.extend(unseen);
+        gaps.extend(skipped_checks);
     }
+
     let is_unproven = proofs.values().any(|state| *state != ProofState::Seen);
     Decision {
         outcome: RunOutcome::of(evidence.history, has_violation, is_unproven),

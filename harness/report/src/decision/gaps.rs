@@ -160,6 +160,9 @@ fn excused_symptoms(_: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
 
 /// Maps each shortcoming in the run's summary, such as too few calls or a failed heal, to the
 /// requirement for a pass that it leaves unmet.
+///
+/// The state is `Thin` if the run only tested too little, and `Open` if something went wrong that
+/// could hide a bug.
 fn shortcomings(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let plan = evidence.plan;
     // The shrinker leaves only the calls that the bug needs, and a correct system may refuse them.

@@ -11,6 +11,8 @@ use super::{Evidence, Gap, Reason, owed};
 /// At least one of this many parts has to be left to judge.
 const PARTS: u32 = 10;
 
+/// The reasons against a pass if the scenario's excuses have left too little of the run to judge:
+/// too few of its answers, or too little of its time.
 pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let mut gaps = Vec::new();
     if let Some(excused) = evidence.excused
@@ -20,10 +22,10 @@ pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     }
 
     // An excuse that no symptom has needed has hidden nothing.
-    let mut used = findings
+    let mut excused_findings = findings
         .iter()
         .filter(|finding| finding.excuse == Some(Excuse::ExcusingFault));
-    if let Some(finding) = used.find(|finding| is_mostly_excused(finding, evidence)) {
+    if let Some(finding) = excused_findings.find(|finding| is_mostly_excused(finding, evidence)) {
         gaps.push(Gap::thin(
             owed::contradicted_by(finding),
             Reason::MostlyUnwatched,

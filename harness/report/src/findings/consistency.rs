@@ -103,6 +103,7 @@ fn describe_with_process(operation: &Operation<Call, RecordedAnswer>) -> String 
     format!("{} by p{}", describe(operation), operation.process)
 }
 
+/// Describes the operations that break a guarantee, in one sentence.
 fn example_in_words(example: &Example) -> String {
     if example.direct
         && let [first, then] = &example.operations[..]
@@ -165,26 +166,30 @@ fn missing(missing: Missing) -> Option<String> {
     })
 }
 
+/// Sentences on how many answers were stale, on the worst of them, and on their median lag.
 fn stale_answers(examination: &Examination) -> Vec<String> {
     let answers = &examination.answers;
     let staleness = &examination.staleness;
-    let never_right = unexplained(answers.unexplained);
+    let unexplained_clause = unexplained(answers.unexplained);
     let (Some(worst), [replacer, reader]) = (staleness.reads.first(), &staleness.worst[..]) else {
-        return vec![format!("{}{never_right}.", none_stale(answers.asked))];
+        return vec![format!(
+            "{}{unexplained_clause}.",
+            none_stale(answers.asked)
+        )];
     };
 
-    let number = staleness.reads.len() as u64;
-    let verb = if number == 1 { "was" } else { "were" };
+    let stale_count = staleness.reads.len() as u64;
+    let verb = if stale_count == 1 { "was" } else { "were" };
     let subject = match answers.asked {
         1 => "The only answer".to_owned(),
         asked => format!(
             "{} of the {}",
-            phrase::count(number),
+            phrase::count(stale_count),
             phrase::counted(asked, "answer")
         ),
     };
     let mut sentences = vec![
-        format!("{subject} that could be checked {verb} stale{never_right}."),
+        format!("{subject} that could be checked {verb} stale{unexplained_clause}."),
         format!(
             "The worst: {}, called {} after {} had ended, {}.",
             describe_with_process(reader),
@@ -195,7 +200,7 @@ fn stale_answers(examination: &Examination) -> Vec<String> {
     ];
 
     // The stale reads are sorted by their lag, the worst first.
-    if number > 2 {
+    if stale_count > 2 {
         let median = staleness.reads[staleness.reads.len() / 2].lag;
         sentences.push(format!(
             "Half of them were {} behind or less.",

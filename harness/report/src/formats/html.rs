@@ -33,6 +33,7 @@ impl Report<'_> {
     }
 }
 
+/// The top of the page: what was tested, the verdict, and sentences on what it means.
 fn banner(report: &Report<'_>) -> Banner {
     let mut meaning = Vec::new();
     // The reason of a broken run lists all its shortcomings anyway.

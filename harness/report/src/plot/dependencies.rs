@@ -39,6 +39,8 @@ fn y(row: usize) -> f64 {
     TOP + ROW * row as f64
 }
 
+/// Draws a row for each transaction, with its time as a bar on the left and the arrows of the
+/// `cycle` on the right. `None` if there are no transactions, or too many.
 pub(crate) fn dependencies(
     sheet: Sheet,
     scene: &Scene,
@@ -134,8 +136,9 @@ fn bar(shown: &Shown, places: &Places) -> Markup {
     }
 }
 
-/// Arrows down swing to the right and arrows up to the left, so that a cycle looks like one.
-fn arrow(dependency: &Dependency, nodes: f64, is_labelled: bool) -> Markup {
+/// Draws a dependency as a curved arrow between the badges of two transactions. Arrows down swing
+/// to the right and arrows up to the left, so that a cycle looks like one.
+fn arrow(dependency: &Dependency, badges_x: f64, is_labelled: bool) -> Markup {
     let from_row = y(dependency.from as usize);
     let to_row = y(dependency.to as usize);
     let side = if from_row < to_row { 1.0 } else { -1.0 };
@@ -145,9 +148,9 @@ fn arrow(dependency: &Dependency, nodes: f64, is_labelled: bool) -> Markup {
     // The curve leaves the rim of one badge, swings out further the more rows it spans, and ends at
     // the base of the arrow's head.
     let rows_apart = dependency.from.abs_diff(dependency.to).min(3);
-    let rim = Px(nodes + side * 14.0);
-    let base = Px(nodes + side * 22.0);
-    let far = Px(nodes + side * (28.0 + 12.0 * f64::from(rows_apart)));
+    let rim = Px(badges_x + side * 14.0);
+    let base = Px(badges_x + side * 22.0);
+    let far = Px(badges_x + side * (28.0 + 12.0 * f64::from(rows_apart)));
     let path = format!(
         "M{rim} {from} C{far} {from} {far} {to} {base} {to}",
         from = Px(from),
@@ -166,7 +169,7 @@ fn arrow(dependency: &Dependency, nodes: f64, is_labelled: bool) -> Markup {
         .key
         .as_ref()
         .map(|key| phrase::shorten(&phrase::key_name(key), 7));
-    let x = Px(nodes + side * 56.0);
+    let x = Px(badges_x + side * 56.0);
     let y = from + side * (ROW / 2.0 - 5.0) - 8.0;
     let anchor = if from < to { "start" } else { "end" };
 

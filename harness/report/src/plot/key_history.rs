@@ -96,6 +96,7 @@ impl Strip {
     }
 }
 
+/// Draws the operations on one key as a wide strip of bars, under the faults of that time.
 pub(crate) fn draw(scene: &Scene, faults: &[Band]) -> Markup {
     let strip = Strip::lay_out(scene);
     let faults: Vec<&Band> = faults
@@ -111,7 +112,7 @@ pub(crate) fn draw(scene: &Scene, faults: &[Band]) -> Markup {
         let to = label_end.max(strip.x(fault.to));
         fault_extents.push(Extent { from, to });
     }
-    let (fault_lane, fault_lanes) = lanes::pack(&fault_extents);
+    let (lane_of_fault, fault_lane_count) = lanes::pack(&fault_extents);
 
     let extents: Vec<Extent> = strip
         .bars
@@ -121,8 +122,8 @@ pub(crate) fn draw(scene: &Scene, faults: &[Band]) -> Markup {
             to: bar.end,
         })
         .collect();
-    let (lane, lanes) = lanes::pack(&extents);
-    let bottom = lane_top(fault_lanes + lanes);
+    let (lane_of_bar, bar_lane_count) = lanes::pack(&extents);
+    let bottom = lane_top(fault_lane_count + bar_lane_count);
 
     let ticks = strip.labelled_ticks();
     let instants = Instants::telling_apart(ticks.iter().map(|tick| tick.time));
@@ -140,11 +141,11 @@ pub(crate) fn draw(scene: &Scene, faults: &[Band]) -> Markup {
                 line class="grid" x1=(x) x2=(x) y1="0" y2=(Px(bottom + 4.0)) {}
                 text class="tick" x=(x) y=(Px(bottom + 16.0)) { (instants.say(tick.time)) " s" }
             }
-            @for (fault, lane) in faults.iter().zip(fault_lane) {
+            @for (fault, lane) in faults.iter().zip(lane_of_fault) {
                 (fault_bar(&strip, fault, lane_top(lane)))
             }
             @for (place, shown) in scene.operations.iter().enumerate() {
-                (bar(shown, &strip.bars[place], lane_top(fault_lanes + lane[place])))
+                (bar(shown, &strip.bars[place], lane_top(fault_lane_count + lane_of_bar[place])))
             }
         }
     }

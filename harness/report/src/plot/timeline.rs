@@ -59,6 +59,8 @@ struct Axis {
 }
 
 impl Axis {
+    /// Gives each call, return and edge of a fault its horizontal place. The order is exact, but
+    /// the distances stretch so that labels fit into their bars.
     fn lay_out(sheet: Sheet, scene: &Scene) -> Self {
         let mut events = events(scene);
         events.sort_unstable();
@@ -84,8 +86,8 @@ impl Axis {
             places: Vec::new(),
         };
 
-        // If the drawing is too narrow for all labels, the contradicting operations are the last to
-        // lose theirs.
+        // The first of these sets of minimum widths that fits is used. The contradicting operations
+        // are the last to lose their labels and their badges.
         let wishes = [
             axis.rooms(scene, &labelled_width),
             axis.rooms(scene, &|shown| {

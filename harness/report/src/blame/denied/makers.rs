@@ -240,8 +240,9 @@ impl Earlier<'_> {
         old == *self.initial || all.any(|(_, other)| self.made(other).as_ref() == Some(&old))
     }
 
-    /// The failed writes and appends that would each complete the text `whole`. Empty if the other
-    /// updates suffice to build it.
+    /// Finds the writes and appends that were recorded as failed, but would each explain why a read
+    /// saw the text `whole`. If it saw "ab" and only "a" was appended, that is a failed append of
+    /// "b". Empty if the other updates suffice, or the search would take too long.
     fn complete_text(&self, whole: &str) -> Vec<usize> {
         // A text consists of a start, which is the initial or a written value, and appended parts.
         let mut starts = Vec::new();

@@ -109,9 +109,13 @@ struct Waiting {
 }
 
 impl Waiting {
+    /// Takes the next event of a call. A wait lasts from a call until any call completes, so
+    /// failures and timeouts do not end it.
     fn note(&mut self, kind: Kind, now: u64) {
         match kind {
             Kind::Invoke => {
+                // No client has asked since the last failure, so the system may have been well
+                // meanwhile.
                 if self.open == 0 && self.since.is_some() {
                     self.pause = now.saturating_sub(self.last_event);
                 }

@@ -81,6 +81,7 @@ impl Report<'_> {
             .max_by_key(|overtaking| (overtaking.evidence(), !overtaking.others.is_empty()))
     }
 
+    /// Pairs each call in the run's story with its end. One that never ends lasts until `u64::MAX`.
     fn operations_of_story(&self) -> Vec<Operation<'_>> {
         // Only a run with holds needs its operations.
         let Some(run) = self.run.as_ref().filter(|run| !run.holds.is_empty()) else {

@@ -58,24 +58,24 @@ impl RoleChange {
 /// Merges the story into the samples, as one extra sample at the exact time of each change of role.
 fn with_role_changes(samples: &[StatusSample], story: &[Moment]) -> Vec<StatusSample> {
     let mut samples = samples.iter().peekable();
-    let mut dated: Vec<StatusSample> = Vec::new();
+    let mut merged: Vec<StatusSample> = Vec::new();
     // How many samples there were after the last change of each node.
-    let mut settled: BTreeMap<NodeName, usize> = BTreeMap::new();
+    let mut after_last_change: BTreeMap<NodeName, usize> = BTreeMap::new();
 
     for change in story.iter().filter_map(RoleChange::of) {
         while let Some(sample) = samples.next_if(|sample| sample.time <= change.time) {
-            dated.push(sample.clone());
+            merged.push(sample.clone());
         }
 
         // A node leads only when its disk has the new term, but a sample since its previous change
         // may already say so.
-        let since = settled.insert(change.node.clone(), dated.len() + 1);
+        let since = after_last_change.insert(change.node.clone(), merged.len() + 1);
         if change.role == Some(Role::Leader) {
-            postpone_lead(&mut dated[since.unwrap_or(0)..], &change);
+            postpone_lead(&mut merged[since.unwrap_or(0)..], &change);
         }
 
         // In the extra sample, the other nodes are as they were.
-        let mut nodes = dated
+        let mut nodes = merged
             .last()
             .map(|last| last.nodes.clone())
             .unwrap_or_default();
@@ -86,14 +86,14 @@ fn with_role_changes(samples: &[StatusSample], story: &[Moment]) -> Vec<StatusSa
             term: change.term.or(status.term),
             ..NodeStatus::default()
         };
-        dated.push(StatusSample {
+        merged.push(StatusSample {
             time: change.time,
             nodes,
         });
     }
 
-    dated.extend(samples.cloned());
-    dated
+    merged.extend(samples.cloned());
+    merged
 }
 
 /// Shows the node as a candidate in the samples that already call it the leader of this term. It

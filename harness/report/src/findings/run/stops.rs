@@ -37,6 +37,8 @@ impl Report<'_> {
             return Vec::new();
         };
 
+        // Choose the one operation whose answer is presented as wrong: the one that the headline
+        // blames, or else a marked one, and of equals the last to return.
         let explanation = &found.explanation;
         let blamed = explanation
             .accusations
@@ -50,11 +52,11 @@ impl Report<'_> {
             let is_blamed = blamed.is_some_and(|blamed| blamed.operation == shown.invocation.index);
             // Prefer an operation that returns a value: a slow write may return after the read that
             // contradicts it.
-            let is_blind = matches!(
+            let returns_no_value = matches!(
                 shown.call.f,
                 Function::Write | Function::Append | Function::Enqueue
             );
-            (is_blamed, shown.marked, !is_blind, shown.to)
+            (is_blamed, shown.marked, !returns_no_value, shown.to)
         });
 
         let mut numbered = Vec::new();

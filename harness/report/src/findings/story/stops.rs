@@ -22,6 +22,8 @@ pub(super) struct Stops<'a> {
 }
 
 impl<'a> Stops<'a> {
+    /// Finds the injection behind each stop of a node, such as a crash or a pause, so that the
+    /// story can name the cause.
     pub(super) fn attribute(
         story: &[Moment],
         faults: &'a [InjectionRecord],

@@ -22,6 +22,8 @@ pub(crate) fn consistency(page: &mut Screen, examination: Option<&Result<Examina
     }
 }
 
+/// Prints how stale the answers were, and which weaker guarantees are violated, hold or are
+/// undecided.
 fn examined(page: &mut Screen, examination: &Examination) {
     let mut sentences = staleness(examination);
     if delta_tells_more(examination) {
