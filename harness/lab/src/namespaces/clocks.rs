@@ -66,6 +66,9 @@ pub fn is_right(process: u32) -> Result<bool, ClockError> {
     Ok(places.all(|at| begins(&image, at) == original(at)))
 }
 
+/// Skews the clock of a process and its descendants, or sets it right if `skew` is `None`. It
+/// patches their copies of the vDSO, the kernel's library from which programs read the time.
+/// Returns the number of processes.
 async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
     if !cfg!(target_arch = "x86_64") {
         return Err(impossible(process, "clock faults need x86-64"));
@@ -81,10 +84,10 @@ async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
     };
 
     // No thread may stand in the code that is about to be patched.
-    let held = StoppedProcesses::outside(process, &pristine.patched_ranges())
+    let stopped = StoppedProcesses::outside(process, &pristine.patched_ranges())
         .await
         .map_err(error_in(process))?;
-    for member in held.members() {
+    for member in stopped.members() {
         let memory = Memory::open(member).map_err(error_in(member))?;
         let vdso = match memory.vdso().map_err(error_in(member))? {
             Some(vdso) if vdso.length == pristine.length() => vdso,
@@ -108,7 +111,7 @@ async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
             return Err(impossible(member, why));
         }
     }
-    Ok(held.members().count())
+    Ok(stopped.members().count())
 }
 
 fn error_in(process: u32) -> impl FnOnce(io::Error) -> ClockError {

@@ -222,6 +222,10 @@ pub(crate) fn is_native(call: &StoppedCall) -> bool {
     Some(call.machine) == MACHINE
 }
 
+/// The seccomp filter that stops a node's syncs for the supervisor, and the further calls that its
+/// `request` asks for. `machine` identifies the architecture.
+///
+/// The two numbers of a jump say how many instructions it skips if its test holds, and if not.
 fn program(machine: u32, request: [u8; 1]) -> io::Result<Vec<sock_filter>> {
     let allow = answer(libc::SECCOMP_RET_ALLOW);
     let stop = answer(libc::SECCOMP_RET_USER_NOTIF);

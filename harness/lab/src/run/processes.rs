@@ -168,6 +168,8 @@ impl Drop for Completion<'_> {
 }
 
 impl Task {
+    /// Makes the calls of one client process, one at a time. Each is recorded in the history, and
+    /// its end is reported to the run loop.
     async fn serve(self, mut calls: mpsc::UnboundedReceiver<(NodeName, Call)>) {
         let process = self.process;
         // The client is made on this task's thread, since it may open sockets in its namespace.
@@ -190,7 +192,7 @@ impl Task {
             } else {
                 None
             };
-            let Some((overdue, late)) = overdue.zip(client.late_reply()) else {
+            let Some((overdue, late_reply)) = overdue.zip(client.late_reply()) else {
                 self.recorder.complete(process.0, &call, &reply);
                 if let (Some(events), Ending::Ok(_)) = (&self.events, &reply.ending) {
                     let answering = reply.node.as_deref().unwrap_or(node.as_str());
@@ -211,7 +213,7 @@ impl Task {
                 call: &call,
                 reply,
             };
-            completion.reply = late.await;
+            completion.reply = late_reply.await;
             if matches!(completion.reply.ending, Ending::Ok(_)) {
                 overdue.answered.fetch_add(1, Ordering::Relaxed);
             }

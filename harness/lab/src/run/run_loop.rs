@@ -140,36 +140,42 @@ impl RunLoop {
             with_data.extend(plan.service_names());
         }
         let folder = Folder::create(&options.folder, &with_data)?;
+
         let (deaths, death_notes) = mpsc::unbounded_channel();
-        let (sender, fatal_errors) = mpsc::unbounded_channel();
+        let (error_sender, fatal_errors) = mpsc::unbounded_channel();
         let notes = RunChannels {
             clock,
             deaths,
-            fatal_errors: sender,
+            fatal_errors: error_sender,
         };
         let BuiltLab { lab, shell } = build(plan, options.launcher.clone(), &folder, notes).await?;
         let guard = DestroyOnDrop(Arc::clone(&lab));
         let context =
             TestContext::from_plan(plan, &lab, &folder, shell.clone(), options.launcher.clone())?;
         let shell = shell.or(context.as_ref().map(|context| Arc::clone(&context.shell)));
+
         let recording = Recording::create(&folder, plan, clock)?;
         let journal_path = folder.file("injections.jsonl");
         let out = File::create(&journal_path).map_err(LabError::write(&journal_path))?;
         let journal = Journal::new(out, Arc::clone(recording.recorder())).following_exits(plan);
+
         tokio::select! {
             started = lab.start() => started?,
             // Let an interrupt end the start, because a command that prepares a node may never end.
             Some(()) = options.interrupts.recv() => return Err(LabError::Interrupted),
         }
-        let (sender, signals) = mpsc::unbounded_channel();
+
+        // The nodes' events, such as log lines, reach the conductor only if it wants them.
+        let (signal_sender, signals) = mpsc::unbounded_channel();
         let recorder = Arc::clone(recording.recorder());
         let conductor = Conductor::of(plan);
-        let sink = EventSink::new(&node_names, sender.clone());
+        let sink = EventSink::new(&node_names, signal_sender.clone());
         let sink = conductor.wants_events().then_some(sink);
         let log_reporter =
             report_events(&*lab, LogFollower::new(&folder, &node_names), sink.as_ref());
         let mut ticks = interval(observer::INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
         Ok(RunLoop {
             _guard: guard,
             _log_reporter: log_reporter,
@@ -186,7 +192,7 @@ impl RunLoop {
             journal_path,
             observer: Observer::create(&folder, &node_names, &lab)?,
             watch: NodeWatch::new(&lab, &folder, plan),
-            processes: Processes::new(Arc::clone(&lab), plan, recorder, sender, sink)?,
+            processes: Processes::new(Arc::clone(&lab), plan, recorder, signal_sender, sink)?,
             trial: PaddingTrial::of(plan),
             node_names,
             with_data,
@@ -222,6 +228,8 @@ impl RunLoop {
         let performed = self.unless_explained(performed);
         let is_finished = performed.is_ok() && self.conductor.summary().finished;
 
+        // Stop the clients. A finished run first waits for their late answers, and afterwards finds
+        // out why nodes did not come back. An interrupt ends either wait.
         let RunLoop {
             lab,
             processes,

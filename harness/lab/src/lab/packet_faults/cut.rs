@@ -35,39 +35,40 @@ impl<N> PacketCut<N> {
 }
 
 impl<N: PacketNetwork> Injection for PacketCut<N> {
-    /// Verified when the network has dropped a packet on every link, and passed none.
+    /// Cuts the links, and probes them until the network has dropped a packet on each. Fails if any
+    /// passes one.
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(async {
             let net = &self.network.net;
             let links = &self.fault.links;
             self.network.faults.add(&self.fault);
             net.cut(links).await.map_err(text)?;
-            let since = net.counts().await.map_err(text)?;
+            let counts_at_cut = net.counts().await.map_err(text)?;
 
             let mut probes = BTreeMap::new();
-            let mut unseen: Vec<&Link> = links.iter().collect();
+            let mut unverified: Vec<&Link> = links.iter().collect();
             loop {
-                let numbers = try_join_all(unseen.iter().map(|link| net.probe(link))).await;
-                probes.extend(numbers.map_err(text)?.into_iter().zip(unseen));
+                let numbers = try_join_all(unverified.iter().map(|link| net.probe(link))).await;
+                probes.extend(numbers.map_err(text)?.into_iter().zip(unverified));
 
-                let now = net.counts().await.map_err(text)?;
+                let counts = net.counts().await.map_err(text)?;
                 if let Some((_, link)) = probes.iter().find(|(probe, _)| net.has_arrived(**probe)) {
                     return Err(format!("{link} passed a packet while it was cut"));
                 }
-                check_nothing_passed(&since, &now, links)?;
+                check_nothing_passed(&counts_at_cut, &counts, links)?;
 
                 // Another injection may lose a probe before it reaches the cut.
-                unseen = links
+                unverified = links
                     .iter()
-                    .filter(|link| dropped(&now, link) == 0)
+                    .filter(|link| dropped(&counts, link) == 0)
                     .collect();
-                if unseen.is_empty() {
+                if unverified.is_empty() {
                     break;
                 }
                 sleep(POLL_INTERVAL).await;
             }
 
-            self.since = Some(since);
+            self.since = Some(counts_at_cut);
             Ok(Some(format!("{} links seen to drop packets", links.len())))
         })
     }

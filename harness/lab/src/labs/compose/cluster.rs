@@ -42,7 +42,8 @@ pub(super) struct ContainerCluster {
 }
 
 impl ContainerCluster {
-    /// Reserves the clients' ports. Nothing runs yet.
+    /// Describes a container for each replica of each service, and reserves the ports through which
+    /// clients reach the nodes. Nothing runs yet.
     pub(super) fn new(
         plan: &RunSpec,
         target: Arc<dyn Target>,
@@ -50,14 +51,14 @@ impl ContainerCluster {
         context: Arc<ContainerContext>,
         folder: &Folder,
     ) -> io::Result<Self> {
-        let names = plan.node_names();
+        let node_names = plan.node_names();
         let services = plan.service_names();
 
         // The project lists the nodes' services first, in the order of the nodes.
         let mut containers = Vec::new();
         let mut nodes = Vec::new();
         for (place, service) in project.services.iter().enumerate() {
-            let node = names.get(place);
+            let node = node_names.get(place);
             for replica in 1..=service.replicas {
                 let output = match (node, replica) {
                     (Some(node), _) => folder.node(node),

@@ -304,16 +304,17 @@ impl Container {
             // The exit is published only after the engine has had time to hand over the last lines.
             let _ = timeout(OUTPUT_PATIENCE, output.ended()).await;
             output.destroy();
-            let mut asked = None;
+            let mut requested_shutdown = None;
             self.life.send_modify(|life| {
                 life.process = None;
                 life.exit_code = code;
-                asked = life.asked;
+                requested_shutdown = life.asked;
             });
 
             // After a kill, an exit code other than `KILLED` shows that the container exited by
             // itself first.
-            let was_asked = asked.is_some_and(|how| how == Shutdown::Graceful || code == KILLED);
+            let was_asked =
+                requested_shutdown.is_some_and(|how| how == Shutdown::Graceful || code == KILLED);
             if !was_asked && !self.context.commands.is_over() {
                 self.ended_by_itself(code).await;
             }

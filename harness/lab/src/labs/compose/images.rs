@@ -160,7 +160,8 @@ pub(super) fn exposed_ports(service: &Value) -> Vec<u16> {
     words.iter().filter_map(port).collect()
 }
 
-/// Gives the sidecars their image. `program` is the path of the running executable.
+/// Gives the sidecars their image. Unless `source` names one, it is built from `program`, which is
+/// the running executable, and its shared libraries.
 pub(super) async fn provide_for_sidecars(
     commands: &Commands,
     project: &mut Project,

@@ -26,6 +26,9 @@ use power::PowerLoss;
 use processes::{GracefulStop, Kill, NodeGroup, Pause, Upgrade};
 use starvation::Starvation;
 
+/// Builds the fault that carries out `action` on local processes, or refuses an action that this
+/// lab does not support.
+///
 /// The match is exhaustive, so a new action does not compile until it is handled or refused here.
 pub(super) fn prepare(
     local: &Arc<LocalCluster>,

@@ -308,11 +308,13 @@ impl RouterState {
         }
     }
 
+    /// Hands a message that is due to its node, service or probe. `node_index` finds a node by its
+    /// name.
     fn deliver(
         &mut self,
         in_flight: MessageInFlight,
         now: Nanos,
-        place: impl Fn(&str) -> Option<usize>,
+        node_index: impl Fn(&str) -> Option<usize>,
     ) {
         // A fault of its link may have ended the message on its way.
         if let Some(passage) = in_flight.passage
@@ -330,7 +332,7 @@ impl RouterState {
             }
             Addressee::Service(message) => {
                 let answer = self.services.answer(&message);
-                let Some(to) = place(&answer.dest) else {
+                let Some(to) = node_index(&answer.dest) else {
                     // A node forwarded the request under a client's name, so the service's answer
                     // goes to that client.
                     return self.deliver_to_client(answer);

@@ -91,7 +91,7 @@ impl MaelstromNode {
         // After `init`, the writer holds other messages back until the reader has seen the node's
         // first output. The node might otherwise answer some before it knows its name.
         let (lines, inbox) = mpsc::unbounded_channel();
-        let (is_ready, ready) = watch::channel(false);
+        let (ready_sender, ready) = watch::channel(false);
         let mut streams = JoinSet::new();
         let first_output = Arc::new(Notify::new());
         let writer = InputWriter {
@@ -106,7 +106,7 @@ impl MaelstromNode {
             place: self.place,
             network: Arc::clone(&self.network),
             fatal_errors: self.notes.fatal_errors.clone(),
-            ready: is_ready,
+            ready: ready_sender,
             first_output,
         };
         streams.spawn(reader.read(receiver(stdout)?));

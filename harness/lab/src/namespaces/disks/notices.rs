@@ -58,17 +58,19 @@ fn is_bad_argument(error: &io::Error) -> bool {
 struct Caller(PathBuf);
 
 impl Caller {
+    /// Decodes an intercepted system call into its effects on what a power loss would keep. Empty
+    /// if it has none.
     fn notices(&self, call: &StoppedCall) -> io::Result<Vec<Notice>> {
         let args = call.arguments;
         Ok(match call.number.into() {
             libc::SYS_fsync | libc::SYS_fdatasync => {
                 let path = self.descriptor(args[0]);
-                let seen = path.metadata()?;
-                if !seen.is_file() && !seen.is_dir() {
+                let metadata = path.metadata()?;
+                if !metadata.is_file() && !metadata.is_dir() {
                     return Ok(Vec::new());
                 }
                 let scope = scope(i64::from(call.number) == libc::SYS_fsync);
-                vec![Notice::Sync(path, seen, scope)]
+                vec![Notice::Sync(path, metadata, scope)]
             }
             libc::SYS_sync | libc::SYS_syncfs => vec![Notice::SyncAll],
             libc::SYS_msync if int(args[2]) & libc::MS_SYNC != 0 => {

@@ -107,11 +107,12 @@ pub fn cross(parent: u32, words: &[OsString]) -> io::Result<u8> {
 pub fn be_first(words: &[OsString]) -> io::Result<u8> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
     let parent_pipe = io::stdin().as_fd().try_clone_to_owned()?;
+
     let private = MountPropagationFlags::REC | MountPropagationFlags::PRIVATE;
     mount_change("/", private)
         .map_err(|error| explained("this machine refuses private mounts", &error.into()))?;
     let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
-    let own = |kind: &str, place: &str| match mount(kind, place, kind, flags, None::<&CStr>) {
+    let mount_new = |kind: &str, place: &str| match mount(kind, place, kind, flags, None::<&CStr>) {
         // Not every machine has both mount points, `/proc` and `/dev/shm`.
         Ok(()) | Err(Errno::NOENT) => Ok(()),
         Err(error) => {
@@ -119,18 +120,19 @@ pub fn be_first(words: &[OsString]) -> io::Result<u8> {
             Err(explained(&what, &error.into()))
         }
     };
-    own("proc", "/proc")?;
+    mount_new("proc", "/proc")?;
 
-    // A killed PostgreSQL leaves its shared memory behind in `/dev/shm`.
-    let kept = KeptFolder::open_announced()?;
-    if !kept.iter().any(KeptFolder::is_all) {
-        own("tmpfs", shared_memory::PATH)?;
-        for folder in &kept {
+    // The run gets its own `/dev/shm`, since a killed PostgreSQL leaves its shared memory behind.
+    // The folders there that the run needs are opened first, and shown again in the new mount.
+    let kept_folders = KeptFolder::open_announced()?;
+    if !kept_folders.iter().any(KeptFolder::is_all) {
+        mount_new("tmpfs", shared_memory::PATH)?;
+        for folder in &kept_folders {
             folder.show_again()?;
         }
     }
     // The working directory may be a hidden folder, in which the disks' mounts would not appear.
-    if !kept.is_empty() {
+    if !kept_folders.is_empty() {
         std::env::set_current_dir(std::env::current_dir()?)?;
     }
 

@@ -52,6 +52,8 @@ struct Sidecar {
 }
 
 impl Sidecar {
+    /// Sets the sidecar up from its first order, so that packets to its peers pass the switch that
+    /// applies faults. Fails unless that order is a `Connect` of this release.
     fn connect(order: Order, reports: &Sender<SidecarReport>) -> io::Result<Self> {
         let Order::Connect {
             version: VERSION,

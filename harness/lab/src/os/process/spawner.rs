@@ -114,6 +114,8 @@ impl Spawner {
         })
     }
 
+    /// Starts the thread that spawns the lab's child processes. Each child gets `variables` in its
+    /// environment, and has `secrets` redacted from its logs.
     pub(super) fn with(
         launcher: Launcher,
         variables: BTreeMap<String, String>,
@@ -277,6 +279,8 @@ impl Start {
         }
     }
 
+    /// Spawns the program. Its output goes to its log files, but one that `talks` with the lab gets
+    /// pipes for its standard input and output.
     fn run(
         self,
         launcher: &Launcher,

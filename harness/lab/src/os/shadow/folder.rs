@@ -421,7 +421,8 @@ impl Shadow {
         self.update_all(Content::save)
     }
 
-    /// Makes the names and sizes durable, and the content that ext4 orders before them.
+    /// Models a commit of ext4's journal. It makes the present names and sizes durable, and the
+    /// content that ext4 writes before them.
     fn commit(&mut self) -> io::Result<()> {
         self.since_commit = Duration::ZERO;
         if self.journal.commit()? {
@@ -429,18 +430,18 @@ impl Shadow {
             self.folder_syncs.adopt(&mut self.journal);
             // Count the writes so far to `O_SYNC` and `O_DSYNC` files as part of this commit. A
             // later commit for them would also make later names durable.
-            for (file, seen, _) in self.write_through_files(Status::has_changed)? {
+            for (file, metadata, _) in self.write_through_files(Status::has_changed)? {
                 self.update(file, |content, file| {
-                    content.sync(file, &seen, Scope::Inode, false)
+                    content.sync(file, &metadata, Scope::Inode, false)
                 })?;
             }
         }
 
         // A call is reported before it runs. So a truncation or an extension that does not show yet
         // stays noted for the next commit.
-        for (file, before) in take(&mut self.cut) {
-            if self.stamp(file) == Some(before) {
-                self.cut.insert(file, before);
+        for (file, stamp_before_cut) in take(&mut self.cut) {
+            if self.stamp(file) == Some(stamp_before_cut) {
+                self.cut.insert(file, stamp_before_cut);
                 // The file is unchanged, so its truncation may have failed. A power loss must then
                 // not empty it.
                 self.with_content(file, |content| content.bare = None);

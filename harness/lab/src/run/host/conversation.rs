@@ -37,6 +37,8 @@ struct ClientOutput {
 }
 
 impl ClientProcess {
+    /// Starts a client program, in the network namespace `net` if there is one. `folder` gets a
+    /// copy of each of its three streams.
     pub(super) async fn start(
         spawner: &Spawner,
         command: &[String],

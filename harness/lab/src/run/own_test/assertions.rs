@@ -78,6 +78,8 @@ impl AssertionWatch {
         self.last_met_by_test
     }
 
+    /// Reads the assertions that each program has written, as far as `lines_of` returns them, and
+    /// reports their findings to the monitor.
     fn read_lines(
         &mut self,
         now: Nanos,

@@ -138,6 +138,9 @@ impl DeclaredInjection {
         }
     }
 
+    /// Runs the `inject` step of a user's fault, and waits until `verify` succeeds or the node has
+    /// exited. This has no time limit of its own, so `self.trouble` always says why the fault is
+    /// not verified yet.
     async fn apply(&mut self) -> Seen {
         self.trouble = "`inject` did not end".to_owned();
         let injected = self.run(&self.fault.inject).await;

@@ -312,6 +312,8 @@ impl TestPrograms {
         phase <= Phase::Faults && is_before_half && plan.fault_kinds().next().is_some()
     }
 
+    /// Tells the monitor how the workload program or the check has ended: with success, or with a
+    /// finding. An error in `ended` says why the program has tested nothing.
     fn end(&mut self, now: Nanos, ended: Result<Exit, String>, monitor: &mut Monitor) {
         let Some(RunningProgram { kind, program, .. }) = self.running.take() else {
             return;

@@ -28,15 +28,17 @@ pub(crate) struct FolderCopy {
 }
 
 impl Project {
-    /// A writable folder becomes a volume with a copy of it, and a writable file is noted for
-    /// [`copy_files`](Self::copy_files). Returns a sentence for each mount that can be neither.
+    /// Keeps containers from changing the user's files through bind mounts. A writable folder
+    /// becomes a volume with a copy of it. A small writable file is noted for
+    /// [`copy_files`](Self::copy_files), and a large one becomes read-only. Returns a sentence for
+    /// each mount that has to be refused.
     pub(super) fn replace_bind_mounts(&mut self) -> Vec<String> {
-        let written: BTreeSet<PathBuf> = entries(&self.model["services"])
+        let writable_sources: BTreeSet<PathBuf> = entries(&self.model["services"])
             .flat_map(|(_, service)| items(&service["volumes"]))
             .filter(|mount| mount["type"] == "bind" && mount["read_only"] != true)
             .map(|mount| PathBuf::from(plain(&mount["source"])))
             .collect();
-        let mut problems = self.nested_mounts(&written);
+        let mut problems = self.nested_mounts(&writable_sources);
 
         let mut volumes = Vec::new();
         for (name, service) in entries_mut(&mut self.model["services"]) {
@@ -44,7 +46,7 @@ impl Project {
             for mount in mounts.filter(|mount| mount["type"] == "bind") {
                 let source = PathBuf::from(plain(&mount["source"]));
                 let path = source.display();
-                if !written.contains(&source) {
+                if !writable_sources.contains(&source) {
                     // The engine would create a missing source, as root.
                     if source.try_exists().is_ok_and(|exists| !exists) {
                         problems.push(refusal(name, &source, "which does not exist"));
@@ -80,7 +82,10 @@ impl Project {
 
                     // All mounts of one folder share a volume, which is named after the folder's
                     // place.
-                    let place = written.iter().take_while(|other| **other != source).count();
+                    let place = writable_sources
+                        .iter()
+                        .take_while(|other| **other != source)
+                        .count();
                     *mount = as_volume(mount, place);
                     volumes.push(place);
                 }

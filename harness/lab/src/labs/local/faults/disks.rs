@@ -128,6 +128,8 @@ impl BrokenDisk {
         }
     }
 
+    /// Repairs one node's disk, notes how the node has taken the fault, and restarts it if it is
+    /// down.
     async fn heal_one(&self, node: &NodeName) -> Result<(), String> {
         let local = &*self.group.local;
         match self.error {
@@ -137,7 +139,7 @@ impl BrokenDisk {
             DiskError::ReadOnly => disk(local, node)?.unlock().map_err(at(node))?,
         }
 
-        let mut is_left_silent = false;
+        let mut is_left_hanging = false;
         // Check on the node only in the first heal: a repeated heal must not kill a node that is
         // slow to start.
         if let Some(AffectedNode {
@@ -156,7 +158,7 @@ impl BrokenDisk {
             } else if let Ok(Ok(())) = timeout(PATIENCE, local.answers(node)).await {
                 "went on"
             } else {
-                is_left_silent = leave_or_kill(local, node).await?;
+                is_left_hanging = leave_or_kill(local, node).await?;
                 "stopped answering"
             };
             fate.get_or_init(|| format!("{node} {logged}{outcome}"));
@@ -166,7 +168,7 @@ impl BrokenDisk {
             .nodes
             .set_handling(node, Handling::Fault(Occasion::HealedDisk));
         // The run gives a node that hangs its patience, and so the heal need not wait for it.
-        if !is_left_silent {
+        if !is_left_hanging {
             local.restart(node).await?;
         }
         local.nodes.set_handling(node, Handling::None);
