@@ -13,6 +13,7 @@ use rustix::io::{Errno, Result};
 use crate::kernel::page::{self, Page};
 use crate::kernel::tracee::Tracee;
 
+pub(crate) const NANOSECOND: u64 = 1;
 pub(crate) const MICROSECOND: u64 = 1_000;
 pub(crate) const MILLISECOND: u64 = 1_000_000;
 pub(crate) const SECOND: u64 = 1_000_000_000;

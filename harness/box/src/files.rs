@@ -95,7 +95,9 @@ impl Files {
             })
     }
 
-    /// `open`, `openat` and `creat`. `of_network` gives the text of a file in `/proc/net`.
+    /// Answers `open`, `openat` and `creat`. A file in `/proc` or `/sys` may be hidden or get a
+    /// text of the box's own, and `of_network` gives that text for `/proc/net`. The kernel opens
+    /// all others.
     pub(crate) fn open(
         &mut self,
         machine: &mut Machine,
@@ -120,8 +122,9 @@ impl Files {
             _ => machine.execute(call)?,
         };
 
-        let number = int(register(opened));
-        let file = machine.descriptor(call, number)?;
+        // Note the files from outside the box that the run uses.
+        let descriptor = int(register(opened));
+        let file = machine.descriptor(call, descriptor)?;
         if matches!(origin, Origin::Project | Origin::System)
             && file.kind() == FileType::RegularFile
         {
@@ -130,17 +133,21 @@ impl Files {
             machine.process(call.process)?.mappings = None;
             if machine.behaviours.seeds_random_device && is_cpp_library(&path) {
                 let path = path.clone();
-                machine.process(call.process)?.cpp_library = Some(OpenFile { number, path });
+                machine.process(call.process)?.cpp_library = Some(OpenFile {
+                    number: descriptor,
+                    path,
+                });
             }
         }
 
+        // A file from outside the box counts as unchanging, unless the run has opened it to write.
         if opens_to_write(call) {
             self.inodes.create(&file.stat, machine.clock.now());
             if origin == Origin::Project {
                 self.written.insert(path);
             }
         } else if origin != Origin::Run && !self.written.contains(&path) {
-            machine.process(call.process)?.unchanging.insert(number);
+            machine.process(call.process)?.unchanging.insert(descriptor);
         }
         Ok(Reply::Value(opened))
     }

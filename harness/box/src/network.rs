@@ -90,6 +90,8 @@ impl Network {
         self.end_attempts_during_cuts()
     }
 
+    /// Answers `socket`. The box emulates TCP and UDP sockets, and leaves most other families to
+    /// the kernel.
     pub(crate) fn socket(&mut self, machine: &mut Machine, call: &mut Call) -> Answer {
         let family = call.int(0);
         // The higher bits of the type are flags, such as `SOCK_NONBLOCK`.
@@ -122,7 +124,7 @@ impl Network {
         // The program gets a Unix socket in its place, because the kernel's TCP follows real time.
         let args = [register(libc::AF_UNIX), call.args[1], 0];
         let number = machine.execute_as(call, call.number, &args)?;
-        let made = machine.descriptor(call, int(register(number)))?;
+        let file = machine.descriptor(call, int(register(number)))?;
 
         let index = self.sockets.len();
         self.sockets.push(Socket {
@@ -130,9 +132,9 @@ impl Network {
             is_udp,
             ..Socket::on(machine.thread(call.thread)?.host)
         });
-        self.adopt(&made, index)?;
+        self.adopt(&file, index)?;
         if is_udp {
-            self.open_mailbox(&made, index)?;
+            self.open_mailbox(&file, index)?;
         }
         Ok(Reply::Value(number))
     }

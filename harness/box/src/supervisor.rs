@@ -139,9 +139,10 @@ impl Supervisor {
 
             if next_poll <= due && next_poll != NEVER {
                 self.advance(next_poll);
+                // Poll again at the first regular time at which the network has more to deliver.
                 next_poll = match self.network.carry(self.machine.moment)? {
                     NEVER => NEVER,
-                    due => waiting::next_poll(self.machine.moment.max(due - 1)),
+                    delivery => waiting::next_poll(self.machine.moment.max(delivery - 1)),
                 };
                 waiting::wake_ready_threads(&mut self.machine)?;
                 continue;

@@ -26,7 +26,10 @@ const LIBRARY: &str = "linux-vdso.so.1";
 const VERSION: &str = "LINUX_2.6";
 const VERSION_INDEX: u16 = 2;
 
+/// The bytes of the ELF library that replaces the kernel's vDSO, so that programs read the virtual
+/// clock.
 pub(super) fn image() -> Vec<u8> {
+    // This is the string table. The other tables refer to a name by its offset in it.
     let mut names = vec![0];
     let mut add_name = |name: &str| {
         let at = narrow::<u32>(names.len());
@@ -36,9 +39,11 @@ pub(super) fn image() -> Vec<u8> {
     let library = add_name(LIBRARY);
     let version = add_name(VERSION);
     let symbols = FUNCTIONS.map(|(name, offset)| symbol(add_name(name), TEXT + offset));
+
     // The hash table has one bucket, whose chain leads from the last symbol to the first.
     let count = narrow::<u32>(symbols.len());
     let hash = [1, count + 1, count, 0].into_iter().chain(0..count);
+
     // Symbol 0 and its version are empty.
     let first_symbol = SYMBOLS + size_of::<Sym64<Le>>() as u64;
     let first_version = VERSIONS + size_of_val(&VERSION_INDEX) as u64;

@@ -29,6 +29,8 @@ const TYPE_SHIFT: u32 = 12;
 const BUFFER_BYTES: usize = 32 * 1024;
 
 impl Files {
+    /// Lists a folder in the order of its names and with the box's own inode numbers, so that the
+    /// listing is the same on every file system.
     pub(crate) fn getdents64(&mut self, machine: &mut Machine, call: &Call) -> Answer {
         let folder = machine.descriptor(call, call.int(0))?;
         let key = (call.process, call.int(0));

@@ -7,7 +7,7 @@ use rustix::io::Errno;
 
 use super::{Files, Origin, is_hidden, path_of, path_of_descriptor};
 use crate::clocks::day::Day;
-use crate::clocks::{START, span_words};
+use crate::clocks::{NANOSECOND, START, span_words};
 use crate::kernel::register;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
@@ -85,7 +85,10 @@ impl Files {
             // System files keep their real mtime, which their package sets. Python and Java
             // validate their caches by it.
             Origin::System if !is_folder => [seconds, nanos],
-            _ => span_words(Day::default().reading(libc::CLOCK_REALTIME, modified), 1),
+            _ => span_words(
+                Day::default().reading(libc::CLOCK_REALTIME, modified),
+                NANOSECOND,
+            ),
         };
 
         // All files lie on device 1 and belong to the box's user and group. One time stands for

@@ -28,6 +28,8 @@ pub(super) struct Attempt {
 }
 
 impl Network {
+    /// Answers `connect` as TCP or UDP would, although the descriptor `on` is a Unix socket. A
+    /// connection to another host passes the relay, which applies the faults of links.
     pub(crate) fn connect(
         &mut self,
         machine: &mut Machine,

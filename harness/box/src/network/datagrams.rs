@@ -177,7 +177,8 @@ impl Network {
         self.bind_to(on, index, wildcard)
     }
 
-    /// The `write` and `send` families. `sendmmsg` sends its first message only, as it may.
+    /// Answers a call of the `write` or `send` family on the UDP socket with this index. `sendmmsg`
+    /// sends its first message only, as it may.
     pub(crate) fn send_datagram(
         &mut self,
         machine: &mut Machine,
@@ -191,22 +192,23 @@ impl Network {
         }
 
         // A call that names no address sends to the socket's partner.
-        let [place, length] = match call.number {
+        let [address_at, length] = match call.number {
             SYS_sendto => [call.args[4], call.args[5]],
             SYS_sendmmsg if call.int(2) == 0 => return Reply::DONE,
             SYS_sendmsg | SYS_sendmmsg => call.thread.words(call.args[1])?,
             _ => [0, 0],
         };
-        let asked = match place {
+        let destination = match address_at {
             0 => self.mailbox(index)?.partner.ok_or(Errno::DESTADDRREQ)?,
-            _ => address::read(call, place, crate::kernel::int(length))?,
+            _ => address::read(call, address_at, crate::kernel::int(length))?,
         };
 
         let Outgoing { bytes, total } = streams::outgoing(machine, call)?;
         if total > PAYLOAD_BYTES_MAX {
             return Err(Errno::MSGSIZE);
         }
-        let Addressing { from, to, host } = self.resolve_addresses(machine, on, index, asked)?;
+        let Addressing { from, to, host } =
+            self.resolve_addresses(machine, on, index, destination)?;
         if let Some(error) = self.take_error(index, on) {
             return Err(error);
         }
@@ -221,7 +223,8 @@ impl Network {
         count_message(call, (total as u64).cast_signed())
     }
 
-    /// The `read` and `recv` families. `recvmmsg` takes one message, as it may.
+    /// Answers a call of the `read` or `recv` family on the UDP socket with this index. `recvmmsg`
+    /// takes one message, as it may.
     pub(crate) fn receive_datagram(
         &mut self,
         machine: &mut Machine,
@@ -247,11 +250,11 @@ impl Network {
 
         // The kernel would name a Unix socket as the sender. Note where the program wants that
         // address, to overwrite it after the read.
-        let slot = match call.number {
+        let address_slot = match call.number {
             SYS_recvfrom => Slot::read(call, call.args[4], call.args[5])?,
             SYS_recvmsg | SYS_recvmmsg => {
-                let [place] = call.thread.words(call.args[1])?;
-                Slot::read(call, place, call.args[1] + 8)?
+                let [address_at] = call.thread.words(call.args[1])?;
+                Slot::read(call, address_at, call.args[1] + 8)?
             }
             _ => None,
         };
@@ -270,8 +273,9 @@ impl Network {
         }
         let received = received?;
 
+        // An entry without a sender stands for a pending refusal.
         let sender = sender.ok_or(Errno::CONNREFUSED)?;
-        address::write(call, slot, sender, self.sockets[index].is_v6)?;
+        address::write(call, address_slot, sender, self.sockets[index].is_v6)?;
         count_message(call, received)
     }
 

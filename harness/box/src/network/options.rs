@@ -101,6 +101,7 @@ impl Network {
         Reply::DONE
     }
 
+    /// Answers `getsockopt` as a TCP or UDP socket would, although `on` is a Unix socket.
     pub(crate) fn getsockopt(
         &mut self,
         machine: &mut Machine,

@@ -241,7 +241,9 @@ impl Network {
         Ok(())
     }
 
-    /// Has the other end write as much of an end's queue as is due. Returns when to go on.
+    /// Passes on the queued bytes and closes of one direction of a connection, as far as its link
+    /// allows by `now`. The relay's end `index` has read them, and its other end writes them to the
+    /// receiver. Returns when to try again, or `NEVER` if there is nothing to pass on.
     fn deliver(&mut self, index: usize, now: u64) -> u64 {
         let Some(other) = self.relay.ends.get(&index).and_then(|end| end.other) else {
             return NEVER;

@@ -16,7 +16,8 @@ use crate::machine::descriptor::Descriptor;
 use crate::waiting::streams::{self, Outgoing, flags, may_block, wait_for};
 
 impl Network {
-    /// The `read` and `recv` families.
+    /// Answers a call of the `read` or `recv` family. A TCP socket is a Unix socket in the box, so
+    /// this adds the errors and the end of the stream that TCP would give.
     pub(crate) fn receive(
         &mut self,
         machine: &mut Machine,
@@ -71,7 +72,11 @@ impl Network {
         Reply::DONE
     }
 
-    /// The `write` and `send` families. TCP ignores an address and control messages.
+    /// Answers a call of the `write` or `send` family. TCP ignores an address and control messages.
+    ///
+    /// The bytes take the first way that is open: into the relay's queue, through the program's own
+    /// call, or through a send by the supervisor. A call that has to wait comes here again, with
+    /// the number of bytes already sent in `call.progress`.
     pub(crate) fn send(
         &mut self,
         machine: &mut Machine,

@@ -25,8 +25,10 @@ enum Wanted {
     Group(i32),
 }
 
+/// Answers `wait4` and `waitid`. The kernel gets the call only if it would not block. Otherwise the
+/// thread waits in virtual time.
 pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
-    let (options, usage) = match call.number {
+    let (options, usage_at) = match call.number {
         libc::SYS_wait4 => (call.int(2), call.args[3]),
         _ => (call.int(3), call.args[4]),
     };
@@ -52,7 +54,7 @@ pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
             if options & libc::WNOWAIT == 0 {
                 machine.process(child)?.change = None;
             }
-            call.thread.put(usage, &USAGE)?;
+            call.thread.put(usage_at, &USAGE)?;
             return report(call, child, change);
         }
 
@@ -69,7 +71,7 @@ pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
 
     let result = machine.execute(call)?;
     // The kernel measured the child's resource usage in real time, so it is replaced.
-    call.thread.put(usage, &USAGE)?;
+    call.thread.put(usage_at, &USAGE)?;
     Ok(Reply::Value(result))
 }
 

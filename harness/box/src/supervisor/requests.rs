@@ -18,6 +18,8 @@ use crate::waiting::interceptions;
 const REQUEST_BYTES_MAX: usize = 32 << 20;
 
 impl Supervisor {
+    /// Carries out a request that the harness makes from inside the box, such as to cut links or to
+    /// skew a clock.
     pub(super) fn answer_request(&mut self, call: &Call) -> Answer {
         // The call's arguments are the address and the length of a request in JSON.
         let length = size(call.args[1]);

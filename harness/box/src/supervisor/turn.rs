@@ -5,7 +5,7 @@ use std::io;
 use rustix::io::{Errno, Result};
 
 use super::Supervisor;
-use crate::clocks::{MICROSECOND, span_words};
+use crate::clocks::{MICROSECOND, NANOSECOND, span_words};
 use crate::files;
 use crate::kernel::page::SCRATCH;
 use crate::kernel::tracee::{Stop, Tracee};
@@ -81,25 +81,25 @@ impl Supervisor {
         self.run_on(thread, process, call)
     }
 
-    /// Resumes the thread after its `last` call, and handles its stops until its turn is over.
+    /// Resumes the thread after its `last_call` call, and handles its stops until its turn is over.
     fn run_on(
         &mut self,
         mut thread: Tracee,
         process: Tracee,
-        mut last: Option<Box<Call>>,
+        mut last_call: Option<Box<Call>>,
     ) -> Result<()> {
         let began = self.machine.clock.now();
-        let mut signal = 0;
+        let mut signal_to_deliver = 0;
         let mut timeless_calls = 0;
-        let mut program = None;
+        let mut exec_path = None;
 
         loop {
-            let stop = if let Some(call) = last.as_ref().filter(|call| is_exec(call)) {
+            let stop = if let Some(call) = last_call.as_ref().filter(|call| is_exec(call)) {
                 // The path is read now, because the exec replaces the memory that holds it.
-                program = files::path_of(call).ok();
-                self.execute_program(thread, std::mem::take(&mut signal))?
+                exec_path = files::path_of(call).ok();
+                self.execute_program(thread, std::mem::take(&mut signal_to_deliver))?
             } else {
-                match self.run_code(thread, process, std::mem::take(&mut signal))? {
+                match self.run_code(thread, process, std::mem::take(&mut signal_to_deliver))? {
                     Some(stop) => stop,
                     None => return Ok(()),
                 }
@@ -115,19 +115,23 @@ impl Supervisor {
                     if timeless_calls > TIMELESS_MAX || !self.is_timeless(&call) {
                         return self.queue_call(call, self.machine.clock.now() - began);
                     }
-                    last = self.carry_out(call, false)?;
-                    if last.is_none() {
+                    last_call = self.carry_out(call, false)?;
+                    if last_call.is_none() {
                         return Ok(());
                     }
                 }
-                Stop::Spawn => return self.machine.register_child(&*last.ok_or(Errno::INVAL)?),
+                Stop::Spawn => {
+                    return self
+                        .machine
+                        .register_child(&*last_call.ok_or(Errno::INVAL)?);
+                }
                 Stop::Exec => {
                     // A thread that execs takes the number of its process.
                     self.machine.register_exec(thread, process)?;
                     thread = process;
-                    last = None;
+                    last_call = None;
                     self.watchdog.watch(thread, false);
-                    let path = program.take().unwrap_or_default();
+                    let path = exec_path.take().unwrap_or_default();
                     self.files.note_program(&mut self.machine, process, &path);
                     exec::prepare(&mut self.machine, process)?;
                 }
@@ -136,9 +140,9 @@ impl Supervisor {
                 Stop::Signal(libc::SIGSEGV) if inquiries::count_cycles(&self.machine, thread)? => {}
                 Stop::Step | Stop::Notice => {}
                 // The watchdog has interrupted a thread whose exec has failed.
-                Stop::Signal(libc::SIGSTOP) => last = None,
+                Stop::Signal(libc::SIGSTOP) => last_call = None,
                 Stop::Signal(_) if self.survey.stops_before(&self.machine, thread) => return Ok(()),
-                Stop::Signal(received) => signal = received,
+                Stop::Signal(received) => signal_to_deliver = received,
             }
         }
     }
@@ -249,7 +253,7 @@ impl Supervisor {
             OnSignal::FailWithRest(address) => {
                 let rest = wait.until.saturating_sub(self.machine.clock.now());
                 call.thread
-                    .put(address, &span_words(rest, 1))
+                    .put(address, &span_words(rest, NANOSECOND))
                     .and(Err(Errno::INTR))
             }
             OnSignal::FailUnderMask(mask) => {

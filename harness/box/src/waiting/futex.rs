@@ -3,7 +3,7 @@
 use libc::{CLOCK_MONOTONIC, CLOCK_REALTIME};
 use rustix::io::{Errno, Result};
 
-use crate::clocks::{NEVER, read_span};
+use crate::clocks::{NANOSECOND, NEVER, read_span};
 use crate::kernel::int;
 use crate::kernel::tracee::Tracee;
 use crate::machine::Machine;
@@ -11,11 +11,13 @@ use crate::machine::call::{Answer, Call, Cause, FutexKey, OnSignal, Reply, Wait}
 
 const ANY: u32 = u32::MAX;
 
+/// Emulates futex(2), so that the supervisor and not the kernel decides which thread wakes.
 pub(crate) fn futex(machine: &mut Machine, call: &mut Call) -> Answer {
     let operation = call.int(1) & libc::FUTEX_CMD_MASK;
     let bits = call.int(5).cast_unsigned();
     let wake_max = usize::try_from(call.int(2)).unwrap_or(usize::MAX);
-    // Some operations name a second futex in argument 4, and limit its waiters in argument 3.
+    // The futex is in argument 0. Some operations name a second one in argument 4, and limit its
+    // waiters in argument 3.
     let second_max = usize::try_from(call.int(3)).unwrap_or(usize::MAX);
 
     match operation {
@@ -51,6 +53,8 @@ pub(crate) fn wake_exit_futex(machine: &mut Machine, process: Tracee, address: u
     wake(machine, &FutexKey::Private(process, address), ANY, 1);
 }
 
+/// Has the thread sleep on a futex until it is woken with one of `bits`, or its timeout is up. That
+/// is a point in time if it `is_absolute`, and otherwise a duration.
 fn wait(machine: &mut Machine, call: &mut Call, bits: u32, is_absolute: bool) -> Answer {
     // A call that has waited is tried again from here. Its progress says that it was woken.
     if call.progress > 0 {
@@ -68,7 +72,7 @@ fn wait(machine: &mut Machine, call: &mut Call, bits: u32, is_absolute: bool) ->
         if timeout_at == 0 {
             return Ok(NEVER);
         }
-        let timeout = read_span(call.thread, timeout_at, 1)?;
+        let timeout = read_span(call.thread, timeout_at, NANOSECOND)?;
         if is_absolute {
             Ok(day.instant(clock, timeout, now))
         } else {

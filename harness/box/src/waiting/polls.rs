@@ -10,7 +10,7 @@ use rustix::io::{Errno, Result};
 
 use super::interests::{self, Interest};
 use super::locks::next_try;
-use crate::clocks::{MICROSECOND, MILLISECOND, NEVER, read_span, span_words};
+use crate::clocks::{MICROSECOND, MILLISECOND, NANOSECOND, NEVER, read_span, span_words};
 use crate::kernel::size;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, OnSignal, Reply, Wait};
@@ -32,17 +32,20 @@ type Watched = Vec<(Rc<Descriptor>, PollFlags)>;
 /// Gives the events that a program is to see of a file for which the kernel reports a hang-up.
 pub(crate) type Translate<'a> = &'a mut dyn FnMut(FileId, PollFlags) -> PollFlags;
 
+/// Answers `epoll_wait` and its variants: returns the ready events, or has the thread wait in
+/// virtual time. `translate` turns the hang-up of a Unix socket into the events of the TCP socket
+/// that it stands for.
 pub(crate) fn epoll_wait(
     machine: &mut Machine,
     call: &mut Call,
     translate: Translate<'_>,
 ) -> Answer {
-    let room = match usize::try_from(call.int(2)) {
-        Ok(room @ 1..) => room.min(EVENTS_MAX),
+    let max_events = match usize::try_from(call.int(2)) {
+        Ok(max_events @ 1..) => max_events.min(EVENTS_MAX),
         _ => return Err(Errno::INVAL),
     };
-    let until = match call.number {
-        SYS_epoll_pwait2 => after_span(machine, call, 3, 1)?,
+    let deadline = match call.number {
+        SYS_epoll_pwait2 => after_span(machine, call, 3, NANOSECOND)?,
         _ => after_milliseconds(machine, call, 3)?,
     };
     let file = machine.descriptor(call, call.int(0))?;
@@ -52,25 +55,26 @@ pub(crate) fn epoll_wait(
     let mut buffer = [MaybeUninit::uninit(); EVENTS_MAX];
     let mut bytes = Vec::new();
     let mut hidden = BTreeSet::new();
-    let mut info = None;
+    let mut epoll_info = None;
     loop {
-        let (events, _) = epoll::wait(&file, &mut buffer[..room], Some(&Timespec::default()))?;
+        let (events, _) =
+            epoll::wait(&file, &mut buffer[..max_events], Some(&Timespec::default()))?;
         let hidden_before = hidden.len();
         for epoll::Event { flags, data } in events.iter().copied() {
             let mut flags = PollFlags::from_bits_retain(u16::try_from(flags.bits()).unwrap_or(0));
             // A Unix socket hangs up earlier than TCP, so translate a plain hang-up. One with an
             // error is a reset, which TCP reports alike.
             if flags & (PollFlags::HUP | PollFlags::ERR) == PollFlags::HUP {
-                let info = info.get_or_insert_with(|| file.info());
-                let hung_up = hung_up(machine, call, interests::with_data(info, data.u64()));
+                let epoll_info = epoll_info.get_or_insert_with(|| file.info());
+                let hung_up = hung_up(machine, call, interests::with_data(epoll_info, data.u64()));
                 let shown = hung_up.into_iter().map(|interest| {
                     translate(interest.file, flags) & (interest.events | ALWAYS_REPORTED)
                 });
                 flags = shown.reduce(PollFlags::union).unwrap_or(flags);
             } else if flags.contains(PollFlags::OUT) && has_unwritable(machine, call) {
                 // A signalfd or a timerfd is never writable, but the eventfd in its place is.
-                let info = info.get_or_insert_with(|| file.info());
-                if let [interest] = interests::with_data(info, data.u64())[..] {
+                let epoll_info = epoll_info.get_or_insert_with(|| file.info());
+                if let [interest] = interests::with_data(epoll_info, data.u64())[..] {
                     flags &= possible_events(machine, call, interest.number);
                 }
             }
@@ -85,21 +89,21 @@ pub(crate) fn epoll_wait(
 
         // Poll again if suppressed hang-ups have filled the whole buffer. The kernel then returns
         // the other events.
-        if !bytes.is_empty() || events.len() < room || hidden.len() == hidden_before {
+        if !bytes.is_empty() || events.len() < max_events || hidden.len() == hidden_before {
             break;
         }
     }
 
-    if bytes.is_empty() && machine.clock.now() < until {
-        let mask = match call.number {
+    if bytes.is_empty() && machine.clock.now() < deadline {
+        let signal_mask = match call.number {
             SYS_epoll_wait => 0,
             _ => call.args[4],
         };
         // A hidden event would wake the thread again and again, so in that case retry on a timer.
         return if hidden.is_empty() {
-            wait(vec![(file, PollFlags::IN)], until, mask)
+            wait(vec![(file, PollFlags::IN)], deadline, signal_mask)
         } else {
-            wait(Vec::new(), until.min(next_try(machine)), mask)
+            wait(Vec::new(), deadline.min(next_try(machine)), signal_mask)
         };
     }
 
@@ -134,23 +138,24 @@ fn possible_events(machine: &Machine, call: &Call, number: i32) -> PollFlags {
     }
 }
 
-/// `poll` and `ppoll`.
+/// Answers `poll` and `ppoll`: returns the ready descriptors, or has the thread wait in virtual
+/// time.
 pub(crate) fn poll(machine: &mut Machine, call: &mut Call, translate: Translate<'_>) -> Answer {
     let count = size(call.args[1]);
     if count > DESCRIPTORS_MAX {
         return Err(Errno::INVAL);
     }
     let mut bytes = call.thread.read(call.args[0], 8 * count)?;
-    let (until, mask) = match call.number {
+    let (deadline, signal_mask) = match call.number {
         SYS_poll => (after_milliseconds(machine, call, 2)?, 0),
-        _ => (after_span(machine, call, 2, 1)?, call.args[3]),
+        _ => (after_span(machine, call, 2, NANOSECOND)?, call.args[3]),
     };
 
     // `struct pollfd`: the descriptor, the events asked for, the events found.
     let (entries, _) = bytes.as_chunks_mut::<8>();
     let mut watched = Vec::new();
-    let mut places = Vec::new();
-    for (place, entry) in entries.iter_mut().enumerate() {
+    let mut entry_indexes = Vec::new();
+    for (index, entry) in entries.iter_mut().enumerate() {
         let [number @ .., asked_low, asked_high, _, _] = *entry;
         let number = i32::from_ne_bytes(number);
         let [_, _, _, _, _, _, found @ ..] = entry;
@@ -160,7 +165,7 @@ pub(crate) fn poll(machine: &mut Machine, call: &mut Call, translate: Translate<
                 let asked =
                     PollFlags::from_bits_retain(u16::from_ne_bytes([asked_low, asked_high]));
                 watched.push((file, asked & possible_events(machine, call, number)));
-                places.push(place);
+                entry_indexes.push(index);
             }
             // `poll` ignores a negative descriptor.
             Err(_) if number < 0 => {}
@@ -170,24 +175,24 @@ pub(crate) fn poll(machine: &mut Machine, call: &mut Call, translate: Translate<
 
     // A Unix socket hangs up earlier than the TCP socket that it stands for, so a hang-up is
     // translated.
-    let found = events(&watched)?;
-    for ((place, found), (file, asked)) in places.into_iter().zip(&found).zip(&watched) {
+    let all_found = events(&watched)?;
+    for ((index, found), (file, asked)) in entry_indexes.into_iter().zip(&all_found).zip(&watched) {
         let shown = if found.contains(PollFlags::HUP) {
             translate(file.id(), *found) & (*asked | ALWAYS_REPORTED)
         } else {
             *found
         };
-        entries[place][6..].copy_from_slice(&shown.bits().to_ne_bytes());
+        entries[index][6..].copy_from_slice(&shown.bits().to_ne_bytes());
     }
 
     let ready = entries.iter().filter(|entry| entry[6..] != [0, 0]).count();
-    if ready == 0 && machine.clock.now() < until {
+    if ready == 0 && machine.clock.now() < deadline {
         // A hang-up that is hidden from the program would wake it again and again, so in that case
         // retry on a timer.
-        return if found.iter().all(PollFlags::is_empty) {
-            wait(watched, until, mask)
+        return if all_found.iter().all(PollFlags::is_empty) {
+            wait(watched, deadline, signal_mask)
         } else {
-            wait(Vec::new(), until.min(next_try(machine)), mask)
+            wait(Vec::new(), deadline.min(next_try(machine)), signal_mask)
         };
     }
 
@@ -195,18 +200,19 @@ pub(crate) fn poll(machine: &mut Machine, call: &mut Call, translate: Translate<
     Reply::count(ready)
 }
 
-/// `select` and `pselect6`.
+/// Answers `select` and `pselect6`: returns the ready descriptors, or has the thread wait in
+/// virtual time.
 pub(crate) fn select(machine: &mut Machine, call: &mut Call) -> Answer {
     let count = usize::try_from(call.int(0))
         .map_err(|_| Errno::INVAL)?
         .min(DESCRIPTORS_MAX);
     // `pselect6` counts in nanoseconds, and may point to the address of a signal mask.
-    let (unit, mask) = match (call.number, call.args[5]) {
+    let (unit, signal_mask) = match (call.number, call.args[5]) {
         (SYS_select, _) => (MICROSECOND, 0),
-        (_, 0) => (1, 0),
-        (_, pair) => (1, call.thread.words::<1>(pair)?[0]),
+        (_, 0) => (NANOSECOND, 0),
+        (_, pair) => (NANOSECOND, call.thread.words::<1>(pair)?[0]),
     };
-    let until = after_span(machine, call, 4, unit)?;
+    let deadline = after_span(machine, call, 4, unit)?;
 
     // The event that each of the three sets polls for, and those that also count; see fs/select.c.
     let kinds = [
@@ -251,10 +257,10 @@ pub(crate) fn select(machine: &mut Machine, call: &mut Call) -> Answer {
     }
 
     // Linux writes the remaining time back into the timeout.
-    let left = until.saturating_sub(machine.clock.now());
+    let left = deadline.saturating_sub(machine.clock.now());
     call.thread.put(call.args[4], &span_words(left, unit))?;
     if ready == 0 && left > 0 {
-        return wait(watched, until, mask);
+        return wait(watched, deadline, signal_mask);
     }
 
     for (address, set) in answers {

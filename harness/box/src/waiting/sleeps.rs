@@ -3,7 +3,7 @@
 use rustix::io::Errno;
 
 use super::polls::after_span;
-use crate::clocks::{MICROSECOND, NEVER, read_span};
+use crate::clocks::{MICROSECOND, NANOSECOND, NEVER, read_span};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, OnSignal, Reply, Wait};
 use crate::machine::signals::Signals;
@@ -30,7 +30,7 @@ pub(crate) fn sleep(machine: &mut Machine, call: &mut Call) -> Answer {
     let now = machine.clock.now();
     let day = machine.process(call.process)?.day;
     let until = call.deadline(|call| {
-        let span = read_span(call.thread, span, 1)?;
+        let span = read_span(call.thread, span, NANOSECOND)?;
         let asked = if is_absolute {
             day.instant(call.int(0), span, now)
         } else if machine.behaviours.is_lean && call.number == libc::SYS_nanosleep && span == GO_NAP
@@ -80,7 +80,7 @@ pub(crate) fn suspend(call: &Call) -> Answer {
 
 pub(crate) fn rt_sigtimedwait(machine: &mut Machine, call: &mut Call) -> Answer {
     let [set] = call.thread.words(call.args[0])?;
-    let until = after_span(machine, call, 2, 1)?;
+    let until = after_span(machine, call, 2, NANOSECOND)?;
     if Signals::read(call.thread).pending() & set != 0 {
         return Ok(Reply::Kernel);
     }

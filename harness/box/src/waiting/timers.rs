@@ -8,7 +8,7 @@ use libc::CLOCK_MONOTONIC;
 use rustix::io::{Errno, Result};
 use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
 
-use crate::clocks::{MICROSECOND, NEVER, SECOND, read_span, span_words};
+use crate::clocks::{MICROSECOND, NANOSECOND, NEVER, SECOND, read_span, span_words};
 use crate::kernel::tracee::Tracee;
 use crate::kernel::{int, register, upper_int};
 use crate::machine::Machine;
@@ -206,21 +206,21 @@ pub(crate) fn timerfd(machine: &mut Machine, call: &Call) -> Answer {
     )
 }
 
-/// Writes a timer's setting to the address `old`, and reads its new one from `new`. Null addresses
-/// are skipped. A setting is an interval and then a first expiry.
+/// Writes a timer's setting to the address `old_at`, and reads its new one from `new_at`. Null
+/// addresses are skipped. A setting is an interval and then a first expiry.
 fn set(
     machine: &mut Machine,
     call: &Call,
     timer_id: TimerId,
-    new: u64,
-    old: u64,
+    new_at: u64,
+    old_at: u64,
     is_absolute: bool,
 ) -> Answer {
     // `setitimer` counts in microseconds, and the other timers in nanoseconds.
     let unit = if timer_id == TimerId::Alarm {
         MICROSECOND
     } else {
-        1
+        NANOSECOND
     };
     let now = machine.clock.now();
     let follows_itimer = timer_id == TimerId::Alarm && machine.behaviours.follows_itimer;
@@ -238,24 +238,24 @@ fn set(
     }
     let previous = [timer.every, left].map(|span| span_words(span, unit));
 
-    if new != 0 {
+    if new_at != 0 {
         timer.has_expired = false;
-        let first_at = new.wrapping_add(size_of::<libc::timespec>() as u64);
-        let first = read_span(call.thread, first_at, unit)?;
-        timer.every = read_span(call.thread, new, unit)?;
-        if follows_itimer && first == 0 {
+        let first_at = new_at.wrapping_add(size_of::<libc::timespec>() as u64);
+        let first_expiry = read_span(call.thread, first_at, unit)?;
+        timer.every = read_span(call.thread, new_at, unit)?;
+        if follows_itimer && first_expiry == 0 {
             // `do_setitimer` drops the interval of a timer that it switches off.
             timer.every = 0;
         }
-        timer.due = if is_absolute && first > 0 {
-            process.day.instant(timer.clock, first, now).max(now)
+        timer.due = if is_absolute && first_expiry > 0 {
+            process.day.instant(timer.clock, first_expiry, now).max(now)
         } else {
-            due(now, first)
+            due(now, first_expiry)
         };
         cell.set(timer);
     }
 
-    call.thread.put(old, previous.as_flattened())?;
+    call.thread.put(old_at, previous.as_flattened())?;
     Reply::DONE
 }
 
