@@ -122,6 +122,7 @@ async fn leader(http: &reqwest::Client, cluster: &Cluster) -> Option<(NodeName, 
     leaders.max_by_key(|(_, reported)| reported.view.term)
 }
 
+/// Sends an admin request to a node. The error says whether it may still have taken effect.
 async fn post(
     http: &reqwest::Client,
     cluster: &Cluster,

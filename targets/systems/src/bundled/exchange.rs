@@ -89,8 +89,8 @@ impl Exchange {
         Exchange { connections, nodes }
     }
 
-    /// Posts to `first`, then to the nodes that may know better, until one answers 200, the table
-    /// says that retrying is useless, or the time is up.
+    /// Posts to `first`, and then follows redirects or tries the next node. It stops when one
+    /// answers 200, when an error makes a retry useless or unsafe, or when the time is up.
     pub(crate) async fn ask(
         &self,
         first: &NodeName,

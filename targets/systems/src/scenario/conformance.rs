@@ -62,7 +62,8 @@ pub(super) async fn examine(
     Ok(lies.map(|(claim, lie)| Finding { claim, lie }).into())
 }
 
-/// Injects the fault at each message of an update.
+/// Tests whether a client program handles an update correctly under `fault`, which hits each of the
+/// update's messages in turn. Returns a sentence on its first mistake, or `None` if it made none.
 async fn update(candidate: &mut Candidate<'_>, fault: ProxyFault) -> TrialResult {
     for message in 1..=MESSAGES_MAX {
         // Store a value without faults first, which lets the program reconnect after the previous
@@ -71,15 +72,15 @@ async fn update(candidate: &mut Candidate<'_>, fault: ProxyFault) -> TrialResult
 
         let item = candidate.fresh();
         candidate.proxy.arm(fault, message);
-        let told = candidate.ask(&candidate.update(item)).await?;
+        let answer = candidate.ask(&candidate.update(item)).await?;
         if !candidate.proxy.disarm().await {
             // The fault did not strike, so an update has no further message to try.
             break;
         }
-        let Some(told) = told else { continue };
+        let Some(answer) = answer else { continue };
 
         // Compare the program's answer with what the node now holds.
-        let lie = match (&told.outcome, fault) {
+        let lie = match (&answer.outcome, fault) {
             (Outcome::Completed(_), ProxyFault::LoseRequest) if !candidate.finds(item).await? => {
                 "success was reported too early: the node never received the update, but the \
                  program answered `ok`"
@@ -96,7 +97,7 @@ async fn update(candidate: &mut Candidate<'_>, fault: ProxyFault) -> TrialResult
             }
             _ => continue,
         };
-        return Ok(Some(format!("{lie} {}", candidate.session.cite(&told))));
+        return Ok(Some(format!("{lie} {}", candidate.session.cite(&answer))));
     }
 
     Ok(None)

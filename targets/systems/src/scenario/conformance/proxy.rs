@@ -120,7 +120,13 @@ async fn accept(listener: TcpListener, state: watch::Sender<State>) {
     }
 }
 
-async fn relay(mut client: TcpStream, number: u64, state: watch::Sender<State>) -> io::Result<()> {
+/// Forwards one connection between the client program and the node. It records the program's
+/// messages, and applies the armed fault to the chosen one or to its answer.
+async fn relay(
+    mut client: TcpStream,
+    connection: u64,
+    state: watch::Sender<State>,
+) -> io::Result<()> {
     let address = state.borrow().node.clone();
     let mut node = TcpStream::connect(address).await?;
     client.set_nodelay(true)?;
@@ -143,9 +149,9 @@ async fn relay(mut client: TcpStream, number: u64, state: watch::Sender<State>) 
 
                 // Messages are counted over all connections, and the fault hits one of them.
                 state.send_modify(|state| {
-                    state.messages.push((number, message.to_vec()));
-                    if let Some((armed, due)) = state.armed
-                        && due == state.messages.len()
+                    state.messages.push((connection, message.to_vec()));
+                    if let Some((armed, chosen_message)) = state.armed
+                        && chosen_message == state.messages.len()
                     {
                         fault.get_or_insert(armed);
                     }

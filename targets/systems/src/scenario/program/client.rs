@@ -32,6 +32,8 @@ pub(crate) struct OverdueCall {
 }
 
 impl ProgramClient {
+    /// Has the client program make a call at `node`. While it answers that another node has to be
+    /// asked, and half of the timeout is left, the next node is tried.
     async fn perform(&mut self, node: &NodeName, call: &Call) -> Reply {
         self.overdue = None;
         let deadline = Instant::now() + self.timeout;
