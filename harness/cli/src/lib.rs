@@ -1,9 +1,9 @@
 //! Tests replicated systems from `cargo test`, with the outcomes and guards of the command line.
 //!
 // The doctest in the guide to async protocols needs the feature `async`.
-#![cfg_attr(any(feature = "async", not(doctest)), doc = include_str!("../manual/appendix/async-protocol.md"))]
+#![cfg_attr(any(feature = "async", not(doctest)), doc = include_str!("../manual/guides/async-protocol.md"))]
 //!
-#![doc = include_str!("../manual/test/your-protocol.md")]
+#![doc = include_str!("../manual/guides/your-protocol.md")]
 // Without the feature `cli`, much code that only the commands use is unused. The full build still
 // reports dead code.
 #![cfg_attr(

@@ -1,5 +1,5 @@
 //! Small histories of weak systems, and brute force by the definitions in
-//! `docs/appendix/promises.md`.
+//! `docs/reference/promises.md`.
 
 pub(crate) mod definitions;
 

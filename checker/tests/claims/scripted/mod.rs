@@ -30,7 +30,7 @@ impl Step {
         self.ended / self.grain < other.called / other.grain
     }
 
-    /// The order of `docs/appendix/promises.md`.
+    /// The order of `docs/reference/promises.md`.
     pub(crate) fn precedes(&self, other: &Step) -> bool {
         let is_own = self.process == other.process && self.called < other.called;
         self.ending == Kind::Ok && (is_own || self.ends_before(other))

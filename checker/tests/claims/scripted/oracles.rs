@@ -1,4 +1,4 @@
-//! Brute force by the definitions in `docs/appendix`: every outcome of each unknown call, every
+//! Brute force by the definitions in `docs/reference`: every outcome of each unknown call, every
 //! order of the updates, and every content of a stream.
 
 use testimony_history::{Function as F, Kind, Model, Promise, Value};

@@ -155,7 +155,7 @@ fn exists(key: &str, revision: i64, log: &Log<'_>) -> bool {
     last.is_some_and(|value| *value != Value::Null)
 }
 
-/// The order of `docs/appendix/promises.md`. Processes are clients here.
+/// The order of `docs/reference/promises.md`. Processes are clients here.
 fn precedes(first: &Op, then: &Op) -> bool {
     let is_own = first.process == then.process && first.called < then.called;
     matches!(first.outcome, Outcome::Completed(_)) && (is_own || first.returned < Some(then.called))

@@ -11,7 +11,7 @@ use syn::{Attribute, Expr, Field, GenericArgument, Item, Lit, Meta, PathArgument
 use crate::region;
 use crate::toolbox;
 
-const PAGE: &str = "docs/appendix/json.md";
+const PAGE: &str = "docs/reference/json.md";
 /// Each line names a file below `harness`, a struct in it, and the heading of its table. A struct
 /// without a heading only stands inside of others.
 const STRUCTS: &str = include_str!("json_reference.txt");

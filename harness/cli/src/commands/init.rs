@@ -237,7 +237,7 @@ mod tests {
     /// A sample must work as it is copied from the manual.
     #[test]
     fn every_sample_of_the_manual_can_be_read() {
-        let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/test");
+        let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/guides");
         let pages = ["your-system", "http", "clients"];
         let page = pages
             .map(|name| fs::read_to_string(format!("{docs}/{name}.md")).unwrap())

@@ -26,11 +26,10 @@ macro_rules! pages {
 /// The path and the text of a page.
 type Page = (&'static str, &'static str);
 
-/// The sections and pages of the user guide, in reading order. The README's table lists the same
-/// pages.
-const GUIDE: &[(&str, &[Page])] = &[
+/// The parts of the manual with their pages, in reading order.
+const PARTS: &[(&str, &[Page])] = &[
     (
-        "start",
+        "Start",
         pages![
             "manual/start/install",
             "manual/start/tutorial",
@@ -39,106 +38,88 @@ const GUIDE: &[(&str, &[Page])] = &[
         ],
     ),
     (
-        "test",
+        "Guides",
         pages![
-            "manual/test/your-system",
-            "manual/test/http",
-            "manual/test/clients",
-            "manual/test/whose-bug",
-            "manual/test/labs",
-            "manual/test/compose",
-            "manual/test/faults",
-            "manual/test/workloads",
-            "manual/test/your-test",
-            "manual/test/ci",
-            "manual/test/your-protocol",
-            "manual/test/audit",
-            "manual/test/maelstrom"
+            "manual/guides/your-system",
+            "manual/guides/http",
+            "manual/guides/clients",
+            "manual/guides/whose-bug",
+            "manual/guides/compose",
+            "manual/guides/services",
+            "manual/guides/your-test",
+            "manual/guides/hunt",
+            "manual/guides/fixing",
+            "manual/guides/virtual",
+            "manual/guides/ci",
+            "manual/guides/campaigns",
+            "manual/guides/histories",
+            "manual/guides/recording",
+            "manual/guides/your-protocol",
+            "manual/guides/async-protocol",
+            "manual/guides/audit",
+            "manual/guides/maelstrom"
         ],
     ),
     (
-        "check",
-        pages![
-            "manual/check/histories",
-            "manual/check/properties",
-            "manual/check/recording"
-        ],
-    ),
-    (
-        "reproduce",
-        pages![
-            "manual/reproduce/hunt",
-            "manual/reproduce/fixing",
-            "manual/reproduce/virtual"
-        ],
-    ),
-    (
-        "reference",
+        "Reference",
         pages![
             "manual/reference/commands",
             "manual/reference/scenario-keys",
-            "manual/reference/glossary"
-        ],
-    ),
-];
-
-/// The sections and pages of the manual's appendix. `docs/appendix.md` lists them too.
-const APPENDIX: &[(&str, &[Page])] = &[
-    ("appendix", pages!["manual/appendix"]),
-    (
-        "appendix: exact rules",
-        pages![
-            "manual/appendix/limits",
-            "manual/appendix/runs",
-            "manual/appendix/json",
-            "manual/appendix/hunt-results",
-            "manual/appendix/findings",
-            "manual/appendix/timing",
-            "manual/appendix/workload-rules",
-            "manual/appendix/substitution",
-            "manual/appendix/services",
-            "manual/appendix/program-protocols",
-            "manual/appendix/fixing-rules",
-            "manual/appendix/campaigns",
-            "manual/appendix/hunting",
-            "manual/appendix/netns",
-            "manual/appendix/power-loss",
-            "manual/appendix/virtual-rules",
-            "manual/appendix/compose-rules",
-            "manual/appendix/simulation",
-            "manual/appendix/async-protocol",
-            "manual/appendix/history-format",
-            "manual/appendix/promises",
-            "manual/appendix/transactions",
-            "manual/appendix/isolation-levels",
-            "manual/appendix/convergence",
-            "manual/appendix/streams",
-            "manual/appendix/watches",
-            "manual/appendix/staleness"
-        ],
-    ),
-    (
-        "appendix: results",
-        pages![
-            "manual/appendix/systems",
+            "manual/reference/substitution",
+            "manual/reference/labs",
+            "manual/reference/compose-rules",
+            "manual/reference/faults",
+            "manual/reference/workloads",
+            "manual/reference/workload-rules",
+            "manual/reference/program-protocols",
+            "manual/reference/properties",
+            "manual/reference/promises",
+            "manual/reference/convergence",
+            "manual/reference/streams",
+            "manual/reference/watches",
+            "manual/reference/transactions",
+            "manual/reference/isolation-levels",
+            "manual/reference/history-format",
+            "manual/reference/staleness",
+            "manual/reference/runs",
+            "manual/reference/json",
+            "manual/reference/limits",
+            "manual/reference/systems",
             "pages/systems/etcd",
             "pages/systems/nats",
             "pages/systems/openraft",
             "pages/systems/postgres",
             "pages/systems/redis",
             "pages/systems/zookeeper",
-            "pages/known-bugs/known-bugs",
             "pages/consensus/protocols",
             "pages/consensus/bugs",
-            "pages/checker/benchmarks",
-            "pages/consensus/costs",
-            "pages/harness/maelstrom-results",
-            "pages/harness/virtual-results"
+            "manual/reference/glossary"
         ],
     ),
     (
-        "appendix: bug reports",
+        "How it works",
         pages![
+            "manual/how-it-works/findings",
+            "manual/how-it-works/timing",
+            "manual/how-it-works/hunting",
+            "manual/how-it-works/hunt-results",
+            "manual/how-it-works/fixing-rules",
+            "manual/how-it-works/virtual-rules",
+            "manual/how-it-works/netns",
+            "manual/how-it-works/power-loss",
+            "manual/how-it-works/simulation",
+            "pages/checker/algorithms"
+        ],
+    ),
+    (
+        "Evidence",
+        pages![
+            "manual/evidence/results",
+            "pages/checker/benchmarks",
+            "pages/consensus/costs",
+            "pages/harness/maelstrom-results",
+            "pages/harness/virtual-results",
+            "pages/known-bugs/known-bugs",
             "pages/known-bugs/etcd-snapshot-rename",
             "pages/known-bugs/omnipaxos-delta-snapshot",
             "pages/known-bugs/omnipaxos-withdrawn-promise",
@@ -156,22 +137,22 @@ const APPENDIX: &[(&str, &[Page])] = &[
         ],
     ),
     (
-        "appendix: internals",
+        "Contributing",
         pages![
-            "pages/checker/algorithms",
+            "pages/ci/building",
             "pages/checker/add-a-model",
             "pages/systems/add-a-system",
             "pages/harness/add-a-fault",
             "pages/harness/add-a-lab",
             "pages/harness/add-a-workload",
-            "pages/harness/extend-a-hunt",
-            "pages/ci/building"
+            "pages/harness/extend-a-hunt"
         ],
     ),
 ];
 
 /// The names that pages had in earlier releases, and their names now.
 const ALIASES: &[(&str, &str)] = &[
+    ("appendix", "results"),
     ("clusters", "your-system"),
     ("consistency", "promises"),
     ("exit-codes", "commands"),
@@ -216,12 +197,12 @@ fn stem(link: &str) -> &str {
 }
 
 fn all_pages() -> impl Iterator<Item = &'static Page> {
-    GUIDE.iter().chain(APPENDIX).flat_map(|(_, pages)| *pages)
+    PARTS.iter().flat_map(|(_, pages)| *pages)
 }
 
 fn contents() -> String {
     let mut lines = vec!["`testimony manual PAGE` prints one of these pages.".to_owned()];
-    for (part, pages) in GUIDE.iter().chain(APPENDIX) {
+    for (part, pages) in PARTS {
         lines.push(format!("\n{part}"));
         lines.extend(pages.iter().map(|(path, text)| {
             let title = text.lines().next().unwrap_or_default();
@@ -273,7 +254,7 @@ mod tests {
     }
 
     fn guide() -> impl Iterator<Item = &'static Page> {
-        GUIDE.iter().flat_map(|(_, pages)| *pages)
+        all_pages().filter(|(path, _)| path.starts_with("manual/guides/"))
     }
 
     fn text_of(name: &str) -> &'static str {
@@ -338,20 +319,20 @@ mod tests {
     }
 
     #[test]
-    fn each_part_of_the_guide_is_a_folder() {
-        for (part, pages) in GUIDE {
-            let folder = format!("manual/{part}/");
-            let paths = all_pages().map(|(path, _)| *path);
-            let in_folder = Vec::from_iter(paths.filter(|path| path.starts_with(&folder)));
-            let in_part = Vec::from_iter(pages.iter().map(|(path, _)| *path));
-            assert_eq!(in_folder, in_part);
+    fn each_page_of_docs_is_in_the_folder_of_its_part() {
+        for (part, pages) in PARTS {
+            let folder = format!("manual/{}/", part.to_lowercase().replace(' ', "-"));
+            for (path, _) in *pages {
+                let is_beside_code = path.starts_with("pages/");
+                assert!(is_beside_code || path.starts_with(&folder), "{path}");
+            }
         }
     }
 
     #[test]
     fn every_scenario_of_the_guide_can_be_read() {
         // These have a reading, a Cargo.toml, and fragments that the tests of `init` complete.
-        let others = ["histories", "recording", "http"];
+        let others = ["histories", "recording", "async-protocol", "http"];
         for (path, text) in guide().filter(|(path, _)| !others.contains(&stem(path))) {
             for rest in text.split("```toml\n").skip(1) {
                 let (sample, _) = rest.split_once("```").unwrap();
@@ -380,21 +361,10 @@ mod tests {
     #[test]
     fn every_page_is_in_a_table_of_contents() {
         let readme = readme();
-        for (part, pages) in GUIDE {
-            let row = readme
-                .lines()
-                .find(|line| line.starts_with(&format!("| {part} |")));
-            let listed = row.expect(part).split("](docs/").skip(1);
-            let listed = Vec::from_iter(listed.filter_map(|link| link.split(".md").next()));
-            let embedded = pages
-                .iter()
-                .map(|(path, _)| path.trim_start_matches("manual/"));
-            assert_eq!(listed, Vec::from_iter(embedded));
-        }
-        let lists = [readme.as_str(), text_of("appendix"), text_of("systems")].concat();
+        let lists = [readme.as_str(), text_of("results"), text_of("systems")].concat();
         for (path, _) in all_pages() {
             let link = format!("/{}.md)", stem(path));
-            assert!(lists.contains(&link), "list {path} in docs/appendix.md");
+            assert!(lists.contains(&link), "list {path} in the README");
         }
     }
 }

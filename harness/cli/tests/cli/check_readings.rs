@@ -38,7 +38,10 @@ fn says(text: &str, options: &[&str], code: i32, said: &[&str]) {
 /// The first table of the page on formats, whose examples are files.
 #[test]
 fn every_example_of_the_manual_is_read() {
-    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/check/histories.md");
+    let page = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../docs/guides/histories.md"
+    );
     let page = std::fs::read_to_string(page).expect("the manual");
     let rows = page
         .lines()

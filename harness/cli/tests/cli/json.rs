@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::program::{file, text_of, typed};
 
-const REFERENCE: &str = include_str!("../../manual/appendix/json.md");
+const REFERENCE: &str = include_str!("../../manual/reference/json.md");
 
 /// The object of a command, which must have what every object has, and only documented fields.
 #[track_caller]

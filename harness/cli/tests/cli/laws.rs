@@ -1,4 +1,4 @@
-//! The laws of `docs/appendix/promises.md`, for every model with each of its promises and levels.
+//! The laws of `docs/reference/promises.md`, for every model with each of its promises and levels.
 //!
 //! The rows come from the tables themselves, and a new model does not compile without its system.
 //! Every case starts the binary, so only the slow tests try all rows and seeds.

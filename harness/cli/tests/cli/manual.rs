@@ -63,7 +63,7 @@ fn every_page_of_the_manual_is_in_the_binary() {
     let parts = Vec::from_iter(parts.filter(|line| line.starts_with(char::is_alphabetic)));
     assert_eq!(
         parts[..6].join(" "),
-        "start test check reproduce reference appendix"
+        "Start Guides Reference How it works Evidence Contributing"
     );
     list.says(&["ci Testimony in CI"]);
     typed(folder.path(), "manual cj")
@@ -146,7 +146,7 @@ fn the_explained_report_is_real_and_its_json_fields_are_listed() {
     let verdict: serde_json::Value = serde_json::from_str(&verdict).unwrap();
     let run = printed.split_whitespace().last().unwrap();
     assert_eq!(printed.replace(run, "runs/latest"), shown);
-    let page = text_of(&root(), "docs/appendix/json.md");
+    let page = text_of(&root(), "docs/reference/json.md");
     for field in verdict.as_object().unwrap().keys() {
         assert!(page.contains(&format!("`{field}`")), "{field} is missing");
     }
@@ -155,7 +155,7 @@ fn the_explained_report_is_real_and_its_json_fields_are_listed() {
 #[test]
 fn the_home_made_table_is_judged_as_the_page_says() {
     let folder = tempfile::tempdir().unwrap();
-    let page = "check/histories.md";
+    let page = "guides/histories.md";
     file(folder.path(), "calls.csv", block(page, "csv\n"));
     file(folder.path(), "reading.toml", block(page, "toml\n"));
     let example = block(page, "text\n$ testimony ");
@@ -171,7 +171,7 @@ fn the_home_made_table_is_judged_as_the_page_says() {
 fn the_table_of_limits_has_the_defaults_of_the_options() {
     let folder = tempfile::tempdir().unwrap();
     let help = typed(folder.path(), "run --help").exits_with(0).stdout;
-    let page = text_of(&root(), "docs/appendix/limits.md").replace(' ', "");
+    let page = text_of(&root(), "docs/reference/limits.md").replace(' ', "");
     for option in ["--time-limit", "--out-limit"] {
         let (_, rest) = help.split_once(&format!("{option} <")).expect(option);
         let (_, rest) = rest.split_once("[default:").expect(option);

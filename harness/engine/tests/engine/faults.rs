@@ -6,7 +6,10 @@ use std::fs;
 use testimony_engine::labs::{Capability, LabKind};
 use testimony_engine::{FaultKind, NemesisParams};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/test/faults.md");
+const PAGE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../../docs/reference/faults.md"
+);
 /// Everything behind this line of the page is generated.
 const MARK: &str = "<!-- Generated from harness/engine/src/fault/table.rs. -->\n";
 
