@@ -34,6 +34,8 @@ mod validate;
 pub use crate::fault::PlannedInjection;
 pub use compat::released::{boxed, isolation, promise};
 pub use error::PlanError;
+#[doc(hidden)]
+pub use keys::scenario_schema;
 pub(crate) use keys::{DrawRoom, draw_keys, drawn_values};
 pub(crate) use scenario::Scenario;
 pub use script::{PlannedCall, Script};

@@ -21,14 +21,25 @@ fn keys_of(table: &str) -> Vec<String> {
     keys.map(str::to_owned).collect()
 }
 
-/// The section of the page that describes a table such as `system.start.`.
-fn section_of(table: &str) -> &'static str {
-    let own = format!("`{}`\n", table.split('.').next().unwrap_or_default());
-    let section = |heading: &str| {
-        PAGE.split("\n## ")
-            .find(|section| section.starts_with(heading))
-    };
-    section(&own).or(section("Top level")).expect("a section")
+/// The text under the heading of a key or a table.
+fn entry_of(name: &str) -> Option<&'static str> {
+    let (_, rest) = PAGE.split_once(&format!("## `{name}`\n"))?;
+    rest.split("\n##").next()
+}
+
+/// The parts of the page about the top-level key that `path` begins with, and about all below it.
+fn section_of(path: &str) -> String {
+    let top = path.split('.').next();
+    let entries = PAGE.split("## `");
+    entries
+        .filter(|entry| entry.split(['.', '`']).next() == top)
+        .collect()
+}
+
+/// The default that the page gives for a key.
+fn default_of(name: &str) -> Option<&'static str> {
+    let (_, default) = entry_of(name)?.split_once("Default: ")?;
+    default.trim_end().strip_suffix('.')
 }
 
 #[test]
@@ -38,13 +49,19 @@ fn the_manual_lists_every_key() {
     let mut seen = Vec::new();
     while let Some(table) = tables.pop() {
         for key in keys_of(&table) {
-            // A table at the top may have a section instead of a row.
-            let has_section = table.is_empty() && PAGE.contains(&format!("## `{key}`"));
-            let has_row = section_of(&table).contains(&format!("`{key}`"));
-            assert!(has_row || has_section, "{table}{key} is missing");
+            // A key has a heading, or the text about a table above it names it.
+            let name = format!("{table}{key}");
+            let section = section_of(&table);
+            let spellings = [
+                format!("`{key}`"),
+                format!(".{key}`"),
+                format!(".{key}.NAME`"),
+            ];
+            let is_named = spellings.iter().any(|spelling| section.contains(spelling));
+            assert!(entry_of(&name).is_some() || is_named, "{name} is missing");
             // A run writes `ran` itself.
             tables.extend((key != "ran").then(|| format!("{table}{key}.")));
-            seen.push(format!("{table}{key}"));
+            seen.push(name);
         }
     }
     for deep in [
@@ -84,37 +101,33 @@ fn writing_a_default_from_the_manual_changes_no_plan() {
         ("triggers.", "[[triggers]]\non = 'send'\nstrike = 'kill'\n"),
     ] {
         let usual = plan(start);
-        for row in section_of(table).lines() {
-            let cells = Vec::from_iter(row.split('|').map(str::trim));
-            let ["", keys, default, ..] = cells[..] else {
-                continue;
-            };
+        for key in keys_of(start) {
             // Naming the kinds, even as `all`, turns `swarm` off. A plan has no default patience.
-            if ["`kinds`", "`patience`"].contains(&keys) {
+            if key == "kinds" || key == "patience" {
                 continue;
             }
-            let Some(value) = as_toml(default) else {
+            let Some(value) = default_of(&format!("{table}{key}")).and_then(as_toml) else {
                 continue;
             };
-            for key in keys.split('`').skip(1).step_by(2) {
-                let text = format!("{start}{key} = {value}");
-                assert!(plan(&text) == usual, "{table}{key} is not {value}");
-                compared += 1;
-            }
+            let text = format!("{start}{key} = {value}");
+            assert!(plan(&text) == usual, "{table}{key} is not {value}");
+            compared += 1;
         }
     }
     assert!(compared > 35, "{compared}");
     let timeout = humantime::format_duration(Setup::USUAL_LIMIT);
-    assert!(PAGE.contains(&format!("| `timeout` | {timeout};")));
+    let default = default_of("system.setup.timeout").unwrap();
+    assert!(default.starts_with(&format!("{timeout};")), "{default}");
 }
 
-/// The value in a cell, unless the cell describes it in words.
-fn as_toml(cell: &str) -> Option<String> {
-    if cell.parse::<u64>().is_ok() || cell.parse::<bool>().is_ok() {
-        return Some(cell.to_owned());
+/// The value of a default, unless the page describes it in words.
+fn as_toml(default: &str) -> Option<String> {
+    if default.parse::<u64>().is_ok() || default.parse::<bool>().is_ok() {
+        return Some(default.to_owned());
     }
-    let is_value = cell.starts_with(|c: char| c == '`' || c.is_numeric()) && !cell.contains(' ');
-    is_value.then(|| format!("'{}'", cell.trim_matches('`')))
+    let is_value =
+        default.starts_with(|c: char| c == '`' || c.is_numeric()) && !default.contains(' ');
+    is_value.then(|| format!("'{}'", default.trim_matches('`')))
 }
 
 #[test]

@@ -13,14 +13,6 @@ use toml::de::{DeTable, DeValue, Error, ValueDeserializer};
 
 use super::rows;
 
-/// The tables whose keys are names that the user chooses. A row's name leaves those out.
-const OF_NAMES: [&str; 4] = [
-    "system.faults",
-    "system.roles",
-    "system.services",
-    "system.http",
-];
-
 /// Serde's words for what it expected, and those of a scenario.
 const TYPES: [(&str, &str); 8] = [
     ("u8", "a whole number"),
@@ -70,13 +62,8 @@ fn example_at(path: &[&str]) -> Option<String> {
     if let Some(row) = rows().find(|row| row.is_at(path)) {
         return Some(row.line());
     }
-    let (key, tables) = path.split_last()?;
-    let Some(inner) = rows().find(|row| row.is_at(&[path, &[row.key()]].concat())) else {
-        return example_at(tables);
-    };
-    let is_of_names = OF_NAMES.contains(&path.join(".").as_str());
-    let name = if is_of_names { ".NAME" } else { "" };
-    Some(format!("{key}{name}.{}", inner.line()))
+    let (_, tables) = path.split_last()?;
+    example_at(tables)
 }
 
 /// Says where an unknown key belongs, if another table has it. The parser's list of the top-level
@@ -142,7 +129,7 @@ fn inner_path<'a>(value: &'a DeValue<'_>, place: &Range<usize>) -> Option<Vec<&'
 /// The path without the names that the user has chosen.
 fn row_path<'a>(path: &[&'a str]) -> Vec<&'a str> {
     let mut path = path.to_vec();
-    if path.len() > 2 && OF_NAMES.contains(&path[..2].join(".").as_str()) {
+    if path.len() > 2 && rows().any(|row| row.has_named_tables() && row.is_at(&path[..2])) {
         path.remove(2);
     }
     path

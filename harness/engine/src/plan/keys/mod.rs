@@ -1,15 +1,15 @@
 //! The table of keys: one row for each key of a scenario.
 //!
-//! A row has the key's line in the manual, an example, its limits, where it has no effect, and how
+//! A row has the key's meaning and type, an example, its limits, where it has no effect, and how
 //! a hunt draws it. A new key takes a field, mostly in [`ScenarioKeys`], a row, and the code that
 //! obeys it.
 
 mod advice;
 mod drawn;
 mod limits;
-#[cfg(test)]
-mod page;
+mod reference;
 mod row;
+mod shape;
 mod system;
 mod tables;
 #[cfg(test)]
@@ -19,13 +19,13 @@ mod unused;
 
 pub(super) use advice::advised;
 pub(crate) use drawn::{DrawRoom, draw_keys, drawn_values};
+pub use reference::scenario_schema;
 
 use super::spec::keys::ScenarioKeys;
 use row::KeyRow;
 use top_level::{TABLES, TOP_LEVEL};
 
-/// The rows of each table on the manual's page, in the order of that page.
-const SECTIONS: [&[KeyRow]; 13] = [
+const SECTIONS: [&[KeyRow]; 12] = [
     TOP_LEVEL,
     tables::FINDINGS,
     tables::NEMESIS,
@@ -35,7 +35,6 @@ const SECTIONS: [&[KeyRow]; 13] = [
     tables::SIM,
     tables::WORKLOAD,
     system::SYSTEM,
-    system::HTTP,
     tables::COMPOSE,
     tables::EXTERNAL,
     tables::VIRTUAL,
@@ -43,6 +42,12 @@ const SECTIONS: [&[KeyRow]; 13] = [
 
 fn rows() -> impl Iterator<Item = &'static KeyRow> {
     SECTIONS.into_iter().flatten().chain(TABLES)
+}
+
+/// The rows of a table's own keys. The top level has the empty name.
+fn rows_in(table: &str) -> impl Iterator<Item = &'static KeyRow> {
+    let path: Vec<_> = table.split_terminator('.').collect();
+    rows().filter(move |row| row.is_at(&[&path[..], &[row.key()]].concat()))
 }
 
 impl ScenarioKeys {

@@ -2,6 +2,7 @@
 
 use super::drawn::DrawnKey;
 use super::limits::Limit;
+use super::shape::Shape;
 use crate::plan::spec::RunSpec;
 use crate::plan::spec::keys::ScenarioKeys;
 use crate::plan::virtual_lab::Virtual;
@@ -15,11 +16,14 @@ pub(super) struct KeyRow {
     pub(super) name: &'static str,
     /// A value of the key in TOML, which errors show.
     pub(super) example: &'static str,
-    /// The key's cells in the manual. A row without them shares the line of the row before it.
-    #[cfg(test)]
+    pub(super) shape: Shape,
+    /// The default in the manual's words. It is empty if there is none.
     pub(super) default: &'static str,
-    #[cfg(test)]
     pub(super) meaning: &'static str,
+    /// Whether the key's table is incomplete without it.
+    pub(super) is_required: bool,
+    /// Whether only Testimony writes the key, into plans.
+    pub(super) is_recorded: bool,
     pub(super) limit: Limit,
     /// Every key that [`ScenarioKeys`] holds has this.
     pub(super) overlay: Overlay,
@@ -38,10 +42,11 @@ impl KeyRow {
     pub(super) const PLAIN: KeyRow = KeyRow {
         name: "",
         example: "",
-        #[cfg(test)]
+        shape: Shape::Any,
         default: "",
-        #[cfg(test)]
         meaning: "",
+        is_required: false,
+        is_recorded: false,
         limit: Limit::None,
         overlay: None,
         ignored_by_lab: |_, _| false,
@@ -57,6 +62,35 @@ impl KeyRow {
     /// A line that sets the key in its own table.
     pub(super) fn line(&self) -> String {
         format!("{} = {}", self.key(), self.example)
+    }
+
+    /// The key's meaning, with a capital and a full stop.
+    pub(super) fn explanation(&self) -> String {
+        let mut text = format!("{}.", self.meaning.trim_start());
+        let first_letter = usize::from(text.starts_with('['));
+        if let Some(start) = text.get_mut(..=first_letter) {
+            start.make_ascii_uppercase();
+        }
+        text
+    }
+
+    /// Says what holds if a scenario leaves the key out.
+    pub(super) fn default_sentence(&self) -> Option<String> {
+        if self.is_required {
+            return Some("Required.".to_owned());
+        }
+        if self.default.is_empty() {
+            return None;
+        }
+        Some(format!("Default: {}.", self.default))
+    }
+
+    /// Whether the key holds tables under names that the user chooses, as `system.roles` does.
+    pub(super) fn has_named_tables(&self) -> bool {
+        matches!(
+            self.shape,
+            Shape::Map(Shape::Table) | Shape::MapOf(_, Shape::Table)
+        )
     }
 
     /// Whether these tables and this key are the row's.
@@ -82,21 +116,21 @@ impl KeyRow {
 /// The overlay of a table whose keys have their own.
 pub(super) const BY_ITS_KEYS: Overlay = Some(|_, _| {});
 
-/// Rows of the form `"name" = "example", default "..." { field: value, }`. The comment above a row
-/// is the key's meaning in the manual.
+/// Rows of the form `"name": Shape = "example", default "..." { field: value, }`. The comment above
+/// a row is the key's meaning in the manual and in the schema.
 macro_rules! keys {
     ($(
         $(#[doc = $line:literal])*
-        $name:literal = $example:literal $(, default $default:literal)? {
+        $name:literal: $shape:ident $(($($part:expr),+))? = $example:literal
+        $(, default $default:literal)? {
             $($field:ident: $value:expr,)*
         }
     )*) => {
         &[$(KeyRow {
             name: $name,
             example: $example,
-            #[cfg(test)]
+            shape: $shape $(($($part),+))?,
             default: concat!($($default)?),
-            #[cfg(test)]
             meaning: concat!($($line),*),
             $($field: $value,)*
             ..KeyRow::PLAIN

@@ -3,252 +3,284 @@
 use super::drawn;
 use super::limits::{CLIENTS_MAX, Limit};
 use super::row::{KeyRow, extend, keys, replace};
+use super::shape::Shape::{
+    self, Any, Boolean, Either, Fields, Integer, List, Map, MapOf, Span, Spans, Text, Word,
+};
+use super::shape::{SEED, SETTING, names};
 use super::unused;
-use crate::finding::FindingRules;
+use crate::cluster::status::Role;
+use crate::fault::FaultKind;
+use crate::finding::{Excusable, FindingRules, PanicRule};
 use crate::plan::NODES_MAX;
-use crate::workload::WorkloadKind;
+use crate::plan::spec::hunt_keys::LinkOrder;
+use crate::plan::spec::tempo::Until;
+use crate::plan::virtual_lab::Fingerprint;
+use crate::proof::Proof;
+use crate::scenario::Aim;
+use crate::trigger::{Awaited, Backlog, DiskCall};
+use crate::workload::{Mix, WorkloadKind};
 
 pub(super) const FINDINGS: &[KeyRow] = keys! {
-    /// if false, such a [finding](../appendix/findings.md) makes the run broken instead of a
-    /// violation
-    "findings.crash" = "false", default "true" {
+    /// if false, a crash makes the run broken instead of a violation
+    "findings.crash": Boolean = "false", default "true" {
         overlay: replace!(findings.crash),
     }
-    "findings.stall" = "false" {
+    /// if false, a stall makes the run broken instead of a violation
+    "findings.stall": Boolean = "false", default "true" {
         overlay: replace!(findings.stall),
     }
-    /// if false, the run does not look for it
-    "findings.divergence" = "false", default "true" {
+    /// whether the run looks for replicas that differ
+    "findings.divergence": Boolean = "false", default "true" {
         overlay: replace!(findings.divergence),
     }
-    "findings.two_leaders" = "false" {
+    /// whether the run looks for two leaders in one term
+    "findings.two_leaders": Boolean = "false", default "true" {
         overlay: replace!(findings.two_leaders),
     }
-    /// how to treat a panic in the log of a node that keeps running: `finding`, `warning` or
-    /// `ignore`
-    "findings.panic" = r#""finding""#, default "`warning`" {
+    /// how to treat a panic in the log of a node that keeps running
+    "findings.panic": Word(names::<PanicRule>) = r#""finding""#, default "`warning`" {
         overlay: replace!(findings.panic),
         ignored_by_lab: |spec, _| {
             !spec.starts_programs() && spec.keys.findings.panic != FindingRules::default().panic
         },
     }
     /// the least time that a real cluster gets to recover and to converge
-    "findings.patience" = r#""2m""#, default "1m" {
+    "findings.patience": Span = r#""2m""#, default "1m" {
         limit: Limit::Span(|spec| spec.keys.findings.patience),
         overlay: replace!(findings.patience),
         ignored_by_lab: |spec, _| {
             spec.lab_kind().is_simulated() && spec.keys.findings.patience.is_some()
         },
     }
-    /// a list of exits that do not count as a crash, each with any of `code`, `signal` and `log`
-    "findings.expected_exits" = "[{ code = 3 }]", default "none" {
+    /// exits that do not count as a crash, each with any of `code`, `signal` and `log`
+    "findings.expected_exits": List(&EXIT) = "[{ code = 3 }]" {
         overlay: replace!(findings.expected_exits),
         ignored_by_lab: |spec, _| {
             !spec.starts_programs() && !spec.keys.findings.expected_exits.is_empty()
         },
     }
-    /// a list of [findings that faults excuse](../appendix/findings.md#what-a-fault-excuses),
-    /// each with `faults`, `findings` and `for`
-    "findings.excuses" = r#"[{ faults = ["kill-all"], findings = ["crash"], for = "1s" }]"#,
-        default "none" {
+    /// [findings that faults excuse](../how-it-works/findings.md#what-a-fault-excuses), each with
+    /// `faults`, `findings` and `for`
+    "findings.excuses": List(&EXCUSE) =
+        r#"[{ faults = ["kill-all"], findings = ["crash"], for = "1s" }]"# {
         overlay: replace!(findings.excuses),
     }
-    /// the kinds of faults whose heal [restarts the nodes](../appendix/findings.md#stall) that they
-    /// hit
-    "findings.needs_restart" = r#"["disk-failure"]"#, default "none" {
+    /// the kinds of faults whose heal [restarts the nodes](../how-it-works/findings.md#stall) that
+    /// they hit
+    "findings.needs_restart": List(&FAULT) = r#"["disk-failure"]"# {
         overlay: replace!(findings.needs_restart),
         ignored_by_lab: |spec, _| {
             !spec.starts_programs() && !spec.keys.findings.needs_restart.is_empty()
         },
     }
     /// whether a fault with an excuse is left out if it would come too soon after another
-    "findings.spaced" = "true", default "false; true in a hunt" {
+    "findings.spaced": Boolean = "true", default "false; true in a hunt" {
         overlay: replace!(findings.spaced),
     }
-    /// whether programs get a file for [their assertions](../test/your-test.md). The compose lab
+    /// whether programs get a file for [their assertions](../guides/your-test.md). The compose lab
     /// mounts it, which needs an engine on this machine
-    "findings.assertions" = "false", default "true" {
+    "findings.assertions": Boolean = "false", default "true" {
         overlay: replace!(findings.assertions),
     }
     /// whether a hunt has to meet every assertion
-    "findings.require_assertions" = "true", default "false" {
+    "findings.require_assertions": Boolean = "true", default "false" {
         overlay: replace!(findings.require_assertions),
     }
-    /// patterns for forbidden log lines, and the status fields on which nodes must agree
-    "findings.log" = r#"["corrupt"]"#, default "none" {
+    /// patterns for forbidden log lines
+    "findings.log": List(&Text) = r#"["corrupt"]"# {
         overlay: replace!(findings.log),
         ignored_by_lab: |spec, _| !spec.starts_programs() && !spec.keys.findings.log.is_empty(),
     }
-    "findings.agree" = r#"["/members"]"# {
+    /// the status fields on which nodes must agree
+    "findings.agree": List(&Text) = r#"["/members"]"# {
         overlay: replace!(findings.agree),
     }
-    /// written by a hunt into the plan of a [repeat](../reproduce/hunt.md#when-a-hunt-passes): the
-    /// proofs that the earlier run did not see. Missing one again is a finding
-    "findings.recurred" = r#"["keys"]"#, default "none" {
+    /// in a hunt's [repeat](../guides/hunt.md#when-a-hunt-passes) of a run: what the earlier run
+    /// could not observe. Missing it again is a finding
+    "findings.recurred": List(&Word(names::<Proof>)) = r#"["keys"]"# {
+        is_recorded: true,
         overlay: replace!(findings.recurred),
     }
 };
 
 pub(super) const NEMESIS: &[KeyRow] = keys! {
-    /// the kinds of [faults](../test/faults.md). That page says which kinds `all` leaves out
-    "nemesis.kinds" = r#"["kill-leader", "halves"]"#, default "`all`" {}
-    /// a table of how often each kind is drawn
-    "nemesis.weights" = "{ kill-one = 3 }", default "each kind's own" {}
+    /// the kinds of [faults](faults.md). That page says which kinds `all` leaves out
+    "nemesis.kinds": List(&ANY_FAULT) = r#"["kill-leader", "halves"]"#, default "`all`" {}
+    /// how often each kind is drawn
+    "nemesis.weights": MapOf(names::<FaultKind>, &Integer) = "{ kill-one = 3 }",
+        default "each kind's own" {}
     /// how long a fault lasts. If you set it, faults no longer [follow the
-    /// failover](../appendix/timing.md#faults-follow-the-failover) by default
-    "nemesis.duration" = r#""1s..3s""#, default "500ms..3s" {}
-    /// a table of durations for single kinds
-    "nemesis.durations" = r#"{ pause-one = "100ms..300ms" }"#, default "none" {}
+    /// failover](../how-it-works/timing.md#faults-follow-the-failover) by default
+    "nemesis.duration": Spans = r#""1s..3s""#, default "500ms..3s" {}
+    /// durations for single kinds
+    "nemesis.durations": MapOf(names::<FaultKind>, &Spans) = r#"{ pause-one = "100ms..300ms" }"# {}
     /// the pause between two faults
-    "nemesis.gap" = r#""1s..2s""#, default "300ms..1.2s" {}
+    "nemesis.gap": Spans = r#""1s..2s""#, default "300ms..1.2s" {}
     /// the percentage of faults that begin while another is in effect
-    "nemesis.overlap" = "30", default "30" {}
+    "nemesis.overlap": Integer = "30", default "30" {}
     /// whether each seed uses only a random subset of the kinds
-    "nemesis.swarm" = "false", default "true unless `kinds` or `weights` is given" {}
+    "nemesis.swarm": Boolean = "false", default "true unless `kinds` or `weights` is given" {}
 };
 
 pub(super) const TEMPO: &[KeyRow] = keys! {
     /// whether cuts, kills and pauses are made long enough for the system's failover
-    "tempo.measured" = "true", default "false" {}
-    /// a table of what the faults of a kind wait for: `new-leader`, `node-back` or `progress`
-    "tempo.until" = r#"{ halves = "new-leader" }"#, default "none" {}
+    "tempo.measured": Boolean = "true", default "false" {}
+    /// what the faults of a kind wait for: `new-leader`, `node-back` or `progress`
+    "tempo.until": MapOf(names::<FaultKind>, &Word(names::<Until>)) =
+        r#"{ halves = "new-leader" }"# {}
 };
 
 pub(super) const TRIGGERS: &[KeyRow] = keys! {
-    /// the events that the trigger waits for
-    "triggers.on" = r#""send""#, default "required" {}
-    /// [a fault](../appendix/hunting.md#what-a-trigger-can-inject), or several with commas between
-    /// them
-    "triggers.strike" = r#""kill,pause""#, default "required" {}
+    /// the [events](../guides/hunt.md#triggers) that the trigger waits for. In the netns and the
+    /// virtual lab, `{ before = { call = "sync", file = "wal", nth = 3 } }` holds a call until a
+    /// kill, a power loss or `fail-call` hits it. Each key is optional. `call` is `sync` or
+    /// `rename`, and `file` is a part of the path below `{data}`. Every `nth` such call of a node
+    /// that is up matches, counted from the start of the faults or the `episode`. After a fault
+    /// with `until`, only the calls of its node count. `fail-call` fails that call, or else the
+    /// next sync, with `EIO`; the node may then exit
+    "triggers.on": EVENT = r#""send""# {
+        is_required: true,
+    }
+    /// [a fault](../how-it-works/hunting.md#what-a-trigger-can-inject), or several with commas
+    /// between them
+    "triggers.strike": Text = r#""kill,pause""# {
+        is_required: true,
+    }
     /// the declared faults that `command` draws from
-    "triggers.faults" = r#"["flush"]"#, default "all" {}
+    "triggers.faults": List(&Text) = r#"["flush"]"#, default "all" {}
     /// the percentage of matching events that trigger the fault. `rare` and `calm` weigh it by the
     /// event
-    "triggers.percent" = "50", default "100" {}
+    "triggers.percent": Integer = "50", default "100" {}
     /// how long after its event a fault begins
-    "triggers.after" = r#""0s..10ms""#, default "0s" {}
+    "triggers.after": Spans = r#""0s..10ms""#, default "0s" {}
     /// how long a fault lasts
-    "triggers.duration" = r#""200ms..1s""#, default "500ms..3s" {}
+    "triggers.duration": Spans = r#""200ms..1s""#, default "500ms..3s" {}
     /// the most faults in a run. If the plan has a trigger on `calm` with the same `chain`, each
     /// fault of that trigger restarts the count, and draws a new limit between 1 and this number
-    "triggers.times" = "5", default "no limit" {}
+    "triggers.times": Integer = "5", default "no limit" {}
     /// for a trigger on `calm`: for how long after its fault the other triggers may fire
-    "triggers.episode" = r#""4s""#, default "no limit" {}
+    "triggers.episode": Span = r#""4s""#, default "no limit" {}
     /// for a trigger on `calm`: it also waits for an `update` to complete, or with `catch-up` until
     /// every node that reports its position has applied that update
-    "triggers.awaits" = r#""update""#, default "nothing" {}
+    "triggers.awaits": Word(names::<Awaited>) = r#""update""#, default "nothing" {}
     /// `{ updates = N, rate = R }` ends a fault after so many updates, or at its `duration`.
     /// Meanwhile clients call another node at that optional rate, no trigger fires, and `time`
     /// stands still. It needs `times`, and hits another node in place of the leader
-    "triggers.until" = "{ updates = 6000 }", default "none" {}
+    "triggers.until": MapOf(names::<Backlog>, &Integer) = "{ updates = 6000 }" {}
     /// the trigger ignores all events for this long after a triggered fault is healed
-    "triggers.gap" = r#""1s""#, default "none" {}
+    "triggers.gap": Span = r#""1s""# {}
     /// the largest percentage of triggered faults that may begin during another one. If `gap` or
     /// `overlap` holds a trigger back, that is not counted as a skipped fault
-    "triggers.overlap" = "0", default "no limit" {}
+    "triggers.overlap": Integer = "0", default "no limit" {}
     /// set by a hunt on the triggers that it adds to yours. `times`, `episode` and `moves` act only
     /// among triggers with the same value
-    "triggers.chain" = "true", default "false" {}
+    "triggers.chain": Boolean = "true", default "false" {
+        is_recorded: true,
+    }
     /// the percentage of kills, pauses and cuts of a node that also hit the receivers of its latest
     /// message
-    "triggers.group" = "30", default "0" {}
+    "triggers.group": Integer = "30", default "0" {}
     /// for a trigger on `send`: the percentage of faults that hit the receiver instead of the
     /// sender
-    "triggers.peer" = "50", default "0" {}
+    "triggers.peer": Integer = "50", default "0" {}
     /// the percentage of faults that wait for one of the next events of the node or the receiver
-    "triggers.defer" = "30", default "0" {}
+    "triggers.defer": Integer = "30", default "0" {}
     /// the percentage of faults that end the earlier faults, except kills and power losses
-    "triggers.moves" = "100", default "0" {}
+    "triggers.moves": Integer = "100", default "0" {}
     /// the percentage of cuts that also reset the connections of their node, as `drop-connections`
     /// does. What was under way is then lost; TCP would otherwise deliver it after the heal
-    "triggers.resets" = "50", default "0" {}
+    "triggers.resets": Integer = "50", default "0" {}
     /// a fault is skipped if more nodes than this would be dead or paused
-    "triggers.max_down" = "1", default "no limit" {}
+    "triggers.max_down": Integer = "1", default "no limit" {}
     /// a removal is skipped if more nodes than this would be outside the members
-    "triggers.max_removed" = "2", default "1" {}
+    "triggers.max_removed": Integer = "2", default "1" {}
     /// in the simulator: the percentage of cuts, kills and pauses at whose end all of them stay,
     /// until a connected majority has served and caught up. It needs `sim.patience`
-    "triggers.holds" = "30", default "0" {}
+    "triggers.holds": Integer = "30", default "0" {}
 };
 
 pub(super) const HUNT: &[KeyRow] = keys! {
     /// the time that the cluster takes to replace its leader
-    "hunt.failover" = r#""1s""#, default "measured" {
+    "hunt.failover": Span = r#""1s""#, default "measured" {
         overlay: replace!(hunt.failover),
     }
-    /// a list of the sizes of cluster to draw from, unless `nodes` fixes the size
-    "hunt.nodes" = "[3, 5]", default "3 and the usual number" {
+    /// the sizes of cluster to draw from, unless `nodes` fixes the size
+    "hunt.nodes": List(&Integer) = "[3, 5]", default "3 and the usual number" {
         overlay: replace!(hunt.nodes),
     }
-    /// the updates that a node [misses](../appendix/hunting.md#backlogs) in some runs
-    "hunt.backlog" = "6000", default "6000; 0 if `rate` or `time` is set" {
+    /// the updates that a node [misses](../how-it-works/hunting.md#backlogs) in some runs
+    "hunt.backlog": Integer = "6000", default "6000; 0 if `rate` or `time` is set" {
         overlay: replace!(hunt.backlog),
     }
-    /// the findings to [look past](../reproduce/hunt.md#looking-past-a-known-bug)
-    "hunt.known" = r#"["^crash"]"#, default "none" {
+    /// the findings to [look past](../guides/hunt.md#looking-past-a-known-bug)
+    "hunt.known": List(&KNOWN) = r#"["^crash"]"# {
         overlay: replace!(hunt.known),
     }
-    /// tables with the list of values that a [hunt](../appendix/hunting.md#what-a-seed-draws) may
-    /// give to each
-    "hunt.settings" = r#"{ snapshot-every = ["5..1000"] }"#, default "none; targets declare their own" {
+    /// the values that a [hunt](../how-it-works/hunting.md#what-a-seed-draws) may give to each
+    /// setting
+    "hunt.settings": CHOICES = r#"{ snapshot-every = ["5..1000"] }"#, default "the target's" {
         overlay: extend!(hunt.settings),
     }
-    "hunt.variables" = r#"{ ENGINE = ["btree", "lsm"] }"# {
+    /// the values that a hunt may give to each variable
+    "hunt.variables": CHOICES = r#"{ ENGINE = ["btree", "lsm"] }"# {
         overlay: extend!(hunt.variables),
     }
 };
 
 pub(super) const SIM: &[KeyRow] = keys! {
     /// whether the simulator checks invariants inside the nodes
-    "sim.audit" = "false", default "true" {
+    "sim.audit": Boolean = "false", default "true" {
         overlay: replace!(sim.audit),
     }
     /// whether a node that resumes gets one tick, and then reads its connections in a random order
-    "sim.shuffle_after_pause" = "true", default "false; a hunt draws it" {
+    "sim.shuffle_after_pause": Boolean = "true", default "false; a hunt draws it" {
         overlay: replace!(sim.shuffle_after_pause),
         drawn: Some(drawn::SHUFFLE_AFTER_PAUSE),
     }
     /// after this many events a run is ended. Its history is judged, and without a finding it is
     /// broken. A hunt reports a loop of messages if a repeat reaches four times the limit, and a
     /// run without faults does not reach it
-    "sim.events" = "1000000", default "none; a hunt sets it" {
+    "sim.events": Integer = "1000000", default "none; a hunt sets it" {
         overlay: replace!(sim.events),
     }
     /// with `ordered`, no message between nodes is doubled or overtaken, and a node [is
-    /// told](../test/your-protocol.md#what-your-node-has-to-do) of each loss
-    "sim.links" = r#""ordered""#, default "`unordered`" {
+    /// told](../guides/your-protocol.md#what-your-node-has-to-do) of each loss
+    "sim.links": Word(names::<LinkOrder>) = r#""ordered""#, default "`unordered`" {
         overlay: replace!(sim.links),
     }
     /// whether a late fault [postpones the later
-    /// ones](../appendix/timing.md#slow-steps-delay-the-schedule), so that their gaps stay as
+    /// ones](../how-it-works/timing.md#slow-steps-delay-the-schedule), so that their gaps stay as
     /// planned
-    "sim.stretch" = "true", default "false; a hunt may set it" {
+    "sim.stretch": Boolean = "true", default "false; a hunt may set it" {
         overlay: replace!(sim.stretch),
     }
     /// how long a connected majority may [fail to serve or to catch
-    /// up](../appendix/simulation.md#progress-under-a-lasting-fault)
-    "sim.patience" = r#""20s""#, default "not demanded; in a hunt 50 failovers, or `recovery`" {
+    /// up](../how-it-works/simulation.md#progress-under-a-lasting-fault)
+    "sim.patience": Span = r#""20s""#,
+        default "not demanded; in a hunt 50 failovers, or `recovery`" {
         limit: Limit::PositiveSpan(|spec| spec.keys().sim.patience),
         overlay: replace!(sim.patience),
     }
     /// the longest time for which an idle node lets its inputs wait, so that it gets several at
     /// once
-    "sim.busy" = r#""2ms""#, default "0s; a hunt draws it" {
+    "sim.busy": Span = r#""2ms""#, default "0s; a hunt draws it" {
         limit: Limit::Span(|spec| spec.keys().sim.busy),
         overlay: replace!(sim.busy),
         drawn: Some(drawn::BUSY),
     }
     /// whether each start of a node has another seed
-    "sim.fresh_seeds" = "true", default "false; a Rust test sets it" {
+    "sim.fresh_seeds": Boolean = "true", default "false; a Rust test sets it" {
+        is_recorded: true,
         overlay: replace!(sim.fresh_seeds),
     }
 };
 
 pub(super) const WORKLOAD: &[KeyRow] = keys! {
-    /// the workload
-    "workload.name" = r#""kv""#, default "`kv`, or what the system offers" {}
+    /// the [workload](workloads.md)
+    "workload.name": Word(names::<WorkloadKind>) = r#""kv""#,
+        default "`kv`, or what the system offers" {}
     /// keys in use at a time
-    "workload.keys" = "5", default "5" {
+    "workload.keys": Integer = "5", default "5" {
         limit: Limit::Count {
             value: |spec| Some(spec.workload.keys),
             range: 1..=10_000,
@@ -256,7 +288,7 @@ pub(super) const WORKLOAD: &[KeyRow] = keys! {
         },
     }
     /// after about this many operations, a fresh key takes a key's place
-    "workload.operations_per_key" = "300", default "300" {
+    "workload.operations_per_key": Integer = "300", default "300" {
         limit: Limit::Count {
             value: |spec| Some(spec.workload.operations_per_key),
             range: 1..=u32::MAX,
@@ -265,7 +297,7 @@ pub(super) const WORKLOAD: &[KeyRow] = keys! {
     }
     /// a key is also replaced after this many updates with unknown outcome. Long faults thus use up
     /// many keys, so raise it if new keys are costly
-    "workload.unknowns_per_key" = "12", default "12" {
+    "workload.unknowns_per_key": Integer = "12", default "12" {
         limit: Limit::Count {
             value: |spec| Some(spec.workload.unknowns_per_key),
             range: 1..=u32::MAX,
@@ -273,15 +305,15 @@ pub(super) const WORKLOAD: &[KeyRow] = keys! {
         },
     }
     /// the percentage of calls to another node than the client's own
-    "workload.roam" = "25", default "25" {
+    "workload.roam": Integer = "25", default "25" {
         limit: Limit::percent(|spec| Some(spec.workload.roam)),
     }
     /// the percentage of calls to the key of the previous call
-    "workload.contention" = "10", default "10" {
+    "workload.contention": Integer = "10", default "10" {
         limit: Limit::percent(|spec| Some(spec.workload.contention)),
     }
     /// the most calls that start at one moment
-    "workload.burst" = "4", default "4" {
+    "workload.burst": Integer = "4", default "4" {
         limit: Limit::Count {
             value: |spec| Some(spec.workload.burst),
             range: 1..=CLIENTS_MAX,
@@ -289,7 +321,7 @@ pub(super) const WORKLOAD: &[KeyRow] = keys! {
         },
     }
     /// reads of each recently updated key after a fault or a new leader
-    "workload.read_back" = "2", default "2" {
+    "workload.read_back": Integer = "2", default "2" {
         limit: Limit::Count {
             value: |spec| Some(spec.workload.read_back),
             range: 0..=100,
@@ -297,7 +329,7 @@ pub(super) const WORKLOAD: &[KeyRow] = keys! {
         },
     }
     /// from how many nodes each key is read at the end
-    "workload.final_reads" = "3", default "3" {
+    "workload.final_reads": Integer = "3", default "3" {
         limit: Limit::Count {
             value: |spec| Some(spec.workload.final_reads),
             range: 1..=NODES_MAX,
@@ -305,73 +337,152 @@ pub(super) const WORKLOAD: &[KeyRow] = keys! {
         },
     }
     /// the percentage of reads of a log that ask for one offset
-    "workload.offsets" = "10", default "0" {
+    "workload.offsets": Integer = "10", default "0" {
         limit: Limit::percent(|spec| Some(spec.workload.offsets)),
         ignored_by_workload: |spec| {
             let is_set = spec.workload.offsets > 0;
             (is_set && spec.workload.name != WorkloadKind::Log).then(|| unused::workload(spec))
         },
     }
-    /// a table of weights for the [workload's](../test/workloads.md) operations: `read`, `write`,
-    /// `cas`, `contains`, `remove`, `append`, `add`, `enqueue`, `dequeue`, `acquire`, `release`,
-    /// `renew`, `generate`, `echo`, `send`, `poll`, `commit-offset`, `committed-offset`, `watch`
-    /// and `batch`. [Transactions](../test/workloads.md#transactions) have names of their own
-    "workload.mix" = "{ read = 2, write = 1 }", default "the workload's" {}
+    /// weights for the [workload's](workloads.md) operations: `read`, `write`, `cas`,
+    /// `contains`, `remove`, `append`, `add`, `enqueue`, `dequeue`, `acquire`, `release`, `renew`,
+    /// `generate`, `echo`, `send`, `poll`, `commit-offset`, `committed-offset`, `watch` and
+    /// `batch`. [Transactions](workloads.md#transactions) have names of their own
+    "workload.mix": MapOf(weight_names, &Integer) = "{ read = 2, write = 1 }",
+        default "the workload's" {}
 };
 
 pub(super) const COMPOSE: &[KeyRow] = keys! {
-    /// the [compose file](../test/compose.md), relative to the current folder, or a list of files
+    /// the [compose file](../guides/compose.md), relative to the current folder, or a list of files
     /// that Compose merges
-    "compose.file" = r#""compose.yaml""#, default "required" {}
+    "compose.file": Either(&[Text, List(&Text)]) = r#""compose.yaml""# {
+        is_required: true,
+    }
     /// the services that are `n1`, `n2` and so on
-    "compose.nodes" = r#"["db1", "db2", "db3"]"#, default "required" {}
+    "compose.nodes": List(&Text) = r#"["db1", "db2", "db3"]"# {
+        is_required: true,
+    }
     /// the port that clients call inside the containers, or a list with one for each node
-    "compose.port" = "8080", default "required" {}
-    /// the [services](../appendix/services.md) that faults may cut off, slow or pause
-    "compose.services" = r#"["store"]"#, default "none" {}
+    "compose.port": Either(&[Integer, List(&Integer)]) = "8080" {
+        is_required: true,
+    }
+    /// the [services](../guides/services.md) that faults may cut off, slow or pause
+    "compose.services": List(&Text) = r#"["store"]"# {}
 };
 
 pub(super) const EXTERNAL: &[KeyRow] = keys! {
-    /// a table with the address of each node of a [running
-    /// cluster](../test/labs.md#testing-a-running-cluster)
-    "external.nodes" = r#"{ n1 = "http://10.0.0.1:8080" }"#, default "required" {}
+    /// the address of each node of a [running cluster](labs.md#testing-a-running-cluster)
+    "external.nodes": Map(&Text) = r#"{ n1 = "http://10.0.0.1:8080" }"# {
+        is_required: true,
+    }
     /// like `[system.faults]`, with the commands `inject`, `verify` and `heal`, and optionally
     /// `verify_heal` and `node`
-    "external.faults" = r#"{ stop = { inject = "./stop {node}", verify = "./is-down {node}", heal = "./start {node}" } }"#, default "none" {}
+    "external.faults": Map(&EXTERNAL_FAULT) =
+        r#"{ stop = { inject = "./stop {node}", verify = "./is-down {node}", heal = "./start {node}" } }"# {}
 };
 
 pub(super) const VIRTUAL: &[KeyRow] = keys! {
-    /// decides the order of threads in the [virtual lab](../reproduce/virtual.md)
-    "virtual.interleaving" = "1", default "0" {}
-    /// a list of environment variables that the first run copies from your shell
-    "virtual.inherit" = r#"["JAVA_HOME"]"#, default "none" {}
+    /// decides the order of threads
+    "virtual.interleaving": SEED = "1", default "0" {}
+    /// environment variables that the first run copies from your shell
+    "virtual.inherit": List(&Text) = r#"["JAVA_HOME"]"# {}
     /// the programs' environment
-    "virtual.environment" = r#"{ TZ = "UTC" }"#, default "the search paths" {}
+    "virtual.environment": Map(&Text) = r#"{ TZ = "UTC" }"#, default "the search paths" {}
     /// the working directory of commands, relative to the top of the project
-    "virtual.folder" = r#""server""#, default "set by the first run" {}
-    /// whether assertions are read; a stored plan without it replays unchanged
-    "virtual.assertions" = "true", default "set by the first run" {}
-    /// whether those exits are recorded; a stored plan without it replays unchanged
-    "virtual.exits" = "true", default "true if a fault has `exits`, unless the file has a `version`" {}
-    /// whether [searched output](../appendix/limits.md#buffered-output) is written line by line;
-    /// likewise
-    "virtual.unbuffered" = "true", default "set by the first run" {}
-    /// whether `ending.json` is written, and a node whose final read fails is asked again; likewise
-    "virtual.ending" = "true", default "set by the first run" {}
+    "virtual.folder": Text = r#""server""# {
+        is_recorded: true,
+    }
+    /// whether assertions are read
+    "virtual.assertions": Boolean = "true" {
+        is_recorded: true,
+    }
+    /// whether the exits that your own faults cause are recorded
+    "virtual.exits": Boolean = "true",
+        default "true if a fault has `exits`, unless the file has a `version`" {
+        is_recorded: true,
+    }
+    /// whether [searched output](limits.md#buffered-output) is written line by line
+    "virtual.unbuffered": Boolean = "true" {
+        is_recorded: true,
+    }
+    /// whether `ending.json` is written, and a node whose final read fails is asked again
+    "virtual.ending": Boolean = "true" {
+        is_recorded: true,
+    }
     /// whether the lab saves time: `fallocate` leaves holes unless a disk can fill, and Go's
     /// runtime is stopped and woken less often
-    "virtual.lean" = "false", default "true, unless the file has a `version`" {}
-    /// which [answers](../appendix/virtual-rules.md#differences-from-linux) system calls get
-    "virtual.revision" = "3", default "3, or 1 if the file has a `version`" {}
-    /// the instructions at which [threads are held](../appendix/virtual-rules.md#breakpoints);
+    "virtual.lean": Boolean = "false", default "true, unless the file has a `version`" {}
+    /// which [answers](../how-it-works/virtual-rules.md#differences-from-linux) system calls get
+    "virtual.revision": Integer = "3", default "3, or 1 if the file has a `version`" {}
+    /// the instructions at which [threads are held](../how-it-works/virtual-rules.md#breakpoints);
     /// `[]` keeps a hunt from drawing any
-    "virtual.breakpoints" = r#"["/box/work/server+0x1a2b"]"#, default "none" {}
+    "virtual.breakpoints": List(&Text) = r#"["/box/work/server+0x1a2b"]"# {}
     /// which hit of a breakpoint holds its thread, counted from 1 on each node; `shrink` sets it
-    "virtual.hit" = "3", default "the hits are drawn" {}
+    "virtual.hit": Integer = "3", default "the hits are drawn" {
+        is_recorded: true,
+    }
     /// how many instructions are single-stepped to list places for breakpoints in `sample.json`
-    "virtual.sample" = "400000", default "none" {}
-    /// the [loops](../appendix/virtual-rules.md#repeatability) in which threads wait
-    "virtual.loops" = r#"["/box/work/server+0x1a2b"]"#, default "set by the first run" {}
+    "virtual.sample": Integer = "400000" {
+        is_recorded: true,
+    }
+    /// the [loops](../how-it-works/virtual-rules.md#repeatability) in which threads wait
+    "virtual.loops": List(&Text) = r#"["/box/work/server+0x1a2b"]"# {
+        is_recorded: true,
+    }
     /// what the run depended on
-    "virtual.ran" = r#"{ digest = "0123456789abcdef" }"#, default "written by a run" {}
+    "virtual.ran": MapOf(names::<Fingerprint>, &Any) = r#"{ digest = "0123456789abcdef" }"# {
+        is_recorded: true,
+    }
 };
+
+const FAULT: Shape = Word(names::<FaultKind>);
+/// A kind, which editors offer, or the name of a fault that the scenario declares.
+const ANY_FAULT: Shape = Either(&[FAULT, Text]);
+const EXIT: Shape = Fields(&[("code", Integer), ("signal", Integer), ("log", Text)]);
+const EXCUSE: Shape = Fields(&[
+    ("faults", List(&FAULT)),
+    ("findings", List(&Word(names::<Excusable>))),
+    ("for", Span),
+]);
+const EVENT: Shape = Either(&[
+    Word(|| vec!["send", "sync", "answer", "vote", "member-change"]),
+    Fields(&[
+        ("log", Text),
+        ("role", Word(names::<Role>)),
+        ("rare", Span),
+        ("calm", Span),
+        ("before", DISK_CALL),
+    ]),
+]);
+const DISK_CALL: Shape = Fields(&[
+    ("call", Word(names::<DiskCall>)),
+    ("file", Text),
+    ("nth", Integer),
+]);
+const CHOICES: Shape = Map(&List(&SETTING));
+const KNOWN: Shape = Either(&[
+    Text,
+    Fields(&[
+        ("finding", Text),
+        ("signature", Text),
+        ("log", Text),
+        ("issue", Text),
+        ("settings", CHOICES),
+    ]),
+]);
+const EXTERNAL_FAULT: Shape = Fields(&[
+    ("inject", Text),
+    ("verify", Text),
+    ("heal", Text),
+    ("verify_heal", Text),
+    ("node", Word(names::<Aim>)),
+]);
+
+/// The keys of `workload.mix`: those that plans store, and the workloads' own names for them.
+fn weight_names() -> Vec<&'static str> {
+    let mut all = names::<Mix>();
+    for kind in WorkloadKind::all() {
+        all.extend(kind.row().weight_names.iter().map(|(own, _)| *own));
+    }
+    all
+}

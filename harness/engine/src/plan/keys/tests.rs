@@ -2,40 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use serde::de::value::Error;
-use serde::de::{Error as _, Visitor};
-use serde::{Deserialize, Deserializer, forward_to_deserialize_any};
-
 use super::row::KeyRow;
 use super::rows;
+use super::shape::{Shape, names};
 use crate::plan::draft::Draft;
 use crate::plan::{Scenario, ScenarioKeys};
-
-/// Learns the fields of a struct from its `Deserialize`.
-struct FieldNames<'a>(&'a mut &'static [&'static str]);
-
-impl<'de> Deserializer<'de> for FieldNames<'_> {
-    type Error = Error;
-
-    fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Error> {
-        Err(Error::custom("no value"))
-    }
-
-    fn deserialize_struct<V: Visitor<'de>>(
-        self,
-        _: &'static str,
-        fields: &'static [&'static str],
-        visitor: V,
-    ) -> Result<V::Value, Error> {
-        *self.0 = fields;
-        self.deserialize_any(visitor)
-    }
-
-    forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit
-        unit_struct newtype_struct seq tuple tuple_struct map enum identifier ignored_any
-    }
-}
 
 fn draft(text: &str) -> Draft {
     Draft::from_toml(text).expect(text)
@@ -43,10 +14,23 @@ fn draft(text: &str) -> Draft {
 
 #[test]
 fn every_field_of_the_newer_keys_has_a_row_with_an_overlay() {
-    let mut fields: &[&str] = &[];
-    ScenarioKeys::deserialize(FieldNames(&mut fields)).unwrap_err();
-    let names = ScenarioKeys::NAMES.iter().chain(&["system"]);
-    assert_eq!(BTreeSet::from_iter(fields), BTreeSet::from_iter(names));
+    let mut with_overlay = BTreeSet::from(["system"]);
+    with_overlay.extend(ScenarioKeys::NAMES);
+    assert_eq!(with_overlay, names::<ScenarioKeys>().into_iter().collect());
+}
+
+#[test]
+fn every_field_of_a_draft_has_a_row() {
+    for field in names::<Draft>() {
+        assert!(rows().any(|row| row.name == field), "{field}");
+    }
+}
+
+#[test]
+fn every_key_has_a_meaning() {
+    for row in rows() {
+        assert!(!row.meaning.is_empty(), "{}", row.name);
+    }
 }
 
 #[test]
@@ -124,7 +108,7 @@ fn every_example_is_a_value_of_its_key() {
 fn a_value_of_the_wrong_type_is_told_what_to_write() {
     let mut silent = Vec::new();
     for row in rows() {
-        let wrong = if row.example.contains('.') {
+        let wrong = if matches!(row.shape, Shape::Number) {
             "[[]]"
         } else {
             "1.5"
@@ -148,7 +132,10 @@ fn a_mistaken_key_is_told_where_it_belongs() {
             "nodes = 'three'",
             "a whole number: write it like `nodes = 3`",
         ),
-        ("system.ready = '/up'", r#"like `ready.path = "/health"`"#),
+        (
+            "system.ready = '/up'",
+            r#"like `ready = { path = "/health" }`"#,
+        ),
         (
             "nemesis.weights.halves = 'x'",
             "like `weights = { kill-one = 3 }`",

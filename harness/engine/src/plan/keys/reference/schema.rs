@@ -1,0 +1,123 @@
+//! The JSON schema of a scenario.
+//!
+//! It knows the keys and their types. Limits, required keys and the rules between keys are left to
+//! the program, whose errors say more.
+
+use serde_json::{Map, Value, json};
+
+use crate::plan::keys::row::KeyRow;
+use crate::plan::keys::rows_in;
+use crate::plan::keys::shape::Shape;
+
+/// The text of the JSON schema with which editors complete, explain and check a scenario.
+#[doc(hidden)]
+pub fn scenario_schema() -> String {
+    let mut definitions = Map::new();
+    let mut schema = table_schema("", &mut definitions);
+    schema["$schema"] = json!("http://json-schema.org/draft-07/schema#");
+    schema["title"] = json!(concat!(
+        "A scenario of Testimony ",
+        env!("CARGO_PKG_VERSION")
+    ));
+    schema["definitions"] = definitions.into();
+    format!("{schema:#}\n")
+}
+
+/// The schema of a table whose keys have rows.
+fn table_schema(table: &str, definitions: &mut Map<String, Value>) -> Value {
+    let mut properties = Map::new();
+    for row in rows_in(table) {
+        let mut schema = value_schema(row.shape, row, definitions);
+        schema["description"] = description(row).into();
+        properties.insert(row.key().to_owned(), schema);
+    }
+    closed_table(properties)
+}
+
+/// The schema of the row's value, or of a part of it that has this shape.
+fn value_schema(shape: Shape, row: &KeyRow, definitions: &mut Map<String, Value>) -> Value {
+    match shape {
+        Shape::Any => json!({}),
+        Shape::Boolean => json!({ "type": "boolean" }),
+        Shape::Integer => json!({ "type": "integer" }),
+        Shape::Number => json!({ "type": "number" }),
+        Shape::Text | Shape::Span | Shape::Spans => json!({ "type": "string" }),
+        Shape::Word(words) => json!({ "type": "string", "enum": words() }),
+        Shape::List(item) => {
+            json!({ "type": "array", "items": value_schema(*item, row, definitions) })
+        }
+        Shape::Either(shapes) => {
+            let schemas = shapes
+                .iter()
+                .map(|shape| value_schema(*shape, row, definitions));
+            json!({ "anyOf": schemas.collect::<Value>() })
+        }
+        Shape::Table => define(row.name, definitions),
+        Shape::TableLike(table) => define(table, definitions),
+        Shape::Fields(fields) => {
+            let mut properties = Map::new();
+            for &(name, shape) in fields {
+                properties.insert(name.to_owned(), value_schema(shape, row, definitions));
+            }
+            closed_table(properties)
+        }
+        Shape::Map(value) => {
+            let value = value_schema(*value, row, definitions);
+            json!({ "type": "object", "additionalProperties": value })
+        }
+        Shape::MapOf(names, value) => {
+            let value = value_schema(*value, row, definitions);
+            let properties = names()
+                .into_iter()
+                .map(|name| (name.to_owned(), value.clone()));
+            closed_table(properties.collect())
+        }
+    }
+}
+
+/// Adds a table to the definitions, and returns a reference to it.
+fn define(table: &str, definitions: &mut Map<String, Value>) -> Value {
+    let schema = table_schema(table, definitions);
+    definitions.insert(table.to_owned(), schema);
+    json!({ "$ref": format!("#/definitions/{table}") })
+}
+
+fn closed_table(properties: Map<String, Value>) -> Value {
+    let properties = Value::Object(properties);
+    json!({ "type": "object", "properties": properties, "additionalProperties": false })
+}
+
+fn description(row: &KeyRow) -> String {
+    let mut text = without_links(&row.explanation());
+    if row.is_recorded {
+        return format!("Testimony writes this key into plans. {text}");
+    }
+    if let Some(default) = row.default_sentence() {
+        text += &format!("\n\n{default}");
+    }
+    format!("{text}\n\nExample: `{}`", row.line())
+}
+
+/// An editor cannot follow a link into the manual, so the text names the pages' commands instead.
+fn without_links(mut markdown: &str) -> String {
+    let mut text = String::new();
+    let mut commands = Vec::new();
+    while let Some((head, tail)) = markdown.split_once("](")
+        && let Some((before, label)) = head.rsplit_once('[')
+        && let Some((link, rest)) = tail.split_once(')')
+    {
+        text.extend([before, label]);
+        let file = link.rsplit('/').next().unwrap_or(link);
+        if let Some((page, _)) = file.split_once(".md") {
+            commands.push(format!("`testimony manual {page}`"));
+        }
+        markdown = rest;
+    }
+    text += markdown;
+
+    commands.dedup();
+    if commands.is_empty() {
+        return text;
+    }
+    format!("{text} See {}.", commands.join(" and "))
+}
