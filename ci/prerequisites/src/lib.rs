@@ -35,6 +35,7 @@ const KNOWN: &[&str] = &[
     "go",
     "histories",
     "javac",
+    "jsonschema",
     "linux",
     "namespaces",
     "nats",

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow};
 use serde::Serialize;
+use testimony_engine::plan::scenario_schema;
 use testimony_lab::compose::{self, Suggestion};
 use testimony_report::RunOutcome;
 
@@ -36,14 +37,39 @@ const CLIENT: &str = include_str!("init/client.toml");
 /// The outline of a client program, and its file name.
 const PROGRAM: &str = include_str!("init/client.py");
 const PROGRAM_FILE: &str = "client.py";
+/// The JSON schema is written beside the scenario, so that an editor needs no network for it.
+const SCHEMA_FILE: &str = "scenario.schema.json";
+
+/// These files are links into `clients/python`, which `cargo package` follows. A link to their
+/// folder would also pack Python's caches.
+macro_rules! package {
+    ($($name:literal),*) => {
+        &[$(($name, include_str!(concat!("init/testimony_client/", $name)))),*]
+    };
+}
+
+/// The names and texts of the files of the package that the client program imports. The copy hides
+/// an installed package, so it has to be complete.
+const PACKAGE: &[(&str, &str)] = package![
+    "__init__.py",
+    "_updates.py",
+    "_values.py",
+    "checking.py",
+    "client.py",
+    "model.py",
+    "py.typed",
+    "pytest_plugin.py",
+    "recorder.py"
+];
+const PACKAGE_FOLDER: &str = "testimony_client";
 
 #[derive(Serialize)]
 struct InitJson {
-    /// The files that were written, the scenario first.
+    /// The files that were written for you to fill in, the scenario first.
     files: Vec<String>,
 }
 
-/// Writes the scenario, and never overwrites a file.
+/// Writes the scenario and what it needs, and never overwrites a file.
 pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
     let path = &arguments.file;
     let kind = arguments.target;
@@ -51,8 +77,9 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
         [] => (scenario(kind), first_step(kind).to_owned()),
         files => from_compose_files(files, kind)?,
     };
-    create(path, &text)?;
+    create(path, &format!("#:schema ./{SCHEMA_FILE}\n{text}"))?;
     let mut files = vec![path.display().to_string()];
+
     // Write the client into the working directory, where the scenario's commands run, and not
     // beside the scenario.
     if matches!(kind, InitKind::Client) && !Path::new(PROGRAM_FILE).exists() {
@@ -62,6 +89,17 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
             "{PROGRAM_FILE}: fill in the calls of your system's library"
         ));
     }
+    if matches!(kind, InitKind::Client) && !Path::new(PACKAGE_FOLDER).exists() {
+        for (name, text) in PACKAGE {
+            create(&Path::new(PACKAGE_FOLDER).join(name), text)?;
+        }
+    }
+
+    let schema = path.with_file_name(SCHEMA_FILE);
+    if !schema.exists() {
+        create(&schema, &scenario_schema())?;
+    }
+
     console::tell(&format!(
         "{}: {first}run it with `testimony run {0}`",
         path.display()

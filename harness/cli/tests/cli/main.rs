@@ -25,6 +25,7 @@ mod harness;
 mod headlines;
 mod hunt;
 mod hunt_results;
+mod init;
 mod isolation;
 #[cfg(feature = "slow-tests")]
 mod journeys;

@@ -1,4 +1,4 @@
-"""Calls your system for Testimony. `testimony manual clients` says how to install the package."""
+"""Calls your system for Testimony. `testimony manual clients` lists the operations."""
 
 from testimony_client import Node, serve
 

@@ -1,0 +1,1 @@
+../../../../../../clients/python/testimony_client/client.py
