@@ -19,6 +19,7 @@ mod launcher;
 mod measure;
 mod region;
 mod rules;
+mod site;
 mod soak;
 mod systems;
 mod toolbox;
@@ -97,6 +98,10 @@ enum Chore {
     Json,
     /// Regenerate the example of a violation in the README and the manual, with its pictures.
     Readme,
+    /// Build the manual as a site with search in target/site/book, and check its links.
+    ///
+    /// It needs mdBook 0.5. TESTIMONY names the program; without it, a release is built.
+    Site,
     /// Compare the cost of builds with an earlier commit: from an empty target folder, after an
     /// edit, and on any number of cores.
     ///
@@ -181,6 +186,7 @@ fn run(chore: &Chore) -> Result<ExitCode> {
         .write(),
         Chore::Json => json_reference::write(),
         Chore::Readme => readme::write(),
+        Chore::Site => site::build(),
         Chore::BuildCost { against } => build_cost::compare(against),
         Chore::Matrix(matrix) => return Ok(exit_code(matrix.run())),
         Chore::Claim(claim) => return Ok(exit_code(claim.run())),
