@@ -49,6 +49,16 @@ pub(crate) enum Reason {
     Unseen(Proof),
 }
 
+impl Reason {
+    /// Whether this may only follow from another reason, as missing reads do from a node's exit.
+    pub(crate) fn is_effect(&self) -> bool {
+        matches!(
+            self,
+            Reason::Shortcoming(_) | Reason::TooSlow { .. } | Reason::Unseen(_)
+        )
+    }
+}
+
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -132,13 +132,10 @@ impl Report<'_> {
     /// The reasons why a run tested too little, in sentences. Causes, such as a node that exited,
     /// come before their effects, such as missing final reads.
     pub(super) fn shortcomings_of_run(&self, run: &RunFacts<'_>) -> Vec<String> {
-        let follows = |gap: &Gap| {
-            matches!(
-                gap.reason,
-                Reason::Shortcoming(_) | Reason::TooSlow { .. } | Reason::Unseen(_)
-            )
-        };
-        let (effects, causes): (Vec<Gap>, Vec<Gap>) = run.gaps().into_iter().partition(follows);
+        let (effects, causes): (Vec<Gap>, Vec<Gap>) = run
+            .gaps()
+            .into_iter()
+            .partition(|gap| gap.reason.is_effect());
         let mut said = Vec::from_iter(causes.iter().map(|gap| gap.reason.to_string()));
         // A crash, a stall or a failure of the user's own test explains skipped faults and missing
         // reads, and advice on those would mislead.
@@ -274,12 +271,9 @@ impl<'a> RunFacts<'a> {
 
     /// How many of the report's shortcomings are about the run as a whole, and so lead it.
     pub(crate) fn leading_shortcomings(&self) -> usize {
-        let leads = |gap: &&Gap| {
-            !matches!(
-                gap.reason,
-                Reason::Symptom(_) | Reason::Shortcoming(_) | Reason::Unseen(_)
-            )
-        };
+        // A symptom is printed among the findings.
+        let leads =
+            |gap: &&Gap| !gap.reason.is_effect() && !matches!(gap.reason, Reason::Symptom(_));
         self.gaps().iter().filter(leads).count()
     }
 
