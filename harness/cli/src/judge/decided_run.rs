@@ -422,7 +422,9 @@ impl DecidedRun {
         let lab = plan.lab_kind().row();
         let fits =
             !lab.has_interleavings && (lab.nodes == NodeSource::Started || plan.system.is_none());
-        let can_search = self.outcome() == RunOutcome::Violation && fits;
+        let can_search = self.outcome() == RunOutcome::Violation
+            && fits
+            && crate::shell::program::has_virtual_lab();
         (can_search && testimony_systems::targets().iter().any(is_virtual_target)).then(|| {
             self.with_limits(format!(
                 "testimony replay {} --interleavings 0..200",

@@ -32,6 +32,15 @@ pub(crate) fn is_delegate() -> bool {
         .is_some_and(|invocation| invocation.is_delegate)
 }
 
+/// Whether this platform has the virtual lab, so that a message may advise it. This starts no
+/// trial, and the machine may still forbid the lab.
+pub(crate) fn has_virtual_lab() -> bool {
+    #[cfg(feature = "cli")]
+    return cfg!(target_arch = "x86_64") && testimony_lab::is_linux();
+    #[cfg(not(feature = "cli"))]
+    false
+}
+
 pub(crate) fn path() -> io::Result<PathBuf> {
     let path = PROGRAM.get().and_then(|invocation| invocation.path.clone());
     path.ok_or_else(|| io::Error::other("the testimony executable cannot be found"))

@@ -20,6 +20,7 @@ use crate::running::planning::targets::for_the_virtual_lab;
 use crate::running::runner::Runner;
 use crate::running::stopping::When;
 use crate::shell::failure::Failure;
+use crate::shell::program;
 
 #[derive(Serialize)]
 struct ReplayJson<'a> {
@@ -100,7 +101,10 @@ fn stop(
         );
         let hint = "look for the finding in the virtual lab with --interleavings 0..200, and stop \
                     that run";
-        return Err(Failure::usage_with_hint(why, Some(hint)));
+        return Err(Failure::usage_with_hint(
+            why,
+            program::has_virtual_lab().then_some(hint),
+        ));
     }
     when.check(&plan)?;
     let _hold = Hold::on(earlier.path());

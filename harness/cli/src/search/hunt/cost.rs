@@ -5,7 +5,7 @@ use testimony_engine::{LabKind, NodeSource};
 use super::setup::HuntSetup;
 use crate::campaign::run_result::RunResult;
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::{console, processor};
+use crate::shell::{console, processor, program};
 
 /// The virtual lab counts as dear if it needs this many seconds of processor time for each of a
 /// run's own.
@@ -68,7 +68,8 @@ impl CostMeter {
 fn cheaper_lab(setup: &HuntSetup<'_>, cost: Cost) -> Option<LabKind> {
     let is_virtual = setup.lab.row().has_interleavings;
     // A hunt that has passed over the virtual lab has said why.
-    if !cost.is_other_time_cheaper(is_virtual) || !is_virtual && !setup.weaker_lab.is_empty() {
+    let has_choice = is_virtual || (program::has_virtual_lab() && setup.weaker_lab.is_empty());
+    if !has_choice || !cost.is_other_time_cheaper(is_virtual) {
         return None;
     }
     let offered = setup.hunt.target().labs.iter();
