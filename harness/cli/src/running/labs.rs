@@ -1,5 +1,6 @@
 //! Starts the lab that a plan names. A new lab needs one arm in [`launch`].
 
+pub(crate) mod failed_start;
 mod progress;
 pub(super) mod session;
 mod stop_on_violation;

@@ -37,6 +37,12 @@ impl Death {
                 .map(|death| (&death.node, death.exit, &*death.stderr)),
         )
     }
+
+    /// Quotes the last lines of the `stdout` file in a node's folder. `None` if there are none.
+    #[doc(hidden)]
+    pub fn quote_stdout_in(folder: &Path) -> Option<String> {
+        end_of("stdout", &last_lines(&folder.join("stdout"), 0).join("\n"))
+    }
 }
 
 /// Quotes the end of a node's standard error for a message.
@@ -44,12 +50,15 @@ pub(crate) fn quote_stderr(stderr: &str) -> String {
     end_of("stderr", stderr).unwrap_or_else(|| "its stderr is empty".to_owned())
 }
 
-/// Quotes the end of the `stderr` file in a folder, or else of `stdout`, where servers such as
-/// Redis write their errors.
+/// Quotes the ends of the files `stderr` and `stdout` in a folder. Either may have the cause of an
+/// exit: Redis and Consul write their errors to stdout.
 pub(crate) fn quote_output_in(folder: &Path) -> String {
-    let said = |stream| end_of(stream, &tail(&folder.join(stream)).ok()?);
-    let said = said("stderr").or_else(|| said("stdout"));
-    said.unwrap_or_else(|| quote_stderr(""))
+    let stderr = tail(&folder.join("stderr")).unwrap_or_default();
+    match (end_of("stderr", &stderr), Death::quote_stdout_in(folder)) {
+        (Some(stderr), Some(stdout)) => format!("{stderr}\n{stdout}"),
+        (Some(only), None) | (None, Some(only)) => only,
+        (None, None) => quote_stderr(""),
+    }
 }
 
 fn end_of(stream: &str, output: &str) -> Option<String> {

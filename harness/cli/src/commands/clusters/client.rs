@@ -16,7 +16,7 @@ use crate::answer::{Answer, NextStep};
 use crate::commands::args::ClientArguments;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
-use crate::running::labs::{self, own_target};
+use crate::running::labs::{self, failed_start, own_target};
 use crate::running::planning::resolved;
 use crate::running::planning::targets::info;
 use crate::running::{scenario_file, secrets};
@@ -90,6 +90,7 @@ pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
         let _ = std::fs::remove_dir_all(folder.file(&format!("nodes/{node}/data")));
     }
     secrets::remove_from(folder.path(), &secrets);
+    let ended = ended.map_err(|failure| failed_start::explain(failure, &plan, &folder));
     let ended = secrets::redact(ended, &secrets);
 
     match target.findings() {

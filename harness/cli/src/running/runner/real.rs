@@ -6,7 +6,7 @@ use testimony_engine::scenario::secrets::Secrets;
 use super::Runner;
 use crate::files::run_folder::RunFolder;
 use crate::judge::decided_run::DecidedRun;
-use crate::running::labs::{self, Launch};
+use crate::running::labs::{self, Launch, failed_start};
 use crate::running::virtual_lab::VirtualRun;
 use crate::running::{buffering, machine, planning, secrets};
 use crate::shell::failure::Failure;
@@ -25,15 +25,18 @@ pub(super) fn perform(
     if let Launch::InBox(_) = launch {
         let virtual_lab = VirtualRun::prepare(&spec, earlier)?;
         return runner.record(&virtual_lab.plan, |runner, folder| {
-            virtual_lab.perform(folder, runner.repeats_findings, |end| {
-                buffering::warn(&spec, folder.path());
-                runner.judge(folder, end)
-            })
+            virtual_lab
+                .perform(folder, runner.repeats_findings, |end| {
+                    buffering::warn(&spec, folder.path());
+                    runner.judge(folder, end)
+                })
+                .map_err(|failure| failed_start::explain(failure, &spec, folder))
         });
     }
     runner.record(&spec, |runner, folder| {
         let ended = launch.run_here(&spec, folder, runner.to_the_end);
         secrets::remove_from(folder.path(), secrets);
+        let ended = ended.map_err(|failure| failed_start::explain(failure, &spec, folder));
         let end = secrets::redact(ended, secrets)?;
         buffering::warn(&spec, folder.path());
         runner.judge(folder, end)
