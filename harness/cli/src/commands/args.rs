@@ -28,7 +28,7 @@ pub(crate) use fixing::{
     BisectArguments, ConfirmArguments, KeepArguments, PackArguments, Repeating,
 };
 use help::examples;
-pub(crate) use help::grouped;
+pub(crate) use help::{grouped, shortened};
 pub(crate) use hunt::HuntArguments;
 pub(crate) use internal::{
     EnterArguments, ExecArguments, FirstArguments, NodeArguments, ShardArguments, WorkerArguments,
@@ -68,7 +68,7 @@ pub(crate) struct GlobalArgs {
     /// Hide progress; print only the result, warnings and errors.
     #[arg(long, short, global = true, help_heading = heading::OUTPUT)]
     pub(crate) quiet: bool,
-    /// Print the whole report of a violation, and more progress, such as every planned fault.
+    /// Print the whole report, and more progress, such as every planned fault.
     #[arg(long, short, global = true, conflicts_with = "quiet", help_heading = heading::OUTPUT)]
     pub(crate) verbose: bool,
     /// Tells a quiet worker that its command is verbose.
@@ -87,7 +87,7 @@ pub(crate) enum Command {
     #[command(after_help = examples::HUNT)]
     Hunt(HuntArguments),
     /// Simulate many seeds in virtual time, and keep the runs that fail.
-    #[command(after_help = examples::SIMULATE)]
+    #[command(hide = true, after_help = examples::SIMULATE)]
     Simulate(SimulateArguments),
     /// Spread run or hunt over a Kubernetes or Slurm cluster, and merge the results.
     #[command(after_help = examples::CAMPAIGN)]
@@ -120,10 +120,10 @@ pub(crate) enum Command {
     #[command(after_help = examples::PACK)]
     Pack(PackArguments),
     /// Explain a violation, or show an order that explains every answer.
-    #[command(after_help = examples::EXPLAIN)]
+    #[command(hide = true, after_help = examples::EXPLAIN)]
     Explain(ExplainArguments),
     /// Regenerate a run's report.html and verdict.json from its recording.
-    #[command(after_help = examples::REPORT)]
+    #[command(hide = true, after_help = examples::REPORT)]
     Report(ReportArguments),
     /// Convert a history between formats.
     #[command(after_help = examples::CONVERT)]
@@ -430,22 +430,18 @@ mod tests {
     }
 
     #[test]
-    fn the_common_options_of_every_command_fit_on_one_screen() {
-        let program = Arguments::command().term_width(100);
-        for command in program
-            .get_subcommands()
-            .filter(|command| !command.is_hide_set())
-        {
-            let words = ["testimony", command.get_name(), "--help"];
+    fn the_short_help_of_every_command_fits_on_one_screen() {
+        let program = shortened(Arguments::command().term_width(100));
+        for command in Arguments::command().get_subcommands() {
+            if command.is_hide_set() {
+                continue;
+            }
+            let words = ["testimony", command.get_name(), "-h"];
             let help = program.clone().try_get_matches_from(words);
             let help = help.unwrap_err().to_string();
-            let is_later_heading = |line: &str| {
-                let is_heading = line.ends_with(':') && !line.starts_with(' ');
-                is_heading && !["Commands:", "Arguments:", "Options:"].contains(&line)
-            };
-            let first_screen = help.lines().take_while(|line| !is_later_heading(line));
+            assert!(help.contains("--help lists all options"), "{help}");
             assert!(
-                first_screen.count() <= 25,
+                help.lines().count() <= 25,
                 "give the rarer options a `help_heading`:\n{help}"
             );
         }

@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use crate::commands::args::SharedArguments;
-use crate::commands::args::grouped;
+use crate::commands::args::{grouped, shortened};
 use crate::shell::program::Invocation;
+use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser};
 use testimony_box::paths;
 use testimony_lab::Entrance;
@@ -105,6 +106,12 @@ fn parse_or_exit(words: &[OsString]) -> Arguments {
     // The help and the version come as errors too.
     if error.use_stderr() {
         error_object::print(words, &error.to_string(), Failure::USAGE_CODE);
+    }
+    if error.kind() == ErrorKind::DisplayHelp
+        && words.iter().any(|word| word == "-h")
+        && let Err(help) = shortened(Arguments::command()).try_get_matches()
+    {
+        help.exit()
     }
     error.exit()
 }

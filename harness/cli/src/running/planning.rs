@@ -55,7 +55,8 @@ pub(crate) fn overridden(mut plan: RunSpec, overrides: &Overrides) -> Result<Run
         let pair = pair.split_once('=').context("--set takes NAME=VALUE");
         let (name, value) = pair.map_err(Failure::usage)?;
         let set = plan.set_variable(name, value).context("--set");
-        set.map_err(Failure::usage)?;
+        let hint = "--set changes only variables and secrets; a setting goes into [settings]";
+        set.map_err(|error| Failure::usage_with_hint(error, Some(hint)))?;
         typed.push(name);
     }
     for (name, value) in plan.variables() {

@@ -76,7 +76,7 @@ pub(crate) struct CampaignArguments {
     /// Print one JSON object instead of text.
     #[arg(long, help_heading = heading::OUTPUT)]
     pub(crate) json: bool,
-    /// What the shards do: `run`, `hunt` or `simulate`, with its arguments.
+    /// What the shards do: `run` or `hunt`, with its arguments.
     #[arg(
         last = true,
         value_name = "COMMAND",

@@ -69,7 +69,7 @@ pub(crate) struct KeepArguments {
     /// A failed run: its folder, or its pack.
     pub(crate) run: PathBuf,
     /// Where to create the folder of the shrunk run.
-    #[arg(long, default_value = "runs", help_heading = heading::OUTPUT)]
+    #[arg(long, default_value = "runs")]
     pub(crate) out: PathBuf,
     #[command(flatten)]
     pub(crate) limits: Limits,

@@ -1,4 +1,5 @@
-//! The headings of `--help`. A command's common options have none, so they come first.
+//! The headings of `--help`. A command's common options have none, so they come first, and `-h`
+//! lists only them.
 
 pub(super) const TARGET: &str = "Cluster and clients";
 pub(super) const SEARCH: &str = "Search";

@@ -1,4 +1,4 @@
-//! The program's own `--help`, which groups the commands by the user's job.
+//! The program's own `--help`, which groups the commands by the user's job, and the short `-h`.
 
 pub(super) mod examples;
 
@@ -15,12 +15,36 @@ const GROUPS: [(&str, &[&str]); 3] = [
     ),
 ];
 
-/// Commands that still work, but that the help leaves out because others do their jobs.
-const SUPERSEDED: [&str; 3] = ["simulate", "explain", "report"];
+const MORE_HELP: &str = "--help lists all options, such as --json and --verbose, and examples.";
 
-/// Gives the program a help text with its commands in groups. The commands of no group stand on one
-/// line.
+/// Gives the program a help text with its commands in groups.
 pub(crate) fn grouped(program: Command) -> Command {
+    let header = program.get_styles().get_header();
+    let text = format!("{}\n\n{header}Options:{header:#}\n", overview(&program));
+    program.help_template(text + "{options}{after-help}")
+}
+
+/// Gives the program and its commands the help of `-h`, which has only the common options. Clap's
+/// own short help would spread each option of `--help` over three lines.
+pub(crate) fn shortened(mut program: Command) -> Command {
+    let text = overview(&program) + "{after-help}";
+    // The commands get their options only when they are built.
+    program.build();
+    without_rare_options(program).help_template(text)
+}
+
+fn without_rare_options(command: Command) -> Command {
+    command
+        .mut_args(|option| {
+            let is_rare = option.get_help_heading().is_some() || option.get_id() == "help";
+            if is_rare { option.hide(true) } else { option }
+        })
+        .mut_subcommands(without_rare_options)
+        .after_help(MORE_HELP)
+}
+
+/// The template for the commands in their groups. The commands of no group stand on one line.
+fn overview(program: &Command) -> String {
     let header = program.get_styles().get_header();
     let literal = program.get_styles().get_literal();
     let mut text = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
@@ -35,13 +59,7 @@ pub(crate) fn grouped(program: Command) -> Command {
     let shown = program
         .get_subcommands()
         .filter(|command| !command.is_hide_set());
-    let is_left = |name: &&str| {
-        !SUPERSEDED.contains(name) && GROUPS.iter().all(|(_, names)| !names.contains(name))
-    };
+    let is_left = |name: &&str| GROUPS.iter().all(|(_, names)| !names.contains(name));
     let more = Vec::from_iter(shown.map(Command::get_name).filter(is_left)).join(", ");
-    let _ = writeln!(
-        text,
-        "\n{header}More:{header:#} {more}\n\n{header}Options:{header:#}"
-    );
-    program.help_template(text + "{options}{after-help}")
+    text + &format!("\n{header}More:{header:#} {more}")
 }

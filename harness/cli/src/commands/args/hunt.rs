@@ -80,7 +80,7 @@ fn with_help_of_hunt(option: Arg) -> Arg {
         }
         "seed" => "The first seed; the others follow it. [default: random; 0 with --shard]",
         "bug" => "Plant a bug. This does not change the hunt's faults or workloads",
-        "time" => "The time under faults of each run. [default: 30s or more]",
+        "time" => "The time under faults of each run. [default: varies]",
         "nodes" => "How many nodes. [default: varies]",
         "clients" => "How many clients call at a time. [default: varies]",
         "rate" => "Operations a second, over all clients. [default: varies]",
