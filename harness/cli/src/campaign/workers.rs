@@ -221,7 +221,7 @@ impl<'a> Workers<'a> {
         };
         let failure_file = folder.path().join(stored::FILE);
         command.arg("--failure-file").arg(&failure_file);
-        if console::installed().layout().room_beside(0).is_none() {
+        if !console::installed().layout().is_brief() {
             command.arg("--whole-report");
         }
         command.args(["--quiet", "--color", color, "__run"]);

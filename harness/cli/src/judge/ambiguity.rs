@@ -167,7 +167,7 @@ impl AsRead {
         file.initial = beginning.map(|(_, value)| value.clone());
         let mut again = properties::judge_by(&Linearizability(certainty), file, limits);
         if let Verdict::Illegal(shown) = &mut again.judgement.verdict {
-            detailed.keys.name_others(shown);
+            detailed.keys.name_others(shown, &mut again.detail);
         }
 
         // Only one key was judged again, but the report describes the whole history.

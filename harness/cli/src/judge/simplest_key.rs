@@ -3,7 +3,7 @@
 
 use testimony_checker::{Budget, Counterexample, ShrinkLog, Verdict, decide_compact};
 use testimony_history::{CompactHistory, Value};
-use testimony_report::counted;
+use testimony_report::{Detail, counted};
 
 use crate::files::history_file::HistoryFile;
 use crate::files::keys::{KEYS_MAX, listed};
@@ -140,7 +140,7 @@ impl Comparison {
     }
 
     /// Names the other illegal keys in the explanation of the counterexample that is shown.
-    pub(crate) fn name_others(&self, shown: &mut Counterexample) {
+    pub(crate) fn name_others(&self, shown: &mut Counterexample, detail: &mut Detail) {
         let mut others = self.illegal.clone();
         others.retain(|key| Some(key) != shown.key.as_ref());
         if others.is_empty() {
@@ -150,10 +150,16 @@ impl Comparison {
             0 => String::new(),
             keys => format!("; {} not checked", counted(keys as u64, "more key")),
         };
-        shown.explanation.sentences.push(format!(
-            "Also not linearizable: {} (`testimony check --key` shows one{unchecked}).",
+        // The counterexample's file quotes this sentence, and has only one key itself.
+        let sentence = format!(
+            "Also not linearizable: {} (`testimony check --key` on the whole history shows \
+             one{unchecked}).",
             listed(&others)
-        ));
+        );
+        if let Some(elaboration) = &mut detail.elaboration {
+            elaboration.push(sentence.clone());
+        }
+        shown.explanation.sentences.push(sentence);
     }
 }
 

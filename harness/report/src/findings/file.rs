@@ -23,7 +23,7 @@ impl Report<'_> {
         let plain = match self.judgement.map(|judgement| judgement.verdict.standing()) {
             Some(Standing::Holds) => "is linearizable",
             Some(Standing::VIOLATED) => "is not linearizable",
-            Some(Standing::Undecided) | None => "is undecided: it may or may not be linearizable",
+            Some(Standing::Undecided) | None => "may or may not be linearizable",
         };
         let what = if self.is_broken() {
             self.too_few()

@@ -108,7 +108,7 @@ impl Report<'_> {
             let advice = "If a dequeue without an answer takes nothing in your system, promise \
                           \"at-least-once-acked\"";
             if counts.excused == counts.missing {
-                rows.push(("possibly lost", format!("{counts}. {advice}")));
+                rows.push(("maybe lost", format!("{counts}. {advice}")));
             } else {
                 rows.push(("missing", counts.to_string()));
             }

@@ -87,6 +87,10 @@ pub struct Detail {
     /// Whether writes were missing after a restart, and no later answer shows them.
     #[doc(hidden)]
     pub misses_writes_after_restart: bool,
+    /// The sentences of the explanation that only elaborate on its headline and its operations.
+    /// `None` if the contradiction cannot be understood without them.
+    #[doc(hidden)]
+    pub elaboration: Option<Vec<String>>,
     /// The counts of a promise that is judged in one pass, such as eventual consistency.
     pub census: Option<Census>,
     /// The summary of the harm in the original recording, as a counterexample's file stores it in

@@ -29,6 +29,7 @@ use crate::findings::report::Report;
 use crate::findings::stopped_early::StoppedEarly;
 use crate::findings::virtual_lab::Repetition;
 use crate::scene::band::Band;
+use crate::words::table::LabelledRow;
 use crate::words::{advice, links, phrase};
 use logs::{LogFile, Step};
 
@@ -177,7 +178,7 @@ impl Report<'_> {
     }
 
     /// The remarks on what a run has adjusted and on its virtual lab, each with a one-word label.
-    pub(crate) fn remarks(&self) -> Vec<(&'static str, String)> {
+    pub(crate) fn remarks(&self) -> Vec<LabelledRow> {
         let Some(run) = &self.run else {
             return Vec::new();
         };
@@ -197,7 +198,7 @@ impl Report<'_> {
 
     /// The remarks, as sentences without labels.
     pub(crate) fn remarks_in_sentences(&self) -> impl Iterator<Item = String> {
-        let sentence = |(_, text): (_, String)| phrase::printable(&phrase::sentence(&(text + ".")));
+        let sentence = |row: LabelledRow| phrase::printable(&phrase::sentence(&(row.text + ".")));
         self.remarks().into_iter().map(sentence)
     }
 }
@@ -439,30 +440,40 @@ impl<'a> RunFacts<'a> {
         let summary = self.summary;
         let has_program = self.spec.workload_program().is_some();
         let served = if has_program { "answered" } else { "served" };
+        let had_faults = summary.all_injections().planned > 0 || !self.injections.is_empty();
 
         let recovery = match &summary.recovery {
             Recovery::NotReached => "the run ended before the cluster was healed".to_owned(),
             Recovery::NotAsked => "recovery was not checked".to_owned(),
             Recovery::Recovered { after } => {
-                let after = phrase::duration(Nanos::from(*after).0);
+                let when = if had_faults {
+                    format!(
+                        " {} after the last heal",
+                        phrase::duration(Nanos::from(*after).0)
+                    )
+                } else {
+                    String::new()
+                };
                 // The summary may count a dead node as serving, if its clients went on to another.
                 let down = self.left_down();
                 let names = down.join(", ");
                 if down.is_empty() {
-                    format!("every node {served} {after} after the last heal")
+                    format!("every node {served}{when}")
                 } else if self.answer_at_end(&down) {
                     format!("the run did not wait for {names} to serve again")
                 } else if down.len() == self.plan.node_names().len() {
                     format!("{names} did not come back")
                 } else {
-                    format!(
-                        "{names} did not come back; the other nodes {served} {after} after the \
-                         last heal"
-                    )
+                    format!("{names} did not come back; the other nodes {served}{when}")
                 }
             }
             Recovery::NotRecovered { silent } => {
-                format!("{} took no update after the last heal", silent.join(", "))
+                let when = if had_faults {
+                    "after the last heal"
+                } else {
+                    "at the end"
+                };
+                format!("{} took no update {when}", silent.join(", "))
             }
         };
 

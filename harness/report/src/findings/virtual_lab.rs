@@ -8,6 +8,7 @@ use testimony_engine::RunSpec;
 use testimony_engine::plan::virtual_lab::{Difference, Fingerprint};
 
 use crate::decision::outcome::RunOutcome;
+use crate::words::table::LabelledRow;
 
 const UNEXPLORED: &str = "code between two system calls of a thread is not interleaved";
 const UNEXPLORED_WITH_BREAKPOINTS: &str =
@@ -59,7 +60,7 @@ impl Repetition {
 
     /// Labelled rows that say whether the run repeats, and where the virtual lab differed from
     /// Linux.
-    pub(crate) fn remarks(&self, outcome: RunOutcome) -> Vec<(&'static str, String)> {
+    pub(crate) fn remarks(&self, outcome: RunOutcome) -> Vec<LabelledRow> {
         let repetition = if !self.preempted.is_empty() {
             format!(
                 "not repeatable: {} made no system call for so long that it was preempted",
@@ -76,25 +77,29 @@ impl Repetition {
         } else {
             "run once; only findings are run twice".to_owned()
         };
-        let mut remarks = vec![("repetition", repetition)];
+        let may_repeat = self.preempted.is_empty() && self.repeated != Some(false);
+        let mut remarks = vec![LabelledRow::new("repetition", repetition).routine_if(may_repeat)];
 
         if !self.unknown_calls.is_empty() {
             let calls = listed(&self.unknown_calls);
             let text = format!(
                 "the virtual lab does not support these system calls, and failed them: {calls}"
             );
-            remarks.push(("calls", text));
+            remarks.push(LabelledRow::new("syscalls", text));
         }
         for stored in &self.differences {
             let difference = Difference::in_words(stored);
-            remarks.push(("differs", format!("unlike on Linux, {difference}")));
+            remarks.push(LabelledRow::new(
+                "differs",
+                format!("unlike on Linux, {difference}"),
+            ));
         }
 
         if outcome == RunOutcome::Violation && self.has_drawn_breakpoints {
-            remarks.push(("held", HELD.to_owned()));
+            remarks.push(LabelledRow::new("held", HELD.to_owned()));
         }
         if outcome == RunOutcome::Pass {
-            remarks.push(("unexplored", self.unexplored.to_owned()));
+            remarks.push(LabelledRow::new("unexplored", self.unexplored.to_owned()));
         }
         remarks
     }

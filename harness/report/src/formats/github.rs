@@ -21,6 +21,7 @@ use crate::formats::text::shrunk;
 use crate::overview::coverage::Coverage;
 use crate::overview::harm::Harm;
 use crate::scene::{Scene, Shown};
+use crate::words::table::LabelledRow;
 use crate::words::{advice, phrase};
 
 pub use annotations::{Annotations, warning};
@@ -111,8 +112,8 @@ fn coverage(out: &mut String, coverage: &Coverage) {
     for warning in &coverage.warnings {
         let _ = writeln!(out, "⚠️ **{}**\n", plain(warning));
     }
-    for (word, text) in &coverage.lines {
-        let _ = writeln!(out, "**{word}:** {}\n", plain(text));
+    for LabelledRow { label, text, .. } in &coverage.lines {
+        let _ = writeln!(out, "**{label}:** {}\n", plain(text));
     }
 }
 

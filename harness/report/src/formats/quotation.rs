@@ -22,6 +22,9 @@ const KEY: &str = "explanation";
 struct Quotation {
     headline: String,
     sentences: Vec<String>,
+    /// The positions of those `sentences` that only elaborate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    elaboration: Option<Vec<usize>>,
     marked: Vec<u64>,
     harm: serde_json::Value,
     /// A checksum of the events, so that an edited file is explained anew.
@@ -44,9 +47,16 @@ impl Report<'_> {
             return Ok(());
         };
         let mut file = evidence::excerpt(found, self.recording, self.model, self.initial);
+        let sentences = &found.explanation.sentences;
+        let elaboration = self.detail.elaboration.as_ref().map(|elaboration| {
+            (0..sentences.len())
+                .filter(|&at| elaboration.contains(&sentences[at]))
+                .collect()
+        });
         let quotation = Quotation {
             headline: found.explanation.headline.clone(),
-            sentences: found.explanation.sentences.clone(),
+            sentences: sentences.clone(),
+            elaboration,
             marked: found.explanation.marked.clone(),
             harm: serde_json::to_value(Harm::in_recording(&self.detail, &self.recording.header))?,
             checksum: checksum(&file.events),
@@ -70,6 +80,12 @@ pub fn restore(
     let Some(quoted) = quoted.filter(|quoted| quoted.is_about(&recording.events)) else {
         return;
     };
+    detail.elaboration = quoted.elaboration.map(|positions| {
+        positions
+            .iter()
+            .filter_map(|&at| quoted.sentences.get(at).cloned())
+            .collect()
+    });
     found.explanation = Explanation {
         headline: quoted.headline,
         sentences: quoted.sentences,

@@ -82,14 +82,14 @@ impl Report<'_> {
             page.entries("examples", &understanding::examples(self.recording));
         }
 
-        page.ranked(Rank::Detail);
+        page.ranked(Rank::Diagnosis);
         if let Some(judgement) = self.judgement
             && self.has_history()
         {
             page.entry("judged", &judged(judgement, self.model));
         }
         if let Some(timings) = self.timings {
-            page.entry("took", &took(timings));
+            page.ranked(Rank::Detail).entry("took", &took(timings));
         }
 
         page.ranked(Rank::Notice)
@@ -98,13 +98,13 @@ impl Report<'_> {
             run::where_to_look(page, self, run);
         }
         if self.run.is_some() || self.outcome() != RunOutcome::Pass {
-            page.ranked(Rank::Claim).verbatim("again", &self.command);
+            page.ranked(Rank::Diagnosis)
+                .verbatim("again", &self.command);
         }
 
-        // Only a violation is cut to fit the room, by dropping its passages of the lowest ranks.
         match layout.room_beside(CLOSING_LINES) {
-            Some(room) if self.outcome() == RunOutcome::Violation => screen.into_text_within(room),
-            _ => screen.into_text(),
+            Some(room) => screen.into_brief_text(self.outcome(), room),
+            None => screen.into_text(),
         }
     }
 }

@@ -19,6 +19,10 @@ use crate::overview::outages::Outages;
 use crate::overview::proposals;
 use crate::words::advice;
 use crate::words::phrase::{self, count, counted};
+use crate::words::table::LabelledRow;
+
+/// A brief report names an outage of at least this many nanoseconds.
+const NOTABLE_OUTAGE: u64 = 1_000_000_000;
 
 /// How much a run exercised: leader changes, restarts and outages. It is the JSON field `coverage`.
 #[derive(Debug, Serialize)]
@@ -33,7 +37,7 @@ pub(crate) struct Coverage {
     pub(crate) warnings: Vec<String>,
     /// The rows for a report, each with its label.
     #[serde(skip)]
-    pub(crate) lines: Vec<(&'static str, String)>,
+    pub(crate) lines: Vec<LabelledRow>,
 }
 
 #[derive(Debug, Serialize)]
@@ -83,19 +87,27 @@ impl Coverage {
             lines: Vec::new(),
         };
 
-        coverage.lines.push(("exercised", coverage.exercised()));
+        let is_calm = run.injections.is_empty()
+            && coverage
+                .leaders
+                .as_ref()
+                .is_none_or(|leaders| leaders.changes == 0);
+        coverage
+            .lines
+            .push(LabelledRow::new("exercised", coverage.exercised()).routine_if(is_calm));
         let lines = &mut coverage.lines;
         let warnings = &mut coverage.warnings;
         if let Some(assertions) = run.assertions
             && !assertions.is_empty()
         {
-            lines.push(("assertions", assertions.to_string()));
+            lines.push(LabelledRow::new("assertions", assertions.to_string()));
         }
         if let Some(outage) = coverage.longest_outage {
-            lines.push(("outage", outage.in_words()));
+            let is_short = outage.length_ns < NOTABLE_OUTAGE;
+            lines.push(LabelledRow::new("outage", outage.in_words()).routine_if(is_short));
         }
         if let Some(words) = advice::left_out(&run.spec.keys().left_out) {
-            lines.push(("left out", words));
+            lines.push(LabelledRow::new("left out", words));
         }
 
         // These rows and warnings say what a pass is worth.
@@ -105,18 +117,18 @@ impl Coverage {
                 && report.detail.census.is_none()
                 && report.has_history()
             {
-                lines.push(("possibly lost", excused(run, losses)));
+                lines.push(excused(run, losses));
             }
             let untried = phrase::printable(&run.untried_faults.join(", "));
             if !untried.is_empty() {
-                lines.push(("not tried", untried));
+                lines.push(LabelledRow::new("not tried", untried));
             }
             // Only a simulated protocol can be told to show more.
             if let Some(ending) = run.ending
                 && run.spec.lab_kind().is_simulated()
                 && let Some(words) = advice::not_checked(&ending.observations.unchecked)
             {
-                lines.push(("not checked", words));
+                lines.push(LabelledRow::new("unchecked", words));
             }
 
             let leaders = coverage.leaders.as_ref();
@@ -128,7 +140,7 @@ impl Coverage {
 
         warnings.extend(proposals::propose(&figures, run));
         if let Some(words) = run.stretch.and_then(stretched) {
-            lines.push(("delayed", words));
+            lines.push(LabelledRow::new("delayed", words));
         }
         coverage
     }
@@ -248,10 +260,11 @@ fn restarts(fault: &InjectionRecord) -> u64 {
 }
 
 /// The acknowledged updates that are gone although the run passed.
-fn excused(run: &RunFacts<'_>, losses: Option<&Losses>) -> String {
+fn excused(run: &RunFacts<'_>, losses: Option<&Losses>) -> LabelledRow {
     let Some(losses) = losses else {
         let open = counted(run.summary.unknown(), "operation");
-        return format!("not counted; {open} had an unknown outcome");
+        let text = format!("not counted; {open} had an unknown outcome");
+        return LabelledRow::new("maybe lost", text).routine_if(run.summary.unknown() == 0);
     };
 
     let mut clauses = Vec::new();
@@ -274,18 +287,17 @@ fn excused(run: &RunFacts<'_>, losses: Option<&Losses>) -> String {
             "{lost} missing at the end, which the promise allows"
         ));
     }
-    if clauses.is_empty() {
-        let update = noun(losses.updates);
-        clauses.push(format!(
-            "nothing: no acknowledged {update} was found missing"
-        ));
-    }
-
     if losses.unchecked > 0 {
         let unchecked = share(losses, losses.unchecked);
         clauses.push(format!("{unchecked} not checked by a final read"));
     }
-    clauses.join("; ")
+
+    if clauses.is_empty() {
+        let update = noun(losses.updates);
+        let text = format!("nothing: no acknowledged {update} was found missing");
+        return LabelledRow::new("maybe lost", text).routine_if(true);
+    }
+    LabelledRow::new("maybe lost", clauses.join("; "))
 }
 
 /// A warning if many calls failed or the leader kept changing in a run without faults. Such a

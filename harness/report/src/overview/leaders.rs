@@ -17,6 +17,8 @@ pub(super) struct Reign<'a> {
     /// When the node was first and last seen to lead.
     pub(super) from: u64,
     pub(super) to: u64,
+    /// When the node took over, and when it was elected again, as after a restart.
+    pub(super) elections: Vec<u64>,
 }
 
 /// The reigns in order. Of two nodes that both claim to lead, the one with the higher term does;
@@ -39,21 +41,28 @@ pub(super) fn reigns(samples: &[StatusSample]) -> Vec<Reign<'_>> {
             }
         }
 
-        let Some((term, _, node)) = leader else {
+        let Some((term, since, node)) = leader else {
             continue;
         };
         // A deposed leader may still claim its old term.
         if term.is_some() && term < highest_term {
             continue;
         }
+        let is_elected = since == now || term > highest_term;
         highest_term = term;
 
         match reigns.last_mut() {
-            Some(reign) if reign.node == node => reign.to = now,
+            Some(reign) if reign.node == node => {
+                reign.to = now;
+                if is_elected {
+                    reign.elections.push(now);
+                }
+            }
             _ => reigns.push(Reign {
                 node,
                 from: now,
                 to: now,
+                elections: vec![now],
             }),
         }
     }

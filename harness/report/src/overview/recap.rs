@@ -70,6 +70,20 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
         steps.extend(fault_steps(run, fault, victim.or(leader), last));
     }
 
+    // A leader that has only just been elected may answer before it has caught up.
+    if let Some(reign) = reign_at(&reigns, last)
+        && let Some(&elected) = reign.elections.iter().rfind(|&&time| time <= last)
+        && elected > start.max(last.saturating_sub(AFTERMATH))
+        && steps.iter().all(|step| step.time_ns != elected)
+    {
+        let node = reign.node.as_str();
+        steps.push(Step::new(
+            elected,
+            Some(node),
+            &format!("{node} was elected"),
+        ));
+    }
+
     // The node of the last answer may have lost its state in a later fault.
     if seen.is_none()
         && let Some(answer) = answers.iter().max_by_key(|step| step.time_ns)
@@ -216,13 +230,16 @@ fn last_sighting(report: &Report<'_>, scene: &Scene) -> Option<Step> {
     }
     let seen = last_seen(update, read, events)?;
     let later = match update.call.f {
-        Function::Write => ", or a later write,",
+        Function::Write => ", or a later one",
         _ => "",
     };
     let node = seen.node.as_deref();
     let subject = node.unwrap_or("the system");
-    let text = format!("{subject} still had it{later} in an answer");
-    Some(Step::new(seen.time?, node, &text))
+    let text = format!("{subject} answered a read that still had the update{later}");
+    Some(Step {
+        is_aside: true,
+        ..Step::new(seen.time?, node, &text)
+    })
 }
 
 /// The last read between an update and the read that has `missed` it, which has the value of that

@@ -1,5 +1,28 @@
 //! A table in plain text: columns as wide as what stands in them.
 
+/// A line of a report: a label of at most ten letters, and its text.
+#[derive(Debug)]
+pub(crate) struct LabelledRow {
+    pub(crate) label: &'static str,
+    pub(crate) text: String,
+    /// Whether the row only says that all was as usual. A brief report leaves it out.
+    pub(crate) is_routine: bool,
+}
+
+impl LabelledRow {
+    pub(crate) fn new(label: &'static str, text: String) -> Self {
+        LabelledRow {
+            label,
+            text,
+            is_routine: false,
+        }
+    }
+
+    pub(crate) fn routine_if(self, is_routine: bool) -> Self {
+        LabelledRow { is_routine, ..self }
+    }
+}
+
 /// The rows with their columns aligned; two spaces between columns, none at the end of a line.
 pub(crate) fn align(rows: &[Vec<String>]) -> Vec<String> {
     let columns = rows.iter().map(Vec::len).max().unwrap_or(0);

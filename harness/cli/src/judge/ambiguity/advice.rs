@@ -67,7 +67,8 @@ fn about_doubts(subject: &Doubted<'_>, doubts: &[Doubt], other: &str) -> String 
         return format!("{questions}. As it was read, {now}; with {entries} together, {other}");
     };
     let otherwise = &doubt.otherwise;
-    let mut consequence = format!("As it was read, {now}; with `{otherwise}`, {other}");
+    let choice = as_option(otherwise).unwrap_or_else(|| otherwise.to_string());
+    let mut consequence = format!("As it was read, {now}; with `{choice}`, {other}");
     match (doubt.concern, otherwise, subject.file.model()) {
         (Concern::Untested, ..) => return describe_doubt(doubt, "So this is no pass"),
         (Concern::Sessions, ..) => {
@@ -100,6 +101,18 @@ pub(super) fn describe_doubt(doubt: &Doubt, consequence: &str) -> String {
         .into_iter()
         .chain(&doubt.further)
         .chain(&doubt.as_read);
+
+    // An option needs no file, so it is the simpler way where each choice has one.
+    let options: Option<Vec<String>> = entries.clone().map(offered_as_option).collect();
+    if let Some(options) = options {
+        return format!(
+            "line {}: {}. {consequence}. Choose {}",
+            doubt.line,
+            doubt.question,
+            options.join(" or ").trim_end_matches(',')
+        );
+    }
+
     let is_of_pass = matches!(doubt.concern, Concern::Pass | Concern::Untested);
     let offer = |entry: &Entry| match entry {
         Entry::Ignore(_) if is_of_pass => {
@@ -126,25 +139,33 @@ pub(super) fn describe_doubt(doubt: &Doubt, consequence: &str) -> String {
 /// Formats an entry of a reading as a suggestion: with its command-line option, and with a warning
 /// if it checks less.
 fn offered(entry: &Entry) -> String {
-    let weaker = match entry {
-        Entry::Outcome(_, Meaning::Unknown) => ", which checks less: any effect is then allowed",
-        Entry::Updates(Clause::Expiry, fields) if !fields.is_empty() => {
-            ", which checks less: whatever may have met an expired key is left out"
-        }
-        Entry::Updates(Clause::Answer, fields) if fields.is_empty() => {
-            ", which checks less: such answers are not judged"
-        }
-        Entry::MissingAnswerIsNull(false) => ", which checks less: such reads are left out",
-        _ => "",
-    };
-    match weaker {
-        "" => format!("`{entry}`{}", short_form(entry)),
-        _ => format!("`{entry}`{}{weaker},", short_form(entry)),
+    match as_option(entry) {
+        Some(option) => format!("`{entry}` (`{option}`){}", weakness(entry)),
+        None => format!("`{entry}`{}", weakness(entry)),
     }
 }
 
-/// The option that says the same as an entry, in brackets, if there is one.
-fn short_form(entry: &Entry) -> String {
+fn offered_as_option(entry: &Entry) -> Option<String> {
+    Some(format!("`{}`{}", as_option(entry)?, weakness(entry)))
+}
+
+/// A clause that says what an entry leaves unchecked. It is empty for most entries.
+fn weakness(entry: &Entry) -> &'static str {
+    match entry {
+        Entry::Outcome(_, Meaning::Unknown) => ", which checks less: any effect is then allowed,",
+        Entry::Updates(Clause::Expiry, fields) if !fields.is_empty() => {
+            ", which checks less: whatever may have met an expired key is left out,"
+        }
+        Entry::Updates(Clause::Answer, fields) if fields.is_empty() => {
+            ", which checks less: such answers are not judged,"
+        }
+        Entry::MissingAnswerIsNull(false) => ", which checks less: such reads are left out,",
+        _ => "",
+    }
+}
+
+/// The option that says the same as an entry, if there is one.
+fn as_option(entry: &Entry) -> Option<String> {
     let is_plain = |text: &str| !text.is_empty() && !text.contains([',', '=']);
     let (option, value) = match entry {
         Entry::Fields(part, names, None)
@@ -160,10 +181,10 @@ fn short_form(entry: &Entry) -> String {
             ("outcomes", format!("{word}={}", meaning.name()))
         }
         Entry::Outcome(word, Meaning::Completed) if word.is_empty() => {
-            return " (`--all-succeeded`)".to_owned();
+            return Some("--all-succeeded".to_owned());
         }
         Entry::Unit(unit) => ("time-unit", unit.symbol().to_owned()),
-        _ => return String::new(),
+        _ => return None,
     };
-    format!(" (`--{option} {}`)", testimony_engine::quoted(&value))
+    Some(format!("--{option} {}", testimony_engine::quoted(&value)))
 }

@@ -52,10 +52,15 @@ impl Check for Linearizability {
                 file.recall(shown.iter().flatten().chain(updates));
 
                 behind::sharpen(found, &file.recording.events);
+                // A sentence that is added from here on may put the blame on the recording, so a
+                // brief report keeps it.
+                if found.explanation.is_plain() {
+                    detailed.detail.elaboration = Some(found.explanation.sentences.clone());
+                }
                 if let Some(denied) = denied {
                     denied.blame(found, &file.recording.events);
                 }
-                detailed.keys.name_others(found);
+                detailed.keys.name_others(found, &mut detailed.detail);
             }
             _ => detailed.detail.examination = None,
         }

@@ -10,6 +10,7 @@ use crate::shell::console::{Bar, activity};
 pub(crate) struct Display {
     bar: Option<Bar>,
     phase: Option<Phase>,
+    has_faults: bool,
     /// Whether the lab sees the clients' calls. It does not if the user's workload program makes
     /// them, and then it makes no final reads.
     sees_calls: bool,
@@ -22,6 +23,7 @@ impl Display {
         Display {
             bar,
             phase: None,
+            has_faults: !plan.injections.is_empty() || !plan.keys().triggers.is_empty(),
             sees_calls: plan.workload_program().is_none(),
         }
     }
@@ -32,7 +34,7 @@ impl Display {
         match &self.bar {
             Some(bar) => {
                 let passed = u64::try_from(progress.elapsed.as_millis()).unwrap_or(u64::MAX);
-                bar.show(passed, line(progress, self.sees_calls));
+                bar.show(passed, self.line(progress));
                 if progress.phase == Phase::Done {
                     self.bar = None;
                     self.phase = Some(Phase::Done);
@@ -45,42 +47,45 @@ impl Display {
     fn tell_phase(&mut self, progress: &Progress) {
         if self.phase.replace(progress.phase) != Some(progress.phase) {
             let at = progress.elapsed.as_secs_f64();
-            console::progress(&format!("{at:6.1}s  {}", line(progress, self.sees_calls)));
+            console::progress(&format!("{at:6.1}s  {}", self.line(progress)));
         }
     }
-}
 
-fn line(progress: &Progress, sees_calls: bool) -> String {
-    let mut parts = Vec::new();
-    if sees_calls {
-        parts.push(format!(
-            "{}  {} ok {} failed {} unknown  {}/s",
-            progress.phase,
-            progress.completed,
-            progress.failed,
-            progress.unknown,
-            progress.operations_per_second,
-        ));
-    } else if progress.phase == Phase::FinalReads {
-        // The lab makes no final reads for a workload program.
-        parts.push(Phase::Healing.to_string());
-    } else {
-        parts.push(progress.phase.to_string());
+    fn phase_name(&self, phase: Phase) -> String {
+        match phase {
+            Phase::FinalReads if !self.sees_calls => self.phase_name(Phase::Healing),
+            Phase::Faults if !self.has_faults => "calls".to_owned(),
+            Phase::Healing if !self.has_faults => "ending".to_owned(),
+            phase => phase.to_string(),
+        }
     }
 
-    match (&progress.leader, progress.term) {
-        (Some(leader), Some(term)) => parts.push(format!("{leader} leads term {term}")),
-        (Some(leader), None) => parts.push(format!("{leader} leads")),
-        // The nodes do not tell which one leads, or the system has no leader.
-        (None, _) if progress.leaderless => {}
-        (None, _) => parts.push("no leader".to_owned()),
-    }
+    fn line(&self, progress: &Progress) -> String {
+        let mut parts = vec![self.phase_name(progress.phase)];
+        if self.sees_calls {
+            parts.push(format!(
+                "{} ok {} failed {} unknown  {}/s",
+                progress.completed,
+                progress.failed,
+                progress.unknown,
+                progress.operations_per_second,
+            ));
+        }
 
-    if !progress.faults.is_empty() {
-        let faults: Vec<&str> = progress.faults.iter().map(|kind| kind.name()).collect();
-        parts.push(format!("[{}]", faults.join(" ")));
+        match (&progress.leader, progress.term) {
+            (Some(leader), Some(term)) => parts.push(format!("{leader} leads term {term}")),
+            (Some(leader), None) => parts.push(format!("{leader} leads")),
+            // The nodes do not tell which one leads, or the system has no leader.
+            (None, _) if progress.leaderless => {}
+            (None, _) => parts.push("no leader".to_owned()),
+        }
+
+        if !progress.faults.is_empty() {
+            let faults: Vec<&str> = progress.faults.iter().map(|kind| kind.name()).collect();
+            parts.push(format!("[{}]", faults.join(" ")));
+        }
+        parts.join("  ")
     }
-    parts.join("  ")
 }
 
 #[cfg(test)]
@@ -88,6 +93,16 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+
+    fn line(progress: &Progress, sees_calls: bool) -> String {
+        let display = Display {
+            bar: None,
+            phase: None,
+            has_faults: true,
+            sees_calls,
+        };
+        display.line(progress)
+    }
 
     #[test]
     fn a_line_tells_phase_counts_leader_and_faults() {

@@ -102,7 +102,7 @@ impl StopOnViolation {
 fn stop(interrupter: &Interrupter) -> bool {
     let stopped = interrupter.interrupt_once();
     if stopped {
-        console::progress("stopping early: healing and reading every key (--to-the-end goes on)");
+        console::progress("a wrong answer: stopping early (--to-the-end goes on)");
     }
     stopped
 }
@@ -129,7 +129,7 @@ fn watch(
         live.catch_up(false)?;
 
         if let Some(violation) = live.violation() {
-            console::progress(&format!("violation: {}", described(violation)));
+            console::detail(&format!("violation: {}", described(violation)));
             let event = violation.event;
             return Ok(Some(StoppedEarly {
                 event: event.index,

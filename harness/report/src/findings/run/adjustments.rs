@@ -6,9 +6,10 @@ use testimony_engine::Nanos;
 use testimony_engine::proof::Observations;
 
 use crate::words::phrase::counted;
+use crate::words::table::LabelledRow;
 
 /// A label and a clause for each adjustment.
-pub(super) fn remarks(seen: &Observations) -> Vec<(&'static str, String)> {
+pub(super) fn remarks(seen: &Observations) -> Vec<LabelledRow> {
     let mut remarks = Vec::new();
     if let Some(load) = seen.lowered_load {
         let text = format!(
@@ -17,11 +18,11 @@ pub(super) fn remarks(seen: &Observations) -> Vec<(&'static str, String)> {
             load.since,
             counted(load.calls_at_once.into(), "call")
         );
-        remarks.push(("load", text));
+        remarks.push(LabelledRow::new("load", text));
     }
     if seen.spaced_out > 0 {
         let faults = counted(seen.spaced_out, "fault");
-        remarks.push((
+        remarks.push(LabelledRow::new(
             "spaced",
             format!("the run left out {faults}, to keep time between its excuses"),
         ));
@@ -30,7 +31,7 @@ pub(super) fn remarks(seen: &Observations) -> Vec<(&'static str, String)> {
         let seconds = Duration::from(seen.progress_unwatched).as_secs_f64();
         let text =
             format!("excuses and exits stopped the timer of `require_progress` for {seconds:.1} s");
-        remarks.push(("unwatched", text));
+        remarks.push(LabelledRow::new("unwatched", text));
     }
     remarks
 }

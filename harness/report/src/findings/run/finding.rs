@@ -101,6 +101,14 @@ impl Report<'_> {
             .filter(|finding| finding.kind != FindingKind::Invariant)
     }
 
+    /// Whether a broken invariant is the reason for the outcome.
+    pub(crate) fn is_about_an_invariant(&self) -> bool {
+        self.counterexample().is_none()
+            && self
+                .finding()
+                .is_some_and(|finding| finding.kind == FindingKind::Invariant)
+    }
+
     /// The broken invariant, and whether a client has seen its harm.
     pub(crate) fn invariant_in_words(&self) -> Option<String> {
         let broken = self.run.as_ref()?.found(FindingKind::Invariant)?;

@@ -42,6 +42,9 @@ pub struct Step {
     pub time_ns: u64,
     /// The node that the step is about, if that is known.
     pub node: Option<String>,
+    /// Whether the violation can be understood without this step.
+    #[serde(skip)]
+    pub(crate) is_aside: bool,
     /// A description of the event.
     pub text: String,
     /// The lines that the node logged around the time of the step.
@@ -53,6 +56,7 @@ impl Step {
         Step {
             time_ns,
             node: node.map(str::to_owned),
+            is_aside: false,
             text: phrase::printable(text),
             log: Vec::new(),
         }

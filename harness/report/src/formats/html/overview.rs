@@ -44,8 +44,8 @@ pub(super) fn files(run: &RunFacts<'_>) -> Markup {
 
 pub(super) fn coverage(coverage: &Coverage) -> Markup {
     let lines = html! {
-        @for (word, text) in &coverage.lines {
-            p { strong { (phrase::sentence(word)) ": " } (prose(text)) "." }
+        @for row in &coverage.lines {
+            p { strong { (phrase::sentence(row.label)) ": " } (prose(&row.text)) "." }
         }
     };
     section("What was tested", &lines)

@@ -1,9 +1,11 @@
 //! The blocks of text that runs and checks have in common.
 
+use crate::decision::outcome::RunOutcome;
 use crate::formats::text::Layout;
 use crate::formats::text::fitting::{self, Passage, Rank};
 use crate::formats::text::paint::Paint;
 use crate::scene::{Scene, Shown};
+use crate::words::table::LabelledRow;
 use crate::words::{phrase, table};
 
 /// Width of sentences.
@@ -44,9 +46,12 @@ impl Screen {
         text_of(&fitting::whole(&self.passages))
     }
 
-    /// The whole text if it fits into `room` lines, and otherwise its most important passages.
-    pub(super) fn into_text_within(self, room: usize) -> String {
-        if fitting::whole(&self.passages).len() <= room {
+    /// The passages that the outcome needs. A violation is also cut to fit into `room` lines, but
+    /// no other outcome is, since it might lose a limit of what was tested.
+    pub(super) fn into_brief_text(mut self, outcome: RunOutcome, room: usize) -> String {
+        self.passages
+            .retain(|passage| passage.rank.is_needed_for(outcome));
+        if outcome != RunOutcome::Violation || fitting::whole(&self.passages).len() <= room {
             return self.into_text();
         }
         text_of(&fitting::fitted(&self.passages, room))
@@ -120,6 +125,14 @@ impl Screen {
         self.paragraph(label, text, usize::MAX);
     }
 
+    /// Rows of this rank. Only the whole report has the routine ones.
+    pub(super) fn rows(&mut self, rank: Rank, rows: &[LabelledRow]) {
+        for row in rows {
+            self.ranked(rank.unless(row.is_routine))
+                .entry(row.label, &row.text);
+        }
+    }
+
     /// A label and its text, wrapped to at most `width` characters.
     pub(crate) fn paragraph(&mut self, label: &str, text: &str, width: usize) {
         let overhang = padded(label).len() - LABEL_WIDTH;
@@ -157,21 +170,41 @@ fn text_of(lines: &[&str]) -> String {
     lines.iter().flat_map(|line| [line, "\n"]).collect()
 }
 
+/// What a report says in other places, so that a brief one need not repeat it in the contradiction.
+#[derive(Clone, Copy, Default)]
+pub(super) struct SaidElsewhere<'a> {
+    pub(super) has_harm: bool,
+    pub(super) has_timeline: bool,
+    /// See [`Detail::elaboration`](crate::Detail::elaboration).
+    pub(super) elaboration: Option<&'a [String]>,
+}
+
 /// The contradiction: sentences, the operations as a table, the faults around them.
-pub(crate) fn contradiction(page: &mut Screen, scene: &Scene) {
-    page.ranked(Rank::Claim).strong(&scene.headline);
-    page.gap();
+pub(super) fn contradiction(page: &mut Screen, scene: &Scene, said: SaidElsewhere<'_>) {
+    let is_plain = said.elaboration.is_some();
+    let elaboration = said.elaboration.unwrap_or_default();
     let mut sentences = Vec::from_iter(&scene.sentences);
     sentences.retain(|sentence| **sentence != scene.headline);
-    for sentence in &sentences {
-        page.ranked(Rank::Explanation).sentences(sentence);
+
+    // Any sentence that stays refers to the headline.
+    let is_told = is_plain
+        && said.has_harm
+        && said.has_timeline
+        && sentences
+            .iter()
+            .all(|sentence| elaboration.contains(sentence));
+    page.ranked(Rank::Claim.unless(is_told))
+        .strong(&scene.headline);
+    page.gap();
+    for sentence in sentences {
+        page.ranked(Rank::Explanation.unless(elaboration.contains(sentence)))
+            .sentences(sentence);
     }
-    if !sentences.is_empty() {
-        page.gap();
-    }
+    page.gap();
+
     operations(page, scene);
-    cycle(page, scene);
-    faults(page, scene);
+    cycle(page.ranked(Rank::Explanation.unless(is_plain)), scene);
+    faults(page.ranked(Rank::Remark.unless(said.has_timeline)), scene);
 }
 
 fn operations(page: &mut Screen, scene: &Scene) {
@@ -205,7 +238,6 @@ fn cycle(page: &mut Screen, scene: &Scene) {
     if scene.repeats_headline || scene.cycle.is_empty() {
         return;
     }
-    page.ranked(Rank::Explanation);
     for because in &scene.cycle {
         let order = format!("#{} before #{}: {}", because.from, because.to, because.why);
         page.passage(page.indented(INDENT, &order));
@@ -223,7 +255,7 @@ fn faults(page: &mut Screen, scene: &Scene) {
     for fault in &scene.faults {
         lines.extend(page.indented(2 * INDENT, &fault.title));
     }
-    page.ranked(Rank::Background).passage(lines);
+    page.passage(lines);
     page.gap();
 }
 

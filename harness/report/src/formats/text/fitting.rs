@@ -1,4 +1,6 @@
-//! Fits a report into a number of lines, by leaving out its least important passages.
+//! Chooses the passages of a brief report: those that its outcome needs, and as many of them as fit.
+
+use crate::decision::outcome::RunOutcome;
 
 /// How many lines an essential passage keeps at its start and at its end if it has to be cut.
 const ENDS: usize = 2;
@@ -8,7 +10,7 @@ const ELLIPSIS: &str = "  ...";
 /// How much a reader needs a passage. Later variants are left out first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
-    /// The notice that passages were left out. Only a shortened report has it.
+    /// The notice that passages were left out. Only a report that did not fit has it.
     Notice,
     /// A passage that says what is wrong or where to read more. It is never left out.
     Claim,
@@ -24,15 +26,29 @@ pub(super) enum Rank {
     Remark,
     /// The other log lines of the finding.
     Log,
-    /// The first log line that is quoted for each step of the timeline.
-    Quote,
-    /// What else went on in the run.
-    Background,
-    /// A passage that a shortened report never has.
+    /// What was tested and what was not. A violation stands whatever else was tested.
+    Coverage,
+    /// What helps to find out why there is no verdict.
+    Diagnosis,
+    /// A passage that only the whole report has.
     Detail,
 }
 
 impl Rank {
+    /// Whether a brief report with this outcome has the passages of this rank.
+    pub(super) fn is_needed_for(self, outcome: RunOutcome) -> bool {
+        match outcome {
+            RunOutcome::Violation => self < Rank::Coverage,
+            RunOutcome::Pass => self <= Rank::Coverage,
+            RunOutcome::Undecided | RunOutcome::Broken => self <= Rank::Diagnosis,
+        }
+    }
+
+    /// This rank, or the lowest for a passage that adds nothing to the others.
+    pub(super) fn unless(self, adds_nothing: bool) -> Rank {
+        if adds_nothing { Rank::Detail } else { self }
+    }
+
     /// Whether the passages of this rank form a sequence, in which an unmarked gap would mislead.
     fn is_sequence(self) -> bool {
         matches!(
@@ -56,7 +72,7 @@ pub(super) fn whole(passages: &[Passage]) -> Vec<&str> {
         .filter(|passage| passage.rank != Rank::Notice)
     {
         if passage.lines.is_empty() {
-            lines.push("");
+            push_once(&mut lines, "");
         }
         lines.extend(passage.lines.iter().map(String::as_str));
     }
@@ -70,7 +86,6 @@ pub(super) fn whole(passages: &[Passage]) -> Vec<&str> {
 pub(super) fn fitted(passages: &[Passage], room: usize) -> Vec<&str> {
     let mut is_kept = vec![false; passages.len()];
     let mut candidates = Vec::from_iter(0..passages.len());
-    candidates.retain(|&place| passages[place].rank != Rank::Detail);
     // The proof gets room first. An essential passage always keeps its ends, so its middle can come
     // second.
     candidates.sort_by_key(|&place| (passages[place].rank != Rank::Proof, passages[place].rank));
@@ -98,9 +113,6 @@ fn excerpt<'a>(passages: &'a [Passage], is_kept: &[bool]) -> Vec<&'a str> {
     for (passage, &is_kept) in passages.iter().zip(is_kept) {
         let is_claim = passage.rank <= Rank::Claim;
         let own = passage.lines.iter().map(String::as_str);
-        if passage.rank == Rank::Detail {
-            continue;
-        }
         if passage.lines.is_empty() {
             // A paragraph that is left out entirely needs no ellipsis.
             if lines.ends_with(&["", ELLIPSIS]) {
@@ -145,7 +157,6 @@ mod tests {
             passage(Rank::Operation, "a"),
             passage(Rank::Operation, "b"),
             passage(Rank::Proof, "c"),
-            passage(Rank::Detail, "costs"),
             passage(Rank::Claim, "again"),
         ];
         let within = |room| fitted(&passages, room).join("|");

@@ -8,7 +8,7 @@ use testimony_core::{Level, Recording, Rule, Transactions};
 
 use crate::findings::property::{level_rows, names};
 use crate::formats::text::Layout;
-use crate::formats::text::blocks::{Screen, contradiction};
+use crate::formats::text::blocks::{SaidElsewhere, Screen, contradiction};
 use crate::formats::text::fitting::Rank;
 use crate::scene::Scene;
 use crate::words::{phrase, table};
@@ -60,7 +60,7 @@ pub(super) fn levels(
             let levels = names(&found.levels).join(" and ");
             page.sentences(&format!("For information, this violates {levels}:"));
             let scene = Scene::from_transactions(&found.evidence, recording, &[]);
-            contradiction(page, &scene);
+            contradiction(page, &scene, SaidElsewhere::default());
         }
     });
 }

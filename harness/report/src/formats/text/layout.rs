@@ -23,11 +23,17 @@ impl Layout {
         }
     }
 
-    /// Whether a violation is cut down to what fits into 35 lines.
+    /// Whether a report has only what its outcome needs, and a violation at most 35 lines.
     #[must_use]
     #[doc(hidden)]
     pub fn brief(self, is_brief: bool) -> Self {
         Layout { is_brief, ..self }
+    }
+
+    /// Whether details are left out.
+    #[doc(hidden)]
+    pub fn is_brief(self) -> bool {
+        self.is_brief
     }
 
     /// The lines that a violation may take beside `other_lines`; `None` if there is no limit.

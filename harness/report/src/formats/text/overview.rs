@@ -22,20 +22,20 @@ pub(super) fn harm(page: &mut Screen, harm: Option<Harm>) {
 pub(super) fn story(page: &mut Screen, run: &RunFacts<'_>) {
     let variant = run.variant();
     for (word, text) in &variant {
-        page.ranked(Rank::Remark).entry(word, text);
+        page.ranked(Rank::Coverage).entry(word, text);
     }
     if !variant.is_empty() {
         page.gap();
     }
     for step in run.recap {
-        page.ranked(Rank::Timeline).entry(&step.at(), &step.text);
-        page.ranked(Rank::Quote);
+        page.ranked(Rank::Timeline.unless(step.is_aside))
+            .entry(&step.at(), &step.text);
+        page.ranked(Rank::Detail);
         for quote in step.quotes() {
             let quoted = format!("  {quote}");
             let quoted = phrase::printable(&phrase::shorten(&quoted, page.room(LOG_WIDTH)));
             let quoted = page.paint.faint(&quoted);
             page.line(&format!("{:MARGIN$}{quoted}", ""));
-            page.ranked(Rank::Background);
         }
     }
     if !run.recap.is_empty() {
@@ -44,12 +44,10 @@ pub(super) fn story(page: &mut Screen, run: &RunFacts<'_>) {
 }
 
 pub(super) fn coverage(page: &mut Screen, coverage: &Coverage) {
-    page.ranked(Rank::Background);
+    page.ranked(Rank::Caveat);
     for warning in &coverage.warnings {
         page.strong(&format!("Warning: {warning}"));
         page.gap();
     }
-    for (word, text) in &coverage.lines {
-        page.entry(word, text);
-    }
+    page.rows(Rank::Coverage, &coverage.lines);
 }

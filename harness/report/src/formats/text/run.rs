@@ -27,7 +27,7 @@ pub(super) fn findings(page: &mut Screen, report: &Report<'_>) {
             evidence(page, finding);
         } else {
             page.ranked(Rank::Remark).sentences(&in_words(finding));
-            page.demoted(Rank::Detail, |page| evidence(page, finding));
+            page.demoted(Rank::Coverage, |page| evidence(page, finding));
         }
         page.gap();
     }
@@ -56,18 +56,18 @@ fn evidence(page: &mut Screen, finding: &Finding) {
 }
 
 pub(super) fn counts(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>) {
-    page.ranked(Rank::Detail);
-    if run.summary.operations.is_empty() {
-        page.entry("operations", "none");
-    }
-    page.entries("operations", &table::align(&operations(run.summary)));
+    page.ranked(Rank::Coverage.unless(!report.has_history()))
+        .entry("calls", &calls(run.summary));
+    page.ranked(Rank::Diagnosis)
+        .entries("operations", &table::align(&operations(run.summary)));
     errors(page, report);
-    page.ranked(Rank::Background)
+
+    page.ranked(Rank::Coverage)
         .entry("faults", &run.faults_in_words());
-    page.ranked(Rank::Detail);
     for trouble in run.first_troubles() {
         page.paragraph("", &trouble, page.room(ERRORS_WIDTH));
     }
+
     let mut row = |rank, word, text: Option<String>| {
         if let Some(text) = text {
             page.ranked(rank).entry(word, &text);
@@ -75,41 +75,55 @@ pub(super) fn counts(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>)
     };
     row(Rank::Remark, "power", run.forgotten());
     row(Rank::Claim, "beyond", run.beyond());
-    row(Rank::Background, "end", Some(run.end_in_words()));
+    row(Rank::Coverage, "end", Some(run.end_in_words()));
     row(
-        Rank::Background,
+        Rank::Coverage,
         "stopped",
         run.stopped_early.map(ToString::to_string),
     );
-    row(Rank::Remark, "invariant", report.invariant_in_words());
-    row(Rank::Detail, "costs", run.costs.clone());
+    row(
+        Rank::Remark.unless(report.is_about_an_invariant()),
+        "invariant",
+        report.invariant_in_words(),
+    );
+    // The exercises for Maelstrom set goals for the number of messages.
+    row(
+        Rank::Coverage.unless(run.spec.lab_kind().is_simulated()),
+        "costs",
+        run.costs.clone(),
+    );
+}
+
+/// The calls by their outcomes, in one line.
+fn calls(summary: &RunSummary) -> String {
+    let mut words = format!("{} completed", phrase::count(summary.completed()));
+    for (count, outcome) in [(summary.failed(), "failed"), (summary.unknown(), "unknown")] {
+        if count > 0 {
+            words += &format!(", {} {outcome}", phrase::count(count));
+        }
+    }
+    words
 }
 
 pub(super) fn where_to_look(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>) {
-    for (word, text) in report.remarks() {
-        page.ranked(Rank::Caveat).entry(word, &text);
-    }
+    page.rows(Rank::Caveat, &report.remarks());
 
+    page.ranked(Rank::Detail);
     if let Some(command) = &run.search {
-        // A simulated run repeats exactly without a search, which only tries it on real servers.
-        let label = if run.spec.lab_kind().is_simulated() {
-            "in virtual lab"
-        } else {
-            "replay exactly"
-        };
-        page.ranked(Rank::Claim).verbatim(label, command);
+        page.verbatim("virtual", command);
     }
     if let Some(command) = report.stop_command() {
-        page.ranked(Rank::Claim).verbatim("debug", &command);
+        page.verbatim("debug", &command);
     }
 
     let outcome = report.outcome();
     let folder = &report.name;
     if outcome != RunOutcome::Pass && !run.logs.is_empty() {
-        page.ranked(Rank::Remark)
+        page.ranked(Rank::Diagnosis)
             .verbatim("logs", &format!("{folder}/nodes"));
     }
-    page.ranked(Rank::Claim).verbatim("folder", folder);
+    page.ranked(Rank::Claim.unless(run.page.is_some()))
+        .verbatim("folder", folder);
     if let Some(path) = &run.page {
         page.ranked(Rank::Claim).verbatim("report", path);
     }
@@ -161,7 +175,7 @@ fn errors(page: &mut Screen, report: &Report<'_>) {
         .map(|errors| cells(errors.row()))
         .collect();
     if rows.is_empty() {
-        return page.entry("errors", "none");
+        return page.ranked(Rank::Detail).entry("errors", "none");
     }
     let mut heads = cells(HEADS.map(str::to_owned));
     heads[0].clear();

@@ -7,7 +7,7 @@ use testimony_core::{Function, Model};
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::report::{Report, Timings};
-use crate::formats::text::blocks::{Screen, contradiction};
+use crate::formats::text::blocks::{SaidElsewhere, Screen, contradiction};
 use crate::formats::text::consistency::consistency;
 use crate::formats::text::fitting::Rank;
 use crate::scene::{Scene, Shown};
@@ -17,13 +17,20 @@ use crate::words::{advice, phrase};
 pub(super) fn why(page: &mut Screen, report: &Report<'_>, shortcomings: &[String]) {
     page.ranked(Rank::Claim);
     if let Some((found, scene)) = report.counterexample().zip(report.scene()) {
-        contradiction(page, &scene);
+        let said = SaidElsewhere {
+            has_harm: report.harm().is_some(),
+            has_timeline: report.run.as_ref().is_some_and(|run| !run.recap.is_empty()),
+            elaboration: report.detail.elaboration.as_deref(),
+        };
+        contradiction(page, &scene, said);
 
         page.ranked(Rank::Remark);
         if let Some(lines) = lines_in_file(&scene) {
             page.paragraph("lines", &lines, 86);
         }
-        page.entry("shown", &shrunk(found));
+        let is_confirmed = found.confirmed_by != ConfirmedBy::Finder;
+        page.ranked(Rank::Caveat.unless(is_confirmed))
+            .entry("shown", &shrunk(found));
         consistency(
             page.ranked(Rank::Detail),
             report.detail.examination.as_ref(),
@@ -32,12 +39,17 @@ pub(super) fn why(page: &mut Screen, report: &Report<'_>, shortcomings: &[String
         page.sentences(&report.reason());
         page.sentences(advice::after_undecided(&exhausted.reason));
         page.gap();
+    } else if report.is_about_an_invariant()
+        && let Some(invariant) = report.invariant_in_words()
+    {
+        page.sentences(&invariant);
+        page.gap();
     } else if report.outcome() == RunOutcome::Violation && !report.has_said(&report.reason()) {
         page.sentences(&report.reason());
         page.gap();
     }
 
-    page.ranked(Rank::Background);
+    page.ranked(Rank::Coverage);
     for shortcoming in shortcomings {
         page.sentences(shortcoming);
     }
