@@ -1,50 +1,78 @@
-//! The parts that every command's answer has: the outcome, and the command to run next.
+//! The answer of a command, from which both its JSON and the end of its text are made.
 
-use std::fmt;
 use std::path::Path;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use testimony_engine::{NodeSource, RunSpec, quoted};
-use testimony_report::RunOutcome;
+use testimony_report::{Report, RunOutcome};
 use testimony_sim::Simulator;
 
+/// What a command has found, and what to do next. It can be handed from one process to another.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Answer {
+    pub(crate) outcome: RunOutcome,
+    /// The JSON object with the command's own fields. As text, it keeps their order.
+    fields: String,
+    what: Option<String>,
+    warnings: Vec<String>,
+    pub(crate) next: Option<NextStep>,
+}
+
 /// The command that the user should run next on the way to a fix.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct NextStep {
     /// The words after `testimony`, quoted for a shell.
     words: String,
+    /// The words from `--` on, after which no option can stand.
+    program: String,
     /// A task that the user has to do before running the command, such as fixing the bug.
-    before: Option<&'static str>,
+    before: Option<String>,
 }
 
-/// The object that `--json` prints.
 #[derive(Serialize)]
-pub(crate) struct Answer<T> {
+struct OutcomeJson<T> {
     /// `pass`, `violation`, `undecided` or `broken`. A command that judges nothing says `pass`.
     outcome: RunOutcome,
     /// The exit code of that outcome.
     exit_code: u8,
     #[serde(flatten)]
-    rest: WithNext<T>,
+    fields: T,
 }
 
-/// Adds the next command to JSON fields that already include the outcome.
 #[derive(Serialize)]
-pub(crate) struct WithNext<T> {
-    #[serde(flatten)]
-    fields: T,
+struct ConclusionJson<'a> {
+    /// The finding in a sentence, or why there is no verdict. Of several findings it is the first.
+    what: Option<&'a str>,
+    /// The warnings of the text and of stderr, such as why a pass is weak.
+    warnings: &'a [String],
     /// The next shell command to run, which prints JSON too. Null if nothing is left to do.
     next: Option<String>,
     /// What you have to do before that command, such as `fix the bug`.
-    before_next: Option<&'static str>,
+    before_next: Option<&'a str>,
 }
 
 impl NextStep {
     pub(crate) fn new(words: String) -> Self {
         NextStep {
             words,
+            program: String::new(),
             before: None,
         }
+    }
+
+    /// Adds an option with its value.
+    pub(crate) fn option(&mut self, name: &str, value: &str) {
+        let separator = if value.starts_with('-') { '=' } else { ' ' };
+        self.words += &format!(" --{name}{separator}{}", quoted(value));
+    }
+
+    /// Ends the command with `--` and a program, unless that is empty.
+    pub(crate) fn with_program(mut self, program: &[String]) -> Self {
+        if !program.is_empty() {
+            let words: Vec<String> = program.iter().map(|word| quoted(word)).collect();
+            self.program = format!(" -- {}", words.join(" "));
+        }
+        self
     }
 
     /// A command that takes one file or folder.
@@ -57,9 +85,9 @@ impl NextStep {
     }
 
     /// Adds a task that the user has to do before running the command.
-    pub(crate) fn after(self, task: &'static str) -> Self {
+    pub(crate) fn after(self, task: &str) -> Self {
         NextStep {
-            before: Some(task),
+            before: Some(task.to_owned()),
             ..self
         }
     }
@@ -83,56 +111,101 @@ impl NextStep {
     }
 
     pub(crate) fn command(&self) -> String {
-        format!("testimony {}", self.words)
+        format!("testimony {}{}", self.words, self.program)
     }
 
     pub(crate) fn for_programs(&self) -> String {
-        self.command() + " --json"
+        format!("testimony {} --json{}", self.words, self.program)
     }
 
     /// The `next:` line that ends a text, or an empty string if there is no step.
     pub(crate) fn line_of(step: Option<&NextStep>) -> String {
-        step.map_or_else(String::new, |step| format!("{step}\n"))
-    }
-}
-
-impl fmt::Display for NextStep {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.before {
-            Some(task) => write!(f, "next: {task}, and then {}", self.command()),
-            None => write!(f, "next: {}", self.command()),
+        let Some(step) = step else {
+            return String::new();
+        };
+        match &step.before {
+            Some(task) => format!("next: {task}, and then {}\n", step.command()),
+            None => format!("next: {}\n", step.command()),
         }
     }
 }
 
-impl<T: Serialize> Answer<T> {
-    pub(crate) fn new(outcome: RunOutcome, fields: T, next: Option<NextStep>) -> Self {
+impl Answer {
+    pub(crate) fn new(outcome: RunOutcome, fields: impl Serialize, next: Option<NextStep>) -> Self {
+        let exit_code = outcome.exit_code();
+        Answer::with_own_outcome(
+            outcome,
+            OutcomeJson {
+                outcome,
+                exit_code,
+                fields,
+            },
+            next,
+        )
+    }
+
+    /// An answer whose `fields` state the outcome themselves, if it has one to state.
+    pub(crate) fn with_own_outcome(
+        outcome: RunOutcome,
+        fields: impl Serialize,
+        next: Option<NextStep>,
+    ) -> Self {
         Answer {
             outcome,
-            exit_code: outcome.exit_code(),
-            rest: WithNext::new(fields, next),
+            fields: to_json(&fields),
+            what: None,
+            warnings: Vec::new(),
+            next,
         }
     }
 
-    pub(crate) fn outcome(&self) -> RunOutcome {
-        self.outcome
+    /// Names the finding.
+    pub(crate) fn about(self, what: impl Into<Option<String>>) -> Self {
+        Answer {
+            what: what.into(),
+            ..self
+        }
+    }
+
+    /// Takes the finding and the warnings from a report.
+    pub(crate) fn about_report(mut self, report: &Report<'_>) -> Self {
+        self.warnings = report.all_warnings();
+        if report.outcome() != RunOutcome::Pass {
+            self.what = report.cause().map(|(_, what)| what);
+        }
+        self
+    }
+
+    /// Adds the warnings that the answer lacks. On stderr, a history's name precedes its warning.
+    pub(crate) fn add_warnings(&mut self, warnings: Vec<String>) {
+        for warning in warnings {
+            if !self.warnings.iter().any(|known| warning.ends_with(known)) {
+                self.warnings.push(warning);
+            }
+        }
+    }
+
+    /// The JSON object, on one line without its end.
+    pub(crate) fn to_json(&self) -> String {
+        let next = self.next.as_ref();
+        let conclusion = to_json(&ConclusionJson {
+            what: self.what.as_deref(),
+            warnings: &self.warnings,
+            next: next.map(NextStep::for_programs),
+            before_next: next.and_then(|step| step.before.as_deref()),
+        });
+        let fields = self
+            .fields
+            .strip_suffix('}')
+            .expect("the fields are an object");
+        format!("{fields},{}", &conclusion[1..])
     }
 
     pub(crate) fn to_line(&self) -> String {
-        serde_json::to_string(self).expect("it is words and numbers") + "\n"
+        self.to_json() + "\n"
     }
 }
 
-impl<T: Serialize> WithNext<T> {
-    pub(crate) fn new(fields: T, next: Option<NextStep>) -> Self {
-        WithNext {
-            fields,
-            before_next: next.as_ref().and_then(|step| step.before),
-            next: next.map(|step| step.for_programs()),
-        }
-    }
-
-    pub(crate) fn to_json(&self) -> String {
-        serde_json::to_string(self).expect("it is words and numbers")
-    }
+fn to_json(fields: &impl Serialize) -> String {
+    serde_json::to_string(fields).expect("it is words and numbers")
 }

@@ -61,7 +61,7 @@ pub mod github {
 /// Verdicts as JSON.
 pub mod json {
     pub use crate::compat::json::{check, check_understood, run, with_levels, with_shrinking};
-    pub use crate::formats::json::{RunObjection, of_history, shrinking};
+    pub use crate::formats::json::{RunObjection, of_history, of_run, shrinking};
 }
 
 /// Text for a terminal.

@@ -73,8 +73,8 @@ impl Listed {
                 match inner {
                     Some(inner) if inner.heading.is_empty() => rows += &inner.rows(all)?,
                     Some(inner) => writeln!(rows, "| … | | The fields of {}. |", inner.link())?,
-                    // Skip these flattened types, whose fields depend on the command.
-                    None if ["T", "Report"].contains(&shape.name.as_str()) => {}
+                    // Skip a type parameter, whose fields depend on the command.
+                    None if shape.name == "T" => {}
                     None => bail!("list {} in json_reference.txt", shape.name),
                 }
                 continue;

@@ -178,6 +178,9 @@ impl Regressions<'_> {
         if self.scenario.is_some() && stored.system_name() == self.usual.system_name() {
             let today = TodaysPlan::load(&stored, self.scenario)?;
             if is_same_system(&today.plan, self.usual) {
+                if let Some(warning) = &today.warning {
+                    console::warn(&format!("{}: {warning}", file.display()));
+                }
                 for remark in &today.remarks {
                     console::tell(&format!("{}: {remark}", file.display()));
                 }

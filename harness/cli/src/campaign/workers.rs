@@ -3,7 +3,6 @@
 //! A worker process enters its own namespaces if the lab uses any, so runs share only the machine.
 //! It reads its task from a temporary folder, and writes its result or failure there.
 
-use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -14,7 +13,6 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
-use testimony_engine::finding::without_numbers;
 use testimony_engine::{LabKind, NodeSource, Plan, RunSpec};
 
 use crate::campaign::run_result::RunResult;
@@ -48,9 +46,6 @@ pub(crate) struct Workers<'a> {
     are_apart: bool,
     /// The numbers of the jobs that have no run at the moment.
     idle: Mutex<Vec<usize>>,
-    /// The warnings that have been printed, so that each is printed only once. Hundreds of runs
-    /// would each repeat them.
-    told: Mutex<BTreeSet<String>>,
 }
 
 /// Whether and how a worker's run has to stop, as when its command's time is up.
@@ -137,7 +132,6 @@ impl<'a> Workers<'a> {
             jobs,
             are_apart: jobs > 1 && program::is_running(),
             idle: Mutex::new(Vec::from_iter(0..jobs)),
-            told: Mutex::default(),
         }
     }
 
@@ -231,7 +225,9 @@ impl<'a> Workers<'a> {
         let mut warnings = Warnings::in_file(folder.path().join(STDERR));
         let _watch = activity::WatchedFile::on(&folder.path().join(ACTIVITY));
         let status = wait_for(command.spawn()?, stop_request, &mut || {
-            self.tell(&mut warnings);
+            for line in warnings.fresh() {
+                console::pass_on(&line);
+            }
         })?;
 
         if let Some(failure) = StoredFailure::take(&failure_file) {
@@ -250,15 +246,6 @@ impl<'a> Workers<'a> {
             self.runner().runs.make_room(Path::new(folder));
         }
         Ok(result)
-    }
-
-    fn tell(&self, warnings: &mut Warnings) {
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
-        for line in warnings.fresh() {
-            if told.insert(without_numbers(&line)) {
-                console::tell(&line);
-            }
-        }
     }
 
     fn order(&self, id: RunId, plan: &RunSpec, job: usize) -> WorkOrder {

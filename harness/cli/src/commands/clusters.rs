@@ -4,6 +4,7 @@ pub(crate) mod client;
 pub(crate) mod dry_run;
 pub(crate) mod hunt;
 pub(crate) mod namespaces;
+mod next_test;
 pub(crate) mod node;
 pub(crate) mod output;
 pub(crate) mod replay;

@@ -231,12 +231,10 @@ fn subscribe(command: &Command) {
         .and_then(|text| text.parse().ok());
     let is_log = chosen.is_some() || matches!(command, Command::Node(_));
     let log = fmt::layer()
-        .with_writer(|| Diagnostics { prefix: "" })
+        .with_writer(|| Diagnostics::Log)
         .with_ansi(terminal::is_coloured(&std::io::stderr()));
     let warnings = fmt::layer()
-        .with_writer(|| Diagnostics {
-            prefix: "warning: ",
-        })
+        .with_writer(|| Diagnostics::Warnings)
         .with_ansi(false)
         .without_time()
         .with_level(false)

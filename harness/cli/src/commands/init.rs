@@ -62,13 +62,10 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
             "{PROGRAM_FILE}: fill in the calls of your system's library"
         ));
     }
-    console::tell(&format!(
-        "{}: {first}run it with `testimony run {0}`",
-        path.display()
-    ));
+    console::tell(&format!("{}: {first}run it", path.display()));
     let mut next = NextStep::on("run", path);
     if !matches!(kind, InitKind::Raft) {
-        next = next.after("fill in these files");
+        next = NextStep::on("run --dry-run", path).after("fill in these files");
     }
     let object = Answer::new(RunOutcome::Pass, InitJson { files }, Some(next));
     Ok(terminal::conclude(arguments.format, "", &object))

@@ -28,7 +28,10 @@ pub(crate) fn test(arguments: &MaelstromTest) -> Result<RunOutcome, Failure> {
     remarks(arguments).for_each(|remark| console::tell(&format!("note: {remark}")));
     let draft = draft(arguments)?;
     let run = run_arguments(arguments)?;
-    run::sweep(&run, &draft, None, &mut Output::new("run", &run))
+    // No hunt follows a pass, since `hunt` does not take Maelstrom's options.
+    run::sweep(&run, &draft, None, &mut Output::new("run", &run), |_, _| {
+        None
+    })
 }
 
 /// The equivalent arguments of `testimony run`. Maelstrom's `--time-limit` is the length of the

@@ -8,7 +8,7 @@ use testimony_engine::{LabKind, TargetInfo};
 use testimony_report::RunOutcome;
 use testimony_systems::targets;
 
-use crate::answer::{NextStep, WithNext};
+use crate::answer::{Answer, NextStep};
 use crate::commands::args::TargetsArguments;
 use crate::commands::terminal;
 use crate::shell::failure::Failure;
@@ -62,7 +62,7 @@ fn as_json(targets: &[TargetInfo]) -> String {
             .iter()
             .any(|lab| LabKind::of(lab).is_simulated());
         let next = is_bundled.then(|| NextStep::new(format!("run --target {}", target.name)));
-        WithNext::new(fields, next).to_json()
+        Answer::with_own_outcome(RunOutcome::Pass, fields, next).to_json()
     });
     format!("[{}]\n", Vec::from_iter(entries).join(","))
 }

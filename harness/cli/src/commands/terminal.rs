@@ -12,18 +12,20 @@ use anyhow::Context;
 use clap::ColorChoice;
 use indicatif::{ProgressBar, ProgressStyle};
 use rustix::fs::FileType;
-use serde::Serialize;
 use testimony_report::RunOutcome;
 use testimony_report::text::Layout;
 
-use crate::answer::Answer;
+use crate::answer::{Answer, NextStep};
 use crate::commands::args::{FormatArgs, GlobalArgs};
 use crate::shell::console::{self, Console, Importance};
 use crate::shell::escaping::{Destination, escaped};
 use crate::shell::failure::Failure;
+use crate::shell::program;
 
 static GLOBAL_ARGS: OnceLock<GlobalArgs> = OnceLock::new();
 static CURRENT_BAR: Mutex<Option<ProgressBar>> = Mutex::new(None);
+/// The warnings on stderr that no answer has taken yet.
+static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 static HAS_ANSWERED: AtomicBool = AtomicBool::new(false);
 
 /// Installs the terminal as the console, with the user's options for colour and verbosity.
@@ -46,6 +48,10 @@ impl Console for Terminal {
             let line = escaped(line, Destination::here(false));
             let _ = beside_the_bar(|| writeln!(io::stderr().lock(), "{line}"));
         }
+    }
+
+    fn keep_warning(&self, sentence: &str) {
+        lock_warnings().push(sentence.to_owned());
     }
 
     fn has_colours(&self) -> bool {
@@ -144,18 +150,41 @@ pub(crate) fn verdict(text: &str) {
     console::warn_on_error(answer(text));
 }
 
-/// Prints the JSON object with `--json`, or else the text. Returns the outcome.
-pub(crate) fn conclude(
-    format: FormatArgs,
-    text: &str,
-    object: &Answer<impl Serialize>,
-) -> RunOutcome {
+/// Prints the JSON object with `--json`, or else the text and the next command. Returns the outcome.
+pub(crate) fn conclude(format: FormatArgs, text: &str, answer: &Answer) -> RunOutcome {
+    let next = NextStep::line_of(answer.next.as_ref());
     if format.json {
-        verdict(&object.to_line());
+        objects(vec![answer.clone()]);
+    } else if text.is_empty() {
+        // A command without a text keeps stdout for its data.
+        next.lines().for_each(console::progress);
     } else {
-        verdict(text);
+        verdict(&format!("{text}{next}"));
     }
-    object.outcome()
+    answer.outcome
+}
+
+/// Prints one JSON object, or a list of several. The last gets the warnings that none has taken.
+pub(crate) fn objects(mut answers: Vec<Answer>) {
+    let Some(last) = answers.last_mut() else {
+        return;
+    };
+    last.add_warnings(take_warnings());
+
+    let objects: Vec<String> = answers.iter().map(Answer::to_json).collect();
+    match &objects[..] {
+        [only] => verdict(&format!("{only}\n")),
+        many => verdict(&format!("[{}]\n", many.join(","))),
+    }
+}
+
+/// The warnings that were printed to stderr since the last call.
+pub(crate) fn take_warnings() -> Vec<String> {
+    std::mem::take(&mut lock_warnings())
+}
+
+fn lock_warnings() -> MutexGuard<'static, Vec<String>> {
+    WARNINGS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Whether what goes to a stream may be coloured.
@@ -183,15 +212,27 @@ fn beside_the_bar<T>(write: impl FnOnce() -> T) -> T {
 }
 
 /// Where diagnostics go: to stderr, escaped. Each write has to be a whole message.
-pub(crate) struct Diagnostics {
-    pub(crate) prefix: &'static str,
+#[derive(PartialEq)]
+pub(crate) enum Diagnostics {
+    Log,
+    Warnings,
 }
 
 impl Write for Diagnostics {
     fn write(&mut self, message: &[u8]) -> io::Result<usize> {
-        let to = Destination::here(is_coloured(&io::stderr()));
-        let text = escaped(&String::from_utf8_lossy(message), to);
-        io::stderr().write_all([self.prefix, &text].concat().as_bytes())?;
+        let text = String::from_utf8_lossy(message);
+        let prefix = match self {
+            Diagnostics::Log => "",
+            Diagnostics::Warnings => console::WARNING_PREFIX,
+        };
+
+        // A delegate writes every line, since each write is a part of a run in the virtual lab.
+        if *self == Diagnostics::Log || program::is_delegate() {
+            let text = escaped(&text, Destination::here(is_coloured(&io::stderr())));
+            io::stderr().write_all([prefix, &text].concat().as_bytes())?;
+        } else {
+            console::pass_on(&[prefix, text.trim_end()].concat());
+        }
         Ok(message.len())
     }
 

@@ -29,8 +29,8 @@ pub(crate) fn open(page: &Path) {
             .spawn()
     });
     if let Err(error) = started {
-        console::tell(&format!(
-            "warning: {} did not open {} ({error}); BROWSER names another program",
+        console::warn(&format!(
+            "{} did not open {} ({error}); BROWSER names another program",
             browser.display(),
             page.display()
         ));

@@ -266,7 +266,7 @@ impl HistoryFile {
     pub(crate) fn warn(&self) {
         for warning in &self.recording.warnings {
             if !testimony_report::understanding::is_said(warning) {
-                console::tell(&format!("warning: {}: {warning}", self.name));
+                console::warn(&format!("{}: {warning}", self.name));
             }
         }
     }

@@ -111,8 +111,8 @@ fn send_chunks(mut input: impl Read, chunks: &SyncSender<io::Result<Vec<u8>>>) {
 }
 
 fn warn_of_no_copy(error: &io::Error) {
-    console::tell(&format!(
-        "warning: no copy of standard input can be kept in {} ({error}); without one a violation is \
+    console::warn(&format!(
+        "no copy of standard input can be kept in {} ({error}); without one a violation is \
          not explained. TMPDIR names another folder",
         std::env::temp_dir().display()
     ));

@@ -427,7 +427,7 @@ impl RunFolder {
         let link = out.join("latest");
         if let Err(error) = self.move_link(&link) {
             let link = link.display();
-            console::tell(&format!("warning: {link} was not moved: {error}"));
+            console::warn(&format!("{link} was not moved: {error}"));
         }
     }
 

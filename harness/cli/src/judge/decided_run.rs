@@ -19,10 +19,10 @@ use testimony_engine::{
 };
 use testimony_report::text::Layout;
 use testimony_report::{Decision, decide};
-use testimony_report::{Figures, LogFile, Report, RunOutcome, power, recap};
+use testimony_report::{Figures, LogFile, Report, RunOutcome, json, power, recap};
 use testimony_sim::Simulator;
 
-use crate::answer::{NextStep, WithNext};
+use crate::answer::{Answer, NextStep};
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::options::Reading;
 use crate::files::run_folder::{PAGE, RunArtifacts, RunFolder, model};
@@ -60,9 +60,9 @@ pub(crate) struct DecidedRun {
 }
 
 #[derive(Serialize)]
-pub(crate) struct RunJson<'a> {
+struct RunJson<T> {
     #[serde(flatten)]
-    report: Report<'a>,
+    report: T,
     /// The run's folder. The `verdict.json` of a simulated or virtual run does not depend on its
     /// location: there `path` is `.`, and `next` has to be called in that folder.
     path: String,
@@ -252,17 +252,18 @@ impl DecidedRun {
         NextStep::after_red_run(self.plan(), folder)
     }
 
-    /// The object that `--json` prints for this run.
-    pub(crate) fn json(&self) -> WithNext<RunJson<'_>> {
-        self.json_for(self.folder())
+    pub(crate) fn answer(&self) -> Answer {
+        self.answer_for(self.folder())
     }
 
-    fn json_for(&self, folder: &Path) -> WithNext<RunJson<'_>> {
+    fn answer_for(&self, folder: &Path) -> Answer {
+        let report = self.report();
         let fields = RunJson {
-            report: self.report(),
+            report: json::of_run(&report),
             path: folder.display().to_string(),
         };
-        WithNext::new(fields, self.next_for(folder))
+        Answer::with_own_outcome(self.outcome(), fields, self.next_for(folder))
+            .about_report(&report)
     }
 
     /// The run's report, with the folder's path on this machine in its name and commands.
@@ -448,7 +449,7 @@ impl DecidedRun {
         } else {
             folder.path()
         };
-        let verdict = self.json_for(path).to_json() + "\n";
+        let verdict = self.answer_for(path).to_line();
         console::warn_on_error(folder.write("verdict.json", verdict.as_bytes()));
         self.has_page = console::warn_on_error(folder.write(PAGE, report.to_html().as_bytes()));
     }

@@ -152,7 +152,7 @@ impl Live {
             if let Some(warning) = warning
                 && !testimony_report::understanding::is_said(&warning)
             {
-                console::tell(&format!("warning: {}: {warning}", self.name));
+                console::warn(&format!("{}: {warning}", self.name));
             }
         }
 

@@ -23,8 +23,8 @@ pub(super) fn warn(plan: &RunSpec, folder: &Path) {
         return;
     }
     let names: Vec<&str> = suspects.iter().map(NodeName::as_str).collect();
-    console::tell(&format!(
-        "warning: the stdout of {} is empty or ends inside a line, and the {} lab cannot search \
+    console::warn(&format!(
+        "the stdout of {} is empty or ends inside a line, and the {} lab cannot search \
          lines that stay in a buffer: flush each line or log to stderr, and print a whole line to \
          stdout to end this warning",
         names.join(", "),

@@ -63,8 +63,8 @@ pub(crate) fn overridden(mut plan: RunSpec, overrides: &Overrides) -> Result<Run
         let differs =
             std::env::var(&name).is_ok_and(|exported| !exported.is_empty() && exported != value);
         if differs && !typed.contains(&name.as_str()) {
-            console::tell(&format!(
-                "warning: this run takes {name} from its plan and not from the environment; \
+            console::warn(&format!(
+                "this run takes {name} from its plan and not from the environment; \
                  --set {name}=VALUE changes it"
             ));
         }
@@ -86,7 +86,7 @@ pub(crate) fn warn_of_unused_keys(plan: &RunSpec, draft: &Draft) {
         plan.keys_of_other_workloads(),
     ];
     for sentence in unused.concat() {
-        console::tell(&format!("warning: {sentence}"));
+        console::warn(&sentence);
     }
 }
 

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use testimony_report::junit::Case;
 
+use crate::answer::Answer;
 use crate::judge::decided_run::DecidedRun;
 use crate::shell::escaping::Destination;
 
@@ -10,7 +11,7 @@ use crate::shell::escaping::Destination;
 pub(crate) struct RenderedRun {
     pub(crate) folder: String,
     pub(crate) text: String,
-    pub(crate) json: String,
+    pub(crate) answer: Answer,
     pub(crate) case: Case,
     pub(crate) annotation: String,
     pub(crate) warnings: Vec<String>,
@@ -28,7 +29,7 @@ impl RenderedRun {
         RenderedRun {
             folder: run.folder().display().to_string(),
             text: run.text(),
-            json: run.json().to_json(),
+            answer: run.answer(),
             case: report.to_junit(),
             annotation: report.to_annotation(),
             warnings,

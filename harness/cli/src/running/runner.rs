@@ -212,8 +212,8 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
         .description()
         .is_some_and(|system| system.upgrade.is_some());
     if has_upgrade && upgrades < nodes {
-        console::tell(&format!(
-            "warning: this plan upgrades {upgrades} of {nodes} nodes; name rolling-upgrade in \
+        console::warn(&format!(
+            "this plan upgrades {upgrades} of {nodes} nodes; name rolling-upgrade in \
              --nemesis, and give it enough --time"
         ));
     }

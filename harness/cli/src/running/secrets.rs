@@ -44,13 +44,13 @@ pub(crate) fn settle(plan: &mut RunSpec) -> Result<Secrets, Failure> {
     let text = plan.to_toml();
     for (name, value) in secrets.values() {
         if value.trim().chars().count() < LENGTH_MIN {
-            console::tell(&format!(
-                "warning: the secret {name} has fewer than {LENGTH_MIN} characters, so it cannot \
+            console::warn(&format!(
+                "the secret {name} has fewer than {LENGTH_MIN} characters, so it cannot \
                  be told from other text and stays in logs"
             ));
         } else if text.contains(value.trim()) {
-            console::tell(&format!(
-                "warning: the scenario spells out the value of the secret {name}, so plan.toml \
+            console::warn(&format!(
+                "the scenario spells out the value of the secret {name}, so plan.toml \
                  holds it; write {{var.{name}}} there, or ${{{name}}} in a header"
             ));
         }

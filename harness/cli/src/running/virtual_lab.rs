@@ -114,7 +114,7 @@ impl VirtualRun {
         let mut fingerprint =
             dependencies::fingerprint(&account, &self.surroundings, &self.secrets);
         if let Some(recorded) = &self.recorded {
-            console::tell(&dependencies::compare(recorded, &fingerprint));
+            dependencies::tell_comparison(recorded, &fingerprint);
         }
         self.write_plan(folder, &fingerprint);
 
@@ -188,8 +188,8 @@ impl VirtualRun {
                         dependencies::fingerprint(&account, &self.surroundings, &self.secrets);
                     needed.files.extend(read.files);
                 }
-                Err(error) => console::tell(&format!(
-                    "warning: the run's folder does not carry the model program: {error}"
+                Err(error) => console::warn(&format!(
+                    "the run's folder does not carry the model program: {error}"
                 )),
             }
         }

@@ -4,9 +4,11 @@
 pub(crate) mod activity;
 pub(crate) mod waiting;
 
+use std::collections::BTreeSet;
 use std::io::{self, Write};
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
 
+use testimony_engine::finding::without_numbers;
 use testimony_report::RunOutcome;
 use testimony_report::text::Layout;
 
@@ -15,6 +17,8 @@ use crate::shell::failure::Failure;
 
 /// The seconds between two lines of progress, where no bar can be shown.
 pub(crate) const PROGRESS_SECONDS: f64 = 15.0;
+
+pub(crate) const WARNING_PREFIX: &str = "warning: ";
 
 static CONSOLE: OnceLock<&dyn Console> = OnceLock::new();
 
@@ -29,6 +33,9 @@ pub(crate) enum Importance {
 /// Shows warnings and progress.
 pub(crate) trait Console: Sync {
     fn say(&self, importance: Importance, line: &str);
+
+    /// Keeps a warning for the command's JSON.
+    fn keep_warning(&self, _sentence: &str) {}
 
     /// Whether reports may have colours.
     fn has_colours(&self) -> bool {
@@ -95,6 +102,29 @@ pub(crate) fn installed() -> &'static dyn Console {
 /// Prints a line to stderr, even with `--quiet`.
 pub(crate) fn tell(line: &str) {
     installed().say(Importance::Warning, line);
+}
+
+/// Prints a warning to stderr. The command's JSON lists it too.
+pub(crate) fn warn(sentence: &str) {
+    installed().keep_warning(sentence);
+    tell(&format!("{WARNING_PREFIX}{sentence}"));
+}
+
+/// Prints a line that a lab or a child process has written for stderr. Each node of each run may
+/// write the same line, so only `--verbose` repeats one that differs in nothing but its numbers.
+pub(crate) fn pass_on(line: &str) {
+    static PASSED_ON: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let is_new = PASSED_ON
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .insert(without_numbers(line));
+    if !is_new {
+        detail(line);
+    } else if let Some(sentence) = line.strip_prefix(WARNING_PREFIX) {
+        warn(sentence);
+    } else {
+        tell(line);
+    }
 }
 
 /// Prints a line past the output capture of `cargo test`, so it shows even if the test passes or

@@ -10,7 +10,7 @@ use testimony_checker::{
     Counterexample, CycleEdge, Judgement, Kept, Note, PassLog, ShrinkLog, Standing, Verdict,
 };
 use testimony_core::{Event, Property, Recording};
-use testimony_engine::finding::Finding;
+use testimony_engine::finding::{Finding, Severity};
 
 use crate::blame::denied;
 use crate::decision::outcome::RunOutcome;
@@ -26,14 +26,44 @@ impl Report<'_> {
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("keys are strings, and nothing here fails to serialize")
     }
+
+    /// The warnings about the history, about the nodes and about what was tested.
+    #[doc(hidden)]
+    pub fn all_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::from_iter(self.recording.warnings.iter().map(ToString::to_string));
+        for finding in self.leading_findings() {
+            if finding.severity == Severity::Warning && !self.is_left_to_the_story(finding) {
+                warnings.push(finding.text.clone());
+            }
+        }
+        warnings.extend(self.warnings());
+        warnings
+    }
 }
 
 /// The object of [`Report::to_json`]. A program adds fields of its own with `#[serde(flatten)]`.
 impl Serialize for Report<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        #[derive(Serialize)]
+        struct WithWarnings<T> {
+            #[serde(flatten)]
+            fields: T,
+            warnings: Vec<String>,
+        }
+
+        let warnings = self.all_warnings();
         match &self.run {
-            Some(run) => run::Run::new(self, run).serialize(serializer),
-            None => File::new(self).serialize(serializer),
+            Some(run) => WithWarnings {
+                fields: run::Run::new(self, run),
+                warnings,
+            }
+            .serialize(serializer),
+            None if warnings.is_empty() => File::new(self).serialize(serializer),
+            None => WithWarnings {
+                fields: File::new(self),
+                warnings,
+            }
+            .serialize(serializer),
         }
     }
 }
@@ -57,7 +87,15 @@ impl RunObjection<'_> {
     }
 }
 
-/// The object of a checked history. If its run objects, it has the run's outcome and reasons.
+/// The object of a run without its `warnings`, to which a command adds its own. It is empty for the
+/// report of a file.
+#[doc(hidden)]
+pub fn of_run<'a>(report: &'a Report<'a>) -> impl Serialize + 'a {
+    report.run.as_ref().map(|run| run::Run::new(report, run))
+}
+
+/// The object of a checked history without its `warnings`. If its run objects, it has the run's
+/// outcome and reasons.
 #[doc(hidden)]
 pub fn of_history<'a>(
     history: &'a Report<'a>,
@@ -213,9 +251,6 @@ struct File<'a> {
     understood: Option<Understood<'a>>,
     #[serde(flatten)]
     judged: Option<Judged<'a>>,
-    /// Warnings about the file.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    warnings: Vec<String>,
     /// The damage of a violation, with its `kind`.
     #[serde(skip_serializing_if = "Option::is_none")]
     harm: Option<Harm>,
@@ -250,7 +285,6 @@ impl<'a> File<'a> {
                 .as_ref()
                 .map(|tally| Understood::new(report, tally)),
             judged: report.judgement.map(|judgement| judged(report, judgement)),
-            warnings: warnings(report),
             harm: Harm::assess(report),
             levels: report.detail.levels.as_ref().map(isolation::levels),
             run_reasons: None,
@@ -273,10 +307,6 @@ impl<'a> RunReasons<'a> {
             },
         }
     }
-}
-
-fn warnings(report: &Report<'_>) -> Vec<String> {
-    Vec::from_iter(report.recording.warnings.iter().map(ToString::to_string))
 }
 
 /// The log of the shrinker: the field `shrinking` of `explain --shrinking --json`.

@@ -144,7 +144,7 @@ impl<'a> Kubernetes<'a> {
             Err(error) if has_ended => {
                 if fetches.failing_since.is_none() {
                     let name = &pod.name;
-                    console::tell(&format!("warning: the log of {name} is unread: {error:#}"));
+                    console::warn(&format!("the log of {name} is unread: {error:#}"));
                 }
                 fetches.is_over = now >= *fetches.failing_since.get_or_insert(now) + LOG_PATIENCE;
             }

@@ -38,7 +38,7 @@ impl EarlierHunts {
                      {error:#}",
                     file.display()
                 );
-                console::tell(&format!("warning: {note}"));
+                console::warn(&note);
                 earlier.notes.push(note);
             }
         }

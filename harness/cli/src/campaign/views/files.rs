@@ -80,7 +80,7 @@ impl ResultFiles {
 
     pub(crate) fn write(&self, review: &Review<'_>) -> Result<(), Failure> {
         if let Some(path) = &self.json {
-            replace(path, &|_| review.to_json(Lists::OfRuns, self))?;
+            replace(path, &|_| review.to_answer(Lists::OfRuns, self).to_line())?;
         }
         if let Some(path) = &self.page {
             replace(path, &|folder| review.to_page(folder).to_html())?;
@@ -91,8 +91,8 @@ impl ResultFiles {
 
 fn unless_taken(path: PathBuf, is_ours: fn(&[u8]) -> bool) -> Option<PathBuf> {
     if fs::read(&path).is_ok_and(|bytes| !is_ours(&bytes)) {
-        console::tell(&format!(
-            "warning: {} is not Testimony's own file, so it stays; remove it, or name another \
+        console::warn(&format!(
+            "{} is not Testimony's own file, so it stays; remove it, or name another \
              folder with --out",
             path.display()
         ));

@@ -251,14 +251,18 @@ struct ListedCause<'a> {
 }
 
 impl Results {
-    /// The results as JSON, without the paths of result files.
+    /// The results as an answer, without the paths of result files.
+    pub(crate) fn to_answer(&self) -> Answer {
+        Review::new(self).to_answer(Lists::OfRuns, &ResultFiles::default())
+    }
+
     pub(crate) fn to_json(&self) -> String {
-        Review::new(self).to_json(Lists::OfRuns, &ResultFiles::default())
+        self.to_answer().to_line()
     }
 }
 
 impl Review<'_> {
-    pub(crate) fn to_json(&self, lists: Lists, files: &ResultFiles) -> String {
+    pub(crate) fn to_answer(&self, lists: Lists, files: &ResultFiles) -> Answer {
         let results = self.results;
         let subject = &results.subject;
 
@@ -314,7 +318,11 @@ impl Review<'_> {
             shards: &results.accounts,
             earlier_hunts: results.earlier.as_deref(),
         };
-        Answer::new(results.outcome(), json, self.next()).to_line()
+        let what = match self.findings.first() {
+            Some(finding) => Some(finding.cause.smallest.what.clone()),
+            None => self.why_no_pass(),
+        };
+        Answer::new(results.outcome(), json, self.next()).about(what)
     }
 
     /// The next command for the first finding whose recording is here.

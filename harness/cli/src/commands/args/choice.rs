@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use testimony_engine::{Draft, LabKind, WorkloadDraft, WorkloadKind};
 
+use super::options::FormatArgs;
 use super::running::{PropertyArgs, RunArguments, SharedArguments, SimulateArguments};
 use crate::running::scenario_file;
 use crate::shell::console;
@@ -48,6 +49,10 @@ choice!(SharedArguments, |arguments| &arguments.program);
 choice!(SimulateArguments, |_| &[]);
 
 impl SharedArguments {
+    pub(crate) fn format(&self) -> FormatArgs {
+        FormatArgs { json: self.json }
+    }
+
     /// A draft of a plan from the command-line options alone, without the scenario file.
     pub(crate) fn draft(&self) -> Result<Draft, Failure> {
         Ok(Draft {
@@ -68,13 +73,11 @@ impl RunArguments {
         let scenario = self.choice().scenario();
         let is_plan = scenario.as_deref().is_some_and(scenario_file::is_plan);
         if self.limits.time_limit.is_some() && self.time.is_none() && !is_plan {
-            console::tell(
-                "warning: --time-limit limits the checker; --time sets how long the run lasts",
-            );
+            console::warn("--time-limit limits the checker; --time sets how long the run lasts");
         }
     }
 
-    /// Whether no option changes the scenario, so that a hunt of its file tests the same system.
+    /// Whether no option changes the scenario, so that its file alone describes the same system.
     pub(crate) fn has_only_scenario(&self) -> bool {
         let scenario = self.choice().scenario();
         self.draft().is_ok_and(|draft| draft == Draft::default())

@@ -97,7 +97,7 @@ pub(crate) struct SharedArguments {
     #[arg(long, value_name = "FILE", help_heading = heading::OUTPUT)]
     pub(crate) junit: Option<PathBuf>,
     /// Show the run's commands, requests and faults, and start nothing.
-    #[arg(long, conflicts_with_all = ["json", "junit", "open"])]
+    #[arg(long, conflicts_with_all = ["junit", "open"])]
     pub(crate) dry_run: bool,
     /// Do not begin with the plans that `testimony keep` wrote into testimony-regressions/.
     #[arg(long, help_heading = heading::SEARCH)]

@@ -6,7 +6,6 @@ use std::path::Path;
 use anyhow::{Context, anyhow};
 use testimony_report::RunOutcome;
 
-use crate::answer::NextStep;
 use crate::campaign::merging::earlier::EarlierHunts;
 use crate::campaign::merging::{Merger, files};
 use crate::campaign::results::{ForcedOutcome, Results};
@@ -14,7 +13,7 @@ use crate::campaign::review::Review;
 use crate::campaign::subject::Variety;
 use crate::campaign::views::files::ResultFiles;
 use crate::campaign::views::json::Lists;
-use crate::commands::args::MergeArguments;
+use crate::commands::args::{FormatArgs, MergeArguments};
 use crate::commands::clusters::output;
 use crate::commands::terminal;
 use crate::shell::console;
@@ -84,16 +83,16 @@ pub(super) fn present(results: &Results, out: &Path, json: bool) -> RunOutcome {
     let files = ResultFiles::choose_for_whole(out);
     console::warn_on_error(files.write(&review));
     output::summarise_step(&review);
-    let answer = if json {
-        review.to_json(Lists::OfRuns, &files)
-    } else if results.subject.variety() == Variety::Drawn || results.earlier.is_some() {
-        results.to_text() + &review.to_rows() + &NextStep::line_of(review.next().as_ref())
-    } else {
-        results.to_text()
-    };
-    terminal::verdict(&answer);
+    let mut text = results.to_text();
+    if results.subject.variety() == Variety::Drawn || results.earlier.is_some() {
+        text += &review.to_rows();
+    }
     files.to_line().lines().for_each(console::progress);
-    results.outcome()
+    terminal::conclude(
+        FormatArgs { json },
+        &text,
+        &review.to_answer(Lists::OfRuns, &files),
+    )
 }
 
 fn read(bytes: &[u8], file: &Path) -> Result<Option<Results>, Failure> {

@@ -158,7 +158,7 @@ fn read_all_logs(watch: &mut Watch<'_>, engine: &mut dyn Engine) -> Result<(), F
             Ok(_) => return Ok(()),
             Err(error) if failures < POLL_RETRIES => {
                 failures += 1;
-                console::tell(&format!("warning: {error:#}"));
+                console::warn(&format!("{error:#}"));
                 std::thread::sleep(POLL_PAUSE);
             }
             Err(error) => {

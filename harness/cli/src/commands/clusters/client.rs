@@ -12,6 +12,7 @@ use testimony_lab::LabError;
 use testimony_report::RunOutcome;
 use testimony_systems::scenario::{self, Finding};
 
+use super::next_test::without_faults;
 use crate::answer::{Answer, NextStep};
 use crate::commands::args::ClientArguments;
 use crate::commands::terminal;
@@ -136,23 +137,6 @@ fn show(
         )
     };
 
-    if arguments.format.json {
-        let trials = findings.iter().map(|finding| TrialJson {
-            claim: finding.claim,
-            failure: finding.lie.as_deref(),
-        });
-        let fields = ClientJson {
-            trials: trials.collect(),
-        };
-        let next = if is_honest && arguments.program.is_empty() {
-            scenario.map(|path| NextStep::on("run", path))
-        } else {
-            None
-        };
-        terminal::answer(&Answer::new(outcome, fields, next).to_line())?;
-        return Ok(outcome);
-    }
-
     let mut text = format!("{title}\n\n");
     for finding in findings {
         text += &match &finding.lie {
@@ -160,6 +144,20 @@ fn show(
             Some(lie) => format!("  NO   {}\n       {lie}\n", finding.claim),
         };
     }
-    terminal::answer(&text)?;
-    Ok(outcome)
+
+    let trials = findings.iter().map(|finding| TrialJson {
+        claim: finding.claim,
+        failure: finding.lie.as_deref(),
+    });
+    let fields = ClientJson {
+        trials: trials.collect(),
+    };
+    let next = if is_honest && arguments.program.is_empty() {
+        scenario.map(|path| without_faults(NextStep::on("run", path)))
+    } else {
+        None
+    };
+    let first_lie = findings.iter().find_map(|finding| finding.lie.clone());
+    let answer = Answer::new(outcome, fields, next).about(first_lie);
+    Ok(terminal::conclude(arguments.format, &text, &answer))
 }

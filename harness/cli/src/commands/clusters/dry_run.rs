@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 
+use serde::Serialize;
 use testimony_engine::scenario::ServiceDescription;
 use testimony_engine::trigger::Strike;
 use testimony_engine::{
@@ -13,7 +14,9 @@ use testimony_lab::command_line;
 use testimony_lab::compose::ResolvedFile;
 use testimony_report::{RunOutcome, counted};
 
-use crate::commands::args::RunArguments;
+use super::next_test;
+use crate::answer::{Answer, NextStep};
+use crate::commands::args::{FormatArgs, RunArguments};
 use crate::commands::terminal;
 use crate::running::labs::{own_target, target_of};
 use crate::running::machine::{self, Draws};
@@ -26,6 +29,12 @@ use crate::shell::failure::Failure;
 
 /// The rows of a dry run's output, each a label and a text.
 type Lines = Vec<(String, String)>;
+
+#[derive(Serialize)]
+struct DryRunJson<'a> {
+    /// The run's commands, requests and faults, as text. Nothing was started or tested.
+    dry_run: &'a str,
+}
 
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     arguments.warn_of_time_limit();
@@ -40,19 +49,26 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     let plan = resolved(draft.clone(), &info, path.as_deref())?;
     let plan = overridden(plan, &arguments.overrides)?;
     warn_of_unused_keys(&plan, &draft);
-    describe(plan)
+    let next = next_test::after_dry_run(arguments, &plan);
+    describe(plan, arguments.format(), next)
 }
 
 /// Prints a plan's run, without the values of its secrets.
-pub(super) fn describe(mut plan: RunSpec) -> Result<RunOutcome, Failure> {
+pub(super) fn describe(
+    mut plan: RunSpec,
+    format: FormatArgs,
+    next: Option<NextStep>,
+) -> Result<RunOutcome, Failure> {
     find_server(&mut plan)?;
     for name in secrets::settle(&mut plan)?.values().keys() {
         plan.add_secret(name, &format!("${{{name}}}"));
     }
-    show(&plan)
+    let text = to_text(&plan)?;
+    let answer = Answer::new(RunOutcome::Pass, DryRunJson { dry_run: &text }, next);
+    Ok(terminal::conclude(format, &text, &answer))
 }
 
-fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
+fn to_text(plan: &RunSpec) -> Result<String, Failure> {
     let mut cluster = sample_cluster(plan);
     let service_places = cluster.nodes.split_off(plan.node_names().len());
     let secrets = secrets::look_up(plan)?;
@@ -114,8 +130,7 @@ fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
         }
     }
     // Redacting restores a secret's placeholder `${NAME}` where a URL has percent-encoded it.
-    terminal::answer(&secrets.redact(&text))?;
-    Ok(RunOutcome::Pass)
+    Ok(secrets.redact(&text).into_owned())
 }
 
 /// The words as a command for a shell.

@@ -11,9 +11,7 @@ use testimony_report::RunOutcome;
 
 use super::output::{self, Output};
 use super::{dry_run, namespaces};
-use crate::answer::NextStep;
 use crate::campaign::review::Review;
-use crate::campaign::views::files::ResultFiles;
 use crate::campaign::views::json::Lists;
 use crate::commands::args::HuntArguments;
 use crate::commands::terminal;
@@ -39,7 +37,8 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
         if !setup.hunt.first_runs(0).is_empty() {
             console::progress("a hunt measures the failover first, and its times may then differ");
         }
-        return dry_run::describe(setup.plan(draft)?).map(RunOutcome::exit_code);
+        return dry_run::describe(setup.plan(draft)?, arguments.format(), None)
+            .map(RunOutcome::exit_code);
     }
     if setup.lab.row().has_addresses && !inside {
         return match arguments.lab {
@@ -81,11 +80,16 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
     {
         terminal::verdict(&format!("{}\n", shrunk.text));
     }
-    terminal::verdict(&answer(arguments, &review, &finished.files));
     if !setup.names_a_system {
         output.warn(scenario_file::BUNDLED);
     }
-    Ok(finished.results.outcome().exit_code())
+    let lists = match arguments.shard {
+        Some(_) => Lists::OfRuns,
+        None => Lists::OfCauses,
+    };
+    let answer = review.to_answer(lists, &finished.files);
+    let text = review.to_summary() + &finished.files.to_line();
+    Ok(terminal::conclude(arguments.format(), &text, &answer).exit_code())
 }
 
 /// Writes the JUnit file, and the summary and the annotations of a job on GitHub.
@@ -97,16 +101,6 @@ fn write_for_ci(output: &mut Output, review: &Review<'_>, first: Option<&FirstFi
     }
     output.add(review.to_junit(first.map(|first| &first.run)));
     output.close();
-}
-
-fn answer(arguments: &HuntArguments, review: &Review<'_>, files: &ResultFiles) -> String {
-    if !arguments.json {
-        review.to_summary() + &files.to_line() + &NextStep::line_of(review.next().as_ref())
-    } else if arguments.shard.is_some() {
-        review.to_json(Lists::OfRuns, files)
-    } else {
-        review.to_json(Lists::OfCauses, files)
-    }
 }
 
 /// A plan of the hunt with its first seed, and the scenario. It serves to find mistakes before a

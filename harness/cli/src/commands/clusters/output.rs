@@ -9,7 +9,7 @@ use testimony_report::RunOutcome;
 use testimony_report::github::{self, Annotations, Page};
 use testimony_report::junit::{self, Case, SkippedCase};
 
-use crate::answer::Answer;
+use crate::answer::{Answer, NextStep};
 use crate::campaign::review::Review;
 use crate::campaign::views::junit::HuntCases;
 use crate::commands::args::SharedArguments;
@@ -35,12 +35,11 @@ pub(crate) struct Output {
     step: Option<Step>,
 }
 
-/// The JSON object of one run. These sort by seed, and then by interleaving.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+/// The JSON object of one run.
 struct RunObject {
     seed: u64,
     interleaving: Option<u64>,
-    json: String,
+    answer: Answer,
 }
 
 #[derive(Serialize)]
@@ -81,17 +80,29 @@ impl Output {
         if !self.json {
             terminal::verdict(&run.text);
         } else if !self.is_shard {
-            self.objects.push(RunObject {
-                seed,
-                interleaving,
-                json: run.json,
-            });
+            self.keep(seed, interleaving, run.answer);
         }
         if self.junit.is_some() {
             self.cases.push(run.case);
         }
         // A JUnit file that cannot be written is reported only at the start and at the end.
         let _ = self.write_junit_so_far();
+    }
+
+    fn keep(&mut self, seed: u64, interleaving: Option<u64>, mut answer: Answer) {
+        answer.add_warnings(terminal::take_warnings());
+        self.objects.push(RunObject {
+            seed,
+            interleaving,
+            answer,
+        });
+    }
+
+    /// Gives every run's object the step that follows once all runs have passed.
+    pub(crate) fn lead_to(&mut self, next: &NextStep) {
+        for object in &mut self.objects {
+            object.answer.next = Some(next.clone());
+        }
     }
 
     /// Shows a run in the step of a job on GitHub.
@@ -139,13 +150,8 @@ impl Output {
                     error: &error,
                 },
                 None,
-            )
-            .to_line();
-            self.objects.push(RunObject {
-                seed,
-                interleaving,
-                json: object.trim_end().to_owned(),
-            });
+            );
+            self.keep(seed, interleaving, object.about(error.clone()));
         }
         let properties = vec![("seed".to_owned(), seed.to_string())];
         self.cases.push(Case {
@@ -170,13 +176,8 @@ impl Output {
         if let Some(step) = &mut self.step {
             command(&step.annotations.rest());
         }
-        self.objects.sort();
-        let objects = Vec::from_iter(self.objects.iter().map(|run| run.json.as_str()));
-        match objects.as_slice() {
-            [] => {}
-            [only] => terminal::verdict(&format!("{only}\n")),
-            many => terminal::verdict(&format!("[{}]\n", many.join(","))),
-        }
+        self.objects.sort_by_key(|run| (run.seed, run.interleaving));
+        terminal::objects(self.objects.drain(..).map(|run| run.answer).collect());
     }
 
     /// Prints a warning, as an annotation if this is a job on GitHub.
@@ -242,7 +243,7 @@ impl Step {
             return;
         };
         if let Err(error) = self.write(section, &path) {
-            console::tell(&format!("warning: {}: {error}", path.display()));
+            console::warn(&format!("{}: {error}", path.display()));
         }
     }
 

@@ -9,12 +9,11 @@ use serde::Serialize;
 use testimony_engine::RunSpec;
 use testimony_report::{RunOutcome, counted};
 
-use crate::answer::{Answer, NextStep, WithNext};
+use crate::answer::Answer;
 use crate::commands::args::ReplayArguments;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::{Hold, Runs};
-use crate::judge::decided_run::{DecidedRun, RunJson};
 use crate::running::planning;
 use crate::running::planning::targets::for_the_virtual_lab;
 use crate::running::runner::Runner;
@@ -23,11 +22,11 @@ use crate::shell::failure::Failure;
 use crate::shell::program;
 
 #[derive(Serialize)]
-struct ReplayJson<'a> {
+struct ReplayJson {
     /// How many runs were made.
     runs: u64,
     /// The last run with the worst outcome, as `run` prints it.
-    run: Option<WithNext<RunJson<'a>>>,
+    run: Option<serde_json::Value>,
 }
 
 /// Repeats a run until a violation, or as often as asked, and says how many were red.
@@ -76,15 +75,19 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
         }
     }
 
-    let next = worst.as_ref().and_then(DecidedRun::next);
     let text = format!(
-        "{} of {} found a violation\n{}",
+        "{} of {} found a violation\n",
         u8::from(outcome == RunOutcome::Violation),
         counted(runs, "run"),
-        NextStep::line_of(next.as_ref())
     );
-    let run = worst.as_ref().map(DecidedRun::json);
-    let object = Answer::new(outcome, ReplayJson { runs, run }, next);
+    let object = match worst {
+        Some(worst) => {
+            let run = serde_json::from_str(&worst.answer().to_json()).ok();
+            Answer::new(outcome, ReplayJson { runs, run }, worst.next())
+                .about_report(&worst.report())
+        }
+        None => Answer::new(outcome, ReplayJson { runs, run: None }, None),
+    };
     Ok(terminal::conclude(arguments.format, &text, &object))
 }
 

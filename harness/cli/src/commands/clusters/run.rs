@@ -21,6 +21,7 @@ use crate::campaign::views::files::ResultFiles;
 use crate::campaign::views::json::Lists;
 use crate::campaign::workers::{self, Workers};
 use crate::commands::args::RunArguments;
+use crate::commands::clusters::next_test;
 use crate::commands::clusters::output::Output;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
@@ -34,8 +35,7 @@ use crate::shell::failure::Failure;
 use crate::shell::{chance, console};
 
 /// The hint that is printed after a single passing run.
-const ONE_SEED: &str = "one pass says little, since rare bugs need more runs: `hunt`, or \
-                        --seeds 20 (`testimony manual ci` says why)";
+const ONE_SEED: &str = "one pass says little, since rare bugs need more runs";
 /// How many seeds are planned, and for how long a run at most, to learn which kinds of faults a
 /// scenario can draw.
 const SEEDS_SAMPLED: u64 = 100;
@@ -48,20 +48,17 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     let draft = scenario_file::over(scenario.as_deref(), arguments.draft()?);
     let is_named = draft.as_ref().map_or(true, scenario_file::names_a_system);
     if !is_named {
-        console::tell(scenario_file::BUNDLED);
+        console::warn(scenario_file::BUNDLED);
     }
     arguments.choice().remark();
     arguments.warn_of_time_limit();
-    let outcome = sweep(arguments, &draft?, scenario.as_deref(), &mut output)?;
-    if outcome == RunOutcome::Pass && arguments.seeds.is_none() && arguments.interleavings.is_none()
-    {
-        console::progress(ONE_SEED);
-        if let Some(scenario) = &scenario
-            && arguments.has_only_scenario()
-        {
-            console::progress(&NextStep::on("hunt", scenario).to_string());
-        }
-    }
+    let outcome = sweep(
+        arguments,
+        &draft?,
+        scenario.as_deref(),
+        &mut output,
+        next_test::after_pass,
+    )?;
     if !is_named {
         output.warn(scenario_file::BUNDLED);
     }
@@ -81,6 +78,7 @@ pub(crate) fn sweep(
     draft: &Draft,
     scenario: Option<&Path>,
     output: &mut Output,
+    after_pass: fn(&RunArguments, &RunSpec) -> Option<NextStep>,
 ) -> Result<RunOutcome, Failure> {
     let mut fitted = draft.clone();
     machine::fit(&mut fitted, &info(draft)?, Draws::OfRun)?;
@@ -119,7 +117,7 @@ pub(crate) fn sweep(
             output.show(red.id.seed, None, rendered);
         }
         if !arguments.keep_going {
-            return conclude(arguments, &sweep, None, output);
+            return conclude(arguments, &sweep, None, None, output);
         }
     }
     let workers = Workers::new(runner, earlier, jobs.count);
@@ -132,11 +130,18 @@ pub(crate) fn sweep(
         }
     };
     let failure = show_each(&mut sweep, &make, output);
-    let outcome = conclude(arguments, &sweep, failure, output)?;
-    if outcome == RunOutcome::Pass && sweep.results().runs() > 1 && arguments.shard.is_none() {
-        tell_untried(draft, &usual, &sweep.results().activity().faults);
+
+    let results = sweep.results();
+    let mut next = None;
+    if failure.is_none() && results.outcome() == RunOutcome::Pass && arguments.shard.is_none() {
+        if results.runs() > 1 {
+            tell_untried(draft, &usual, &results.activity().faults);
+        } else if arguments.seeds.is_none() && arguments.interleavings.is_none() {
+            console::progress(ONE_SEED);
+        }
+        next = after_pass(arguments, &usual);
     }
-    Ok(outcome)
+    conclude(arguments, &sweep, failure, next, output)
 }
 
 /// Makes the runs and shows them. Returns the failure that ended them, if one did.
@@ -179,8 +184,8 @@ fn tell_untried(draft: &Draft, usual: &RunSpec, tried: &Counts) {
     let names = kinds.iter().map(|kind| kind.name());
     let untried = Vec::from_iter(names.filter(|name| !tried.contains_key(*name))).join(", ");
     if !untried.is_empty() {
-        console::tell(&format!(
-            "warning: these seeds never tried {untried}; more --seeds or a longer --time would"
+        console::warn(&format!(
+            "these seeds never tried {untried}; more --seeds or a longer --time would"
         ));
     }
 }
@@ -214,6 +219,7 @@ fn conclude(
     arguments: &RunArguments,
     sweep: &Sweep,
     failure: Option<Failure>,
+    after_pass: Option<NextStep>,
     output: &mut Output,
 ) -> Result<RunOutcome, Failure> {
     let results = sweep.results();
@@ -226,6 +232,9 @@ fn conclude(
             "seed"
         };
         output.leave_out(&format!("{} left out", counted(left, what)));
+    }
+    if let Some(next) = &after_pass {
+        output.lead_to(next);
     }
     if failure.is_none() || results.runs() > 0 {
         output.close();
@@ -241,16 +250,14 @@ fn conclude(
     }
 
     let review = Review::new(results);
-    let is_shard = arguments.shard.is_some();
-    if arguments.json && is_shard {
-        terminal::verdict(&review.to_json(Lists::OfRuns, &sweep.files));
-    } else if is_shard {
-        terminal::verdict(&results.to_text());
+    if arguments.shard.is_some() {
+        let answer = review.to_answer(Lists::OfRuns, &sweep.files);
+        terminal::conclude(arguments.format(), &results.to_text(), &answer);
     } else if !arguments.json {
         if sweep.jobs.count > 1 {
             terminal::verdict(&results.to_text());
         }
-        terminal::verdict(&NextStep::line_of(review.next().as_ref()));
+        terminal::verdict(&NextStep::line_of(after_pass.or(review.next()).as_ref()));
     }
 
     match failure {

@@ -14,8 +14,6 @@ use crate::shell::failure::Failure;
 pub(crate) struct ShrinkJson {
     /// The folder of the shrunk run, or the file of `--output`.
     pub(crate) path: Option<String>,
-    /// The finding, or why there is none.
-    pub(crate) what: String,
     /// How many operations are left.
     pub(crate) operations: Option<u64>,
     /// How many faults are left in a shrunk run.
@@ -47,14 +45,12 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
         ..ShrinkOptions::of(&arguments.input, &arguments.out, &arguments.limits)
     })?;
     let next = NextStep::on("confirm", &shrunk.folder);
-    let text = format!("{}{next}\n", shrunk.text);
     let fields = ShrinkJson {
         path: Some(shrunk.folder.display().to_string()),
-        what: shrunk.what,
         operations: Some(shrunk.operations),
         faults: Some(shrunk.faults),
         history: None,
     };
-    let object = Answer::new(RunOutcome::Violation, fields, Some(next));
-    Ok(terminal::conclude(arguments.format, &text, &object))
+    let object = Answer::new(RunOutcome::Violation, fields, Some(next)).about(shrunk.what);
+    Ok(terminal::conclude(arguments.format, &shrunk.text, &object))
 }

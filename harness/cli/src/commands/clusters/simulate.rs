@@ -18,7 +18,7 @@ use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
 use crate::campaign::sweep::{Jobs, Place, StopRule, Sweep};
 use crate::campaign::views::files::ResultFiles;
-use crate::commands::args::SimulateArguments;
+use crate::commands::args::{FormatArgs, SimulateArguments};
 use crate::commands::terminal;
 use crate::files::runs::Runs;
 use crate::running::runner::Runner;
@@ -32,7 +32,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     let draft = draft(arguments)?;
     let is_named = scenario_file::names_a_system(&draft);
     if !is_named {
-        console::tell(scenario_file::BUNDLED);
+        console::warn(scenario_file::BUNDLED);
     }
 
     let info = simulated(&planning::targets::target_name(&draft))?;
@@ -85,11 +85,10 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     console::warn_on_error(kept);
 
     let results = sweep.results();
-    terminal::verdict(&if arguments.json {
-        results.to_json()
-    } else {
-        results.to_list()
-    });
+    let format = FormatArgs {
+        json: arguments.json,
+    };
+    terminal::conclude(format, &results.to_list(), &results.to_answer());
     if results.is_interrupted() {
         for gap in results.missing() {
             console::tell(&gap);

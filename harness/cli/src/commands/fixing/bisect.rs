@@ -82,14 +82,13 @@ pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
     for commit in &suspects {
         text += &format!("  {}\n", bisection.tree.describe(commit));
     }
-    text += &format!("{next}\n");
 
     let fields = BisectJson {
         commits: &suspects,
         cause: &red.signature,
         passes_needed: passes,
     };
-    let object = Answer::new(outcome, fields, Some(next));
+    let object = Answer::new(outcome, fields, Some(next)).about(red.what.clone());
     Ok(terminal::conclude(arguments.format, &text, &object))
 }
 

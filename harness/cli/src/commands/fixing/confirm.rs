@@ -92,6 +92,7 @@ impl<'a> ConfirmJson<'a> {
         self,
         arguments: &ConfirmArguments,
         text: &str,
+        what: &str,
         next: Option<NextStep>,
     ) -> RunOutcome {
         let outcome = match self.result {
@@ -101,7 +102,8 @@ impl<'a> ConfirmJson<'a> {
                 RunOutcome::Violation
             }
         };
-        terminal::conclude(arguments.format, text, &Answer::new(outcome, self, next))
+        let answer = Answer::new(outcome, self, next).about(what.to_owned());
+        terminal::conclude(arguments.format, text, &answer)
     }
 }
 
@@ -148,10 +150,10 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
             .and_then(|other| NextStep::after_red_run(&plan, other.folder()))
             .unwrap_or_else(|| NextStep::new(format!("confirm {as_measured} --for 1h")));
         let text = format!(
-            "UNDECIDED  the finding did not come back: {signature}\n  {in_full}\n{remarks}{next}\n"
+            "UNDECIDED  the finding did not come back: {signature}\n  {in_full}\n{remarks}"
         );
         let fields = ConfirmJson::new(Confirmation::Undecided, &red, rate, &repeated);
-        return Ok(fields.conclude(arguments, &text, Some(next)));
+        return Ok(fields.conclude(arguments, &text, &red.what, Some(next)));
     };
 
     if !rate.is_known() {
@@ -175,10 +177,10 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
     let text = format!(
         "CONFIRMED  {rate}: {signature}\n  {in_full}\n  a fix needs {passes} passes in a \
          row; after your change, add --fixed to this command\n  to find its commit: testimony \
-         bisect {as_measured} GOOD..BAD --build CMD\n{remarks}{next}\n"
+         bisect {as_measured} GOOD..BAD --build CMD\n{remarks}"
     );
     let fields = ConfirmJson::new(Confirmation::Confirmed, &red, rate, &repeated);
-    Ok(fields.conclude(arguments, &text, Some(next)))
+    Ok(fields.conclude(arguments, &text, &red.what, Some(next)))
 }
 
 fn test_fix(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
@@ -186,6 +188,9 @@ fn test_fix(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome,
     let once_fixed = after_the_fix(&red);
     let today = TodaysPlan::load(&red.plan, None)?;
     red.plan = today.plan;
+    if let Some(warning) = &today.warning {
+        console::warn(warning);
+    }
     for remark in &today.remarks {
         console::progress(remark);
     }
@@ -202,19 +207,22 @@ fn test_fix(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome,
     };
     let repeated = repetition.until(Goal::Fix(was))?;
     let verdict = judge_fix(&red, was, &repeated, red.test_of_fix(&plan), once_fixed);
-    let next_line = NextStep::line_of(verdict.next.as_ref());
     let mut remarks = repeated.remarks();
     for remark in &today.remarks {
         remarks += &format!("  {remark}\n");
     }
-    let text = format!("{}\n{remarks}{next_line}", verdict.text);
+    let text = format!("{}\n{remarks}", verdict.text);
     let mut fields = ConfirmJson {
         now: Some(repeated.rate),
         passes_needed: repeated.passes_needed(was),
         ..ConfirmJson::new(verdict.result, &red, was, &repeated)
     };
     fields.remarks.extend(today.remarks);
-    Ok(fields.conclude(arguments, &text, verdict.next))
+    let what = match repeated.red.as_ref().and_then(|run| run.report().cause()) {
+        Some((_, what)) => what,
+        None => red.what.clone(),
+    };
+    Ok(fields.conclude(arguments, &text, &what, verdict.next))
 }
 
 fn judge_fix(

@@ -72,10 +72,11 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
     };
     let text = format!(
         "KEPT  {path}\n  commit it: `run` and `hunt` now begin with {} of this plan, whose rate is \
-         {rate_in_words}\n{next}\n",
+         {rate_in_words}\n",
         counted(runs, "run"),
     );
-    let object = Answer::new(RunOutcome::Pass, KeepJson { path, runs, rate }, Some(next));
+    let object =
+        Answer::new(RunOutcome::Pass, KeepJson { path, runs, rate }, Some(next)).about(red.what);
     Ok(terminal::conclude(arguments.format, &text, &object))
 }
 

@@ -67,7 +67,6 @@ pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
             "  it holds the files of your project that the run has read; `tar -tf` lists them\n";
     }
     let next = NextStep::on("replay", &path);
-    text += &format!("{next}\n");
 
     let fields = PackJson {
         path: path.display().to_string(),

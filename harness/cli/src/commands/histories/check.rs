@@ -7,10 +7,11 @@ use std::path::Path;
 use anyhow::{Context, anyhow};
 use testimony_history::Place;
 use testimony_history::intake::read_account;
+use testimony_report::json::RunObjection;
 use testimony_report::junit::Case;
 use testimony_report::{Report, RunOutcome, json, junit};
 
-use crate::answer::{NextStep, WithNext};
+use crate::answer::{Answer, NextStep};
 use crate::commands::args::CheckArguments;
 use crate::commands::histories::elle;
 use crate::commands::terminal;
@@ -131,7 +132,7 @@ fn refuse_to_overwrite(arguments: &CheckArguments) -> Result<(), Failure> {
 /// Collects the JSON objects and the test cases of the files that were judged.
 #[derive(Default)]
 pub(crate) struct Answers {
-    objects: Vec<String>,
+    objects: Vec<Answer>,
     cases: Vec<Case>,
 }
 
@@ -156,7 +157,7 @@ impl Answers {
         let next = input.and_then(|path| next_step(path, &answer, arguments));
         let case = answer.to_case();
         if arguments.json {
-            self.objects.push(to_json(&answer, next, arguments));
+            self.objects.push(to_object(&answer, next, arguments));
         } else if arguments.reading.is_elle_cli {
             if case.outcome != RunOutcome::Pass {
                 console::progress(&case.text);
@@ -176,9 +177,7 @@ impl Answers {
 
     /// Prints the JSON of all files, writes the JUnit file, and returns the worst outcome.
     pub(crate) fn close(self, arguments: &CheckArguments) -> RunOutcome {
-        if arguments.json && !self.objects.is_empty() {
-            terminal::verdict(&one_or_all(&self.objects));
-        }
+        terminal::objects(self.objects);
         if let Some(path) = &arguments.junit {
             console::warn_on_error(write_to(path, |out| {
                 junit::write("testimony check", &self.cases, out)
@@ -198,15 +197,24 @@ fn next_step(path: &Path, answer: &CheckAnswer, arguments: &CheckArguments) -> O
     is_due.then(|| NextStep::on("replay", path))
 }
 
-fn to_json(answer: &CheckAnswer, next: Option<NextStep>, arguments: &CheckArguments) -> String {
+fn to_object(answer: &CheckAnswer, next: Option<NextStep>, arguments: &CheckArguments) -> Answer {
+    let outcome = answer.outcome();
     let history = answer.history();
     let objection = answer.objection();
     let fields = json::of_history(&history, objection.as_ref());
-    if arguments.reading.is_elle_cli {
-        WithNext::new(elle::with_validity(answer.outcome(), fields), next).to_json()
+    let object = if arguments.reading.is_elle_cli {
+        Answer::with_own_outcome(outcome, elle::with_validity(outcome, fields), next)
     } else {
-        WithNext::new(fields, next).to_json()
-    }
+        Answer::with_own_outcome(outcome, fields, next)
+    };
+
+    let mut object = match &objection {
+        None => object.about_report(&history),
+        Some(RunObjection::Judged(run)) => object.about_report(run),
+        Some(RunObjection::Unreadable(why)) => object.about_report(&history).about(why.clone()),
+    };
+    object.add_warnings(terminal::take_warnings());
+    object
 }
 
 fn leave_evidence(judged: &JudgedHistory, arguments: &CheckArguments) {
@@ -264,11 +272,4 @@ fn write_folder(judged: &JudgedHistory, report: &Report<'_>, folder: &Path) -> R
     write_to(&folder.join("verdict.json"), |out| {
         writeln!(out, "{}", report.to_json())
     })
-}
-
-fn one_or_all(objects: &[String]) -> String {
-    match objects {
-        [only] => format!("{only}\n"),
-        many => format!("[{}]\n", many.join(",")),
-    }
 }

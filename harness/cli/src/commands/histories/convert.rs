@@ -52,26 +52,25 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
     let mut recording = original.recording;
     for warning in &recording.warnings {
         // A conversion has no report that could hold what asks for no action.
-        let label = if testimony_report::understanding::is_said(warning) {
-            "note"
+        if testimony_report::understanding::is_said(warning) {
+            console::tell(&format!("note: {name}: {warning}"));
         } else {
-            "warning"
-        };
-        console::tell(&format!("{label}: {name}: {warning}"));
+            console::warn(&format!("{name}: {warning}"));
+        }
     }
     for doubt in doubts {
         let fate = match output {
             ConvertOutput::History(_) => "Until then, the converted history is undecided too",
             ConvertOutput::Csv => "A table cannot keep this doubt, so check the original",
         };
-        console::tell(&format!("warning: {name}: {doubt}. {fate}"));
+        console::warn(&format!("{name}: {doubt}. {fate}"));
     }
     let has_unknown_start = doubts_in(&recording.header)
         .iter()
         .any(|doubt| Beginning::of_doubt(doubt) == Some(Beginning::Any));
     if has_unknown_start && matches!(output, ConvertOutput::Csv) {
-        console::tell(&format!(
-            "warning: {name}: a table cannot keep --initial unknown, so give it to `check` too"
+        console::warn(&format!(
+            "{name}: a table cannot keep --initial unknown, so give it to `check` too"
         ));
     }
 

@@ -62,13 +62,19 @@ fn to_json(
     struct Explained<'a> {
         #[serde(flatten)]
         report: &'a Report<'a>,
+        what: Option<String>,
         #[serde(skip_serializing_if = "Option::is_none")]
         shrinking: Option<serde_json::Value>,
     }
     let shrinking = arguments
         .shrinking
         .then(|| log(judged).map(json::shrinking).into());
-    let object = arguments.json.then_some(Explained { report, shrinking })?;
+    let what = report.cause().map(|(_, what)| what);
+    let object = arguments.json.then_some(Explained {
+        report,
+        what,
+        shrinking,
+    })?;
     Some(serde_json::to_string(&object).expect("a report is JSON"))
 }
 

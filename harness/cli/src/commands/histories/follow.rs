@@ -246,7 +246,8 @@ impl Followed {
         let outcome = RunOutcome::of(end.verdict.standing(), false, is_untested);
         let text = format!("{}: {}\n", self.name, self.text(outcome));
         if arguments.json {
-            terminal::verdict(&Answer::new(outcome, self.json(), None).to_line());
+            let what = (outcome != RunOutcome::Pass).then(|| self.text(outcome));
+            terminal::objects(vec![Answer::new(outcome, self.json(), None).about(what)]);
         } else {
             terminal::verdict(&text);
         }

@@ -28,13 +28,10 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
         &arguments.limits,
     )?;
     let report = judged.report();
-    let mut fields = ShrinkJson {
-        what: report.in_a_sentence(),
-        ..ShrinkJson::default()
-    };
+    let mut fields = ShrinkJson::default();
     let Some(found) = report.counterexample() else {
         console::tell(&report.to_text(Layout::new(false)));
-        let answer = Answer::new(report.outcome(), fields, None);
+        let answer = Answer::new(report.outcome(), fields, None).about(report.in_a_sentence());
         return Ok(terminal::conclude(arguments.format, "", &answer));
     };
 
@@ -64,6 +61,6 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     if arguments.input.join("plan.toml").exists() && !arguments.reading.names_a_property() {
         next = Some(NextStep::on("confirm", &arguments.input));
     }
-    let answer = Answer::new(report.outcome(), fields, next);
+    let answer = Answer::new(report.outcome(), fields, next).about(report.in_a_sentence());
     Ok(terminal::conclude(arguments.format, "", &answer))
 }

@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 use serde::Serialize;
 use testimony_report::RunOutcome;
 
-use super::{HAS_ANSWERED, verdict};
-use crate::answer::WithNext;
+use super::{HAS_ANSWERED, objects};
+use crate::answer::Answer;
 
 #[derive(Serialize)]
 struct ErrorJson<'a> {
@@ -31,5 +31,6 @@ pub(crate) fn print(words: &[OsString], error: &str, exit_code: u8) {
         exit_code,
         error: error.trim_end(),
     };
-    verdict(&(WithNext::new(fields, None).to_json() + "\n"));
+    let answer = Answer::with_own_outcome(fields.outcome, &fields, None);
+    objects(vec![answer.about(fields.error.to_owned())]);
 }

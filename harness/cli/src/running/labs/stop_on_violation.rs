@@ -79,7 +79,7 @@ impl StopOnViolation {
             Ok(Some(found)) if stop(&interrupter) => Some(found),
             Ok(_) => None,
             Err(failure) => {
-                console::tell(&format!("warning: the run is no longer watched: {failure}"));
+                console::warn(&format!("the run is no longer watched: {failure}"));
                 None
             }
         });
@@ -90,8 +90,8 @@ impl StopOnViolation {
     pub(crate) fn end(self) -> Option<StoppedEarly> {
         drop(self.over);
         self.thread.join().unwrap_or_else(|_| {
-            console::tell(
-                "warning: watching the run failed; this is a bug in Testimony, please \
+            console::warn(
+                "watching the run failed; this is a bug in Testimony, please \
                 report it",
             );
             None

@@ -54,9 +54,7 @@ pub(crate) fn find_server(plan: &mut RunSpec) -> Result<(), Failure> {
     if let Some(earlier) = plan.keys().server.ran.as_ref().filter(|ran| **ran != found) {
         let earlier = server_line(earlier);
         let found = server_line(&found);
-        console::tell(&format!(
-            "warning: this plan ran {earlier}, and now runs {found}"
-        ));
+        console::warn(&format!("this plan ran {earlier}, and now runs {found}"));
     }
     plan.change_keys(|keys| keys.server.ran = Some(found));
     Ok(())

@@ -20,8 +20,10 @@ use changes::ScenarioChanges;
 /// A stored plan that starts and calls the system as its scenario now says.
 pub(crate) struct TodaysPlan {
     pub(crate) plan: RunSpec,
-    /// Sentences that name the keys which differ, or say why no scenario was used.
+    /// Sentences that name the keys which differ.
     pub(crate) remarks: Vec<String>,
+    /// Why the plan could not be compared with a scenario.
+    pub(crate) warning: Option<String>,
 }
 
 impl TodaysPlan {
@@ -50,8 +52,8 @@ impl TodaysPlan {
             (_, Some(path)) => format!("{} is gone, or describes another", path.display()),
         };
         let mut today = TodaysPlan::as_stored(stored);
-        today.remarks.push(format!(
-            "warning: the plan keeps its recorded system, since {why}; set `origin.scenario` in \
+        today.warning = Some(format!(
+            "the plan keeps its recorded system, since {why}; set `origin.scenario` in \
              the plan to its scenario"
         ));
         Ok(today)
@@ -61,6 +63,7 @@ impl TodaysPlan {
         TodaysPlan {
             plan: stored.clone(),
             remarks: Vec::new(),
+            warning: None,
         }
     }
 
@@ -92,6 +95,7 @@ impl TodaysPlan {
         Ok(TodaysPlan {
             plan: updated.plan,
             remarks,
+            warning: None,
         })
     }
 }

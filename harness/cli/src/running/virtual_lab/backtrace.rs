@@ -75,7 +75,7 @@ impl VirtualRun {
         console::progress("a crash: running it again, to take its backtrace");
         self.try_backtrace(death, account)
             .unwrap_or_else(|failure| {
-                console::tell(&format!("warning: the crash has no backtrace: {failure}"));
+                console::warn(&format!("the crash has no backtrace: {failure}"));
                 None
             })
     }

@@ -11,6 +11,7 @@ use testimony_engine::scenario::secrets::Secrets;
 use xxhash_rust::xxh64::Xxh64;
 
 use super::surroundings::{HOLDS_SECRET, Surroundings};
+use crate::shell::console;
 
 /// The CPU features by which C libraries and runtimes choose their code, as `/proc/cpuinfo` names
 /// them.
@@ -87,8 +88,17 @@ fn hash(path: &Path) -> Option<String> {
     }
 }
 
+/// Prints the comparison, as a warning if the replay was another run.
+pub(super) fn tell_comparison(then: &Fingerprint, now: &Fingerprint) {
+    if then.digest == now.digest {
+        console::tell(&compare(then, now));
+    } else {
+        console::warn(&compare(then, now));
+    }
+}
+
 /// Says whether a replay was the recorded run, and how its programs, files and machine differ.
-pub(super) fn compare(then: &Fingerprint, now: &Fingerprint) -> String {
+fn compare(then: &Fingerprint, now: &Fingerprint) -> String {
     let differences = differences(then, now);
     let listed: String = differences
         .iter()
@@ -106,7 +116,7 @@ pub(super) fn compare(then: &Fingerprint, now: &Fingerprint) -> String {
         (false, false) => format!("since:{listed}"),
     };
     format!(
-        "warning: this is not the recorded run, {why}\nto look for its finding in other \
+        "this is not the recorded run, {why}\nto look for its finding in other \
          interleavings, add --interleavings 0..200"
     )
 }

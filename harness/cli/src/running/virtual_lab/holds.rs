@@ -69,9 +69,7 @@ impl VirtualRun {
         match frames {
             Ok(frames) => decided.add_frames(index, own_frames(&frames)),
             Err(failure) => {
-                console::tell(&format!(
-                    "warning: the held thread has no backtrace: {failure}"
-                ));
+                console::warn(&format!("the held thread has no backtrace: {failure}"));
             }
         }
     }

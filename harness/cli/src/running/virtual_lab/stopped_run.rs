@@ -69,8 +69,8 @@ impl VirtualRun {
         console::progress("replaying it up to that moment");
         let run = self.run_to(breakpoint, &account)?;
         if !run.is_same {
-            console::tell(
-                "warning: this is not the recorded run: its two replays differ, so the nodes may \
+            console::warn(
+                "this is not the recorded run: its two replays differ, so the nodes may \
                  stand at another moment",
             );
         }
@@ -122,9 +122,9 @@ impl VirtualRun {
     fn compare_with_recorded(&self, account: &Account) {
         let replayed = dependencies::fingerprint(account, &self.surroundings, &self.secrets);
         match &self.recorded {
-            Some(recorded) => console::tell(&dependencies::compare(recorded, &replayed)),
-            None => console::tell(
-                "warning: this is not the recorded run: its plan was changed, or has no digest",
+            Some(recorded) => dependencies::tell_comparison(recorded, &replayed),
+            None => console::warn(
+                "this is not the recorded run: its plan was changed, or has no digest",
             ),
         }
         if self

@@ -197,8 +197,8 @@ impl Surroundings {
             .filter_map(|(_, source)| Some(source.metadata().ok()?.len()))
             .sum();
         if bytes > CARRIED_BYTES_MAX {
-            console::tell(
-                "warning: the run has read over 500 MB of the project, which its folder does not carry",
+            console::warn(
+                "the run has read over 500 MB of the project, which its folder does not carry",
             );
             return Ok(());
         }

@@ -69,7 +69,7 @@ impl<'a> Watcher<'a> {
     pub(super) fn tell_warnings(&mut self) {
         for line in self.warnings.iter_mut().flat_map(Warnings::fresh) {
             let line = line.replace(paths::FOLDER, &self.folder.display().to_string());
-            console::tell(&self.secrets.redact(&line));
+            console::pass_on(&self.secrets.redact(&line));
         }
     }
 }

@@ -171,7 +171,7 @@ impl Hunter {
                 lacks_debug_registers: sample.lacks_debug_registers,
             };
             if let Some(obstacle) = races.obstacle() {
-                console::tell(&format!("warning: {obstacle}"));
+                console::warn(obstacle);
             }
             self.note(|facts| facts.races = Some(races));
 

@@ -162,14 +162,14 @@ impl<'a> HuntSetup<'a> {
 
     pub(crate) fn announce(&self) {
         if !self.names_a_system {
-            console::tell(scenario_file::BUNDLED);
+            console::warn(scenario_file::BUNDLED);
         }
         for sentence in &self.unused_keys {
-            console::tell(&format!("warning: {sentence}"));
+            console::warn(sentence);
         }
         for workload in self.left_out_workloads() {
-            console::tell(&format!(
-                "warning: the scenario also describes the workload {workload}, which needs a hunt \
+            console::warn(&format!(
+                "the scenario also describes the workload {workload}, which needs a hunt \
                  of its own: --workload {workload}"
             ));
         }
@@ -179,7 +179,7 @@ impl<'a> HuntSetup<'a> {
         let lab = self.lab;
         console::progress(&format!("hunting {name}{file} in the {lab} lab"));
         for sentence in &self.weaker_lab {
-            console::tell(&format!("warning: {sentence}"));
+            console::warn(sentence);
         }
     }
 

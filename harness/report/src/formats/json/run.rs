@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use testimony_engine::finding::{Finding, FindingKind};
 use testimony_engine::{FaultKind, RunSummary};
 
-use super::{Judged, isolation, judged, warnings};
+use super::{Judged, isolation, judged};
 use crate::decision::outcome::RunOutcome;
 use crate::findings::errors::Errors;
 use crate::findings::property;
@@ -58,8 +58,6 @@ pub(super) struct Run<'a> {
     summary: &'a RunSummary,
     /// The errors that clients got.
     errors: Vec<Errors>,
-    /// Warnings about the history.
-    warnings: Vec<String>,
     /// The run's folder, or only a name if the run is in virtual time. Prefer `path`.
     folder: &'a str,
     /// The command that repeats the run. For a simulated or virtual run, call it in the run's
@@ -79,7 +77,7 @@ pub(super) struct Run<'a> {
     story: &'a [Step],
     /// The nodes' logs.
     logs: &'a [LogFile],
-    /// What was tested. Its `warnings` say why a pass is weak.
+    /// What was tested.
     coverage: Coverage,
     /// The kinds of faults that the machine could not inject, if there are any.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
@@ -132,7 +130,6 @@ impl<'a> Run<'a> {
             repetition: Repetition::of(plan),
             summary: run.summary,
             errors: report.errors(),
-            warnings: warnings(report),
             folder: &report.name,
             command: &report.command,
             name: plan.system_name().to_owned(),

@@ -219,8 +219,8 @@ fn check_fit(
 
     let needs_namespaces = lab.row().has_addresses || lab.row().has_interleavings;
     if is_on_kubernetes && needs_namespaces && !arguments.privileged {
-        console::tell(&format!(
-            "warning: without --privileged, pods cannot use the {lab} lab; a hunt that names \
+        console::warn(&format!(
+            "without --privileged, pods cannot use the {lab} lab; a hunt that names \
              no lab takes a weaker one"
         ));
     }
@@ -313,8 +313,8 @@ fn settle_variables(job: &mut Job, mut plan: RunSpec, pairs: &[String]) -> Resul
         && job.kubernetes.secrets.is_empty()
     {
         let names = names.into_iter().collect::<Vec<_>>().join(", ");
-        console::tell(&format!(
-            "warning: the pods need {names}; --secret names a Secret that has them"
+        console::warn(&format!(
+            "the pods need {names}; --secret names a Secret that has them"
         ));
     }
     Ok(())

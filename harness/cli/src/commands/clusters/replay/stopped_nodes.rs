@@ -89,7 +89,7 @@ fn execute(command: &str, run: &StoppedRun, nodes: &[NodeName]) -> Result<(), Fa
         match debugger::run(&command, Stdio::inherit(), Duration::MAX)? {
             None => return Err(Failure::Broken(anyhow!("--exec was interrupted on {node}"))),
             Some(status) if status.success() => has_succeeded = true,
-            Some(status) => console::tell(&format!("warning: --exec failed on {node} ({status})")),
+            Some(status) => console::warn(&format!("--exec failed on {node} ({status})")),
         }
     }
     let why = match (has_run, has_succeeded) {

@@ -124,6 +124,6 @@ fn another_file_counts_only_if_it_is_the_only_scenario_of_the_system() {
     fs::write(&other, format!("name = 'other'{SCENARIO}")).unwrap();
     for stored in plans {
         let today = TodaysPlan::load(stored, Some(&other)).unwrap();
-        assert!(today.remarks[0].contains("keeps its recorded system"));
+        assert!(today.warning.unwrap().contains("keeps its recorded system"));
     }
 }
