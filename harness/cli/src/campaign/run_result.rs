@@ -51,6 +51,8 @@ pub(crate) struct RunResult {
     pub(crate) signature: Option<String>,
     /// The signatures of all the run's violations. See [`testimony_report::Report::signatures`].
     pub(crate) signatures: BTreeSet<String>,
+    /// See [`testimony_report::Report::preceding_signatures`].
+    pub(crate) preceded_by: BTreeSet<String>,
     /// The run's distinct violations, from [`testimony_report::Report::separate_violations`]. A
     /// hunt removes those that `hunt.known` covers.
     pub(crate) violations: Vec<Violation>,
@@ -120,6 +122,7 @@ impl RunResult {
             cause: Some((RunOutcome::Broken.name().to_owned(), why)),
             signature: None,
             signatures: BTreeSet::new(),
+            preceded_by: BTreeSet::new(),
             violations: Vec::new(),
             known_cause: None,
             served: Served::default(),
@@ -193,6 +196,14 @@ impl RunResult {
         let own = self.coverage.faults.iter().filter(|(_, count)| **count > 0);
         faults.extend(own.map(|(name, _)| name.clone()));
         faults
+    }
+
+    /// The [`faults`](Self::faults), unless the run has tried some and seen none take effect. A node
+    /// may crash of a fault before that is verified.
+    pub(crate) fn certain_faults(&self) -> Option<BTreeSet<String>> {
+        let faults = self.faults();
+        let is_unsure = faults.is_empty() && self.summary.all_injections().failed > 0;
+        (!is_unsure).then_some(faults)
     }
 
     /// The activity of this run. `lab` is the campaign's lab, and a run in another counts as one in
@@ -273,6 +284,7 @@ impl RunResult {
         result.unchecked = (assessed.outcome == RunOutcome::Pass).then_some(unchecked);
         result.violations = assessed.violations;
         result.signatures = assessed.signatures;
+        result.preceded_by = assessed.preceded_by;
         result.proofs = assessed.proofs;
         result.has_excused_finding = assessed.has_excused_finding;
         result.outcome = assessed.outcome;
@@ -313,6 +325,7 @@ impl RunResult {
             cause: report.cause().map(|(kind, what)| (kind.to_owned(), what)),
             signature: report.signature(),
             signatures: report.signatures(),
+            preceded_by: report.preceding_signatures(),
             violations: report.separate_violations(),
             served: decided.served,
             summary: run.map(|run| run.summary.clone()).unwrap_or_default(),

@@ -31,6 +31,8 @@ pub(crate) struct Assessed {
     pub(crate) violations: Vec<Violation>,
     /// The signatures of all the run's violations. See [`testimony_report::Report::signatures`].
     pub(crate) signatures: BTreeSet<String>,
+    /// See [`testimony_report::Report::preceding_signatures`].
+    pub(crate) preceded_by: BTreeSet<String>,
     pub(crate) proofs: Proofs,
     /// See [`testimony_report::Decision::has_excused_finding`].
     pub(crate) has_excused_finding: bool,
@@ -47,6 +49,7 @@ impl Assessed {
             signature: None,
             violations: Vec::new(),
             signatures: BTreeSet::new(),
+            preceded_by: BTreeSet::new(),
             proofs: Proofs::of_lost_run(),
             has_excused_finding: false,
             has_wrong_answer: false,
@@ -121,6 +124,7 @@ pub(crate) fn judge(
         signature: report.signature(),
         violations: report.separate_violations(),
         signatures: report.signatures(),
+        preceded_by: report.preceding_signatures(),
     }
 }
 

@@ -11,6 +11,7 @@ use crate::shell::escaping::Destination;
 pub(crate) struct RenderedRun {
     pub(crate) folder: String,
     pub(crate) text: String,
+    pub(crate) harm: Option<String>,
     pub(crate) answer: Answer,
     pub(crate) case: Case,
     pub(crate) annotation: String,
@@ -29,6 +30,7 @@ impl RenderedRun {
         RenderedRun {
             folder: run.folder().display().to_string(),
             text: run.text(),
+            harm: report.harm_in_words(),
             answer: run.answer(),
             case: report.to_junit(),
             annotation: report.to_annotation(),

@@ -255,6 +255,7 @@ fn facts(setup: &HuntSetup<'_>) -> HuntFacts {
     let hunt = &setup.hunt;
     let mut facts = HuntFacts {
         started: Utc::now().to_rfc3339_opts(SecondsFormat::Micros, true),
+        unnamed_scenario: setup.unnamed_scenario(),
         commits: checkout::commit().into_iter().collect(),
         scope: scope::fingerprint_keys(setup),
         left_out: hunt.left_out().iter().map(ToString::to_string).collect(),
@@ -302,6 +303,8 @@ fn tell(setup: &HuntSetup<'_>, results: &Results, run: &RunResult) {
     if run.counts_as() == RunOutcome::Violation && alike == 1 {
         // Print each new finding at once, since a long hunt may be killed before its summary.
         console::tell(&line);
+    } else if !is_seed && run.outcome == RunOutcome::Pass {
+        console::detail(&line);
     } else if run.rendered.is_some() || (is_seed && !has_passed_before) {
         console::progress(&line);
     } else {

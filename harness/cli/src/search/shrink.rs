@@ -9,6 +9,7 @@ pub(crate) mod symptom;
 mod tries;
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -72,6 +73,10 @@ pub(crate) struct Shrunk {
     pub(crate) folder: PathBuf,
     /// The text that says how much smaller the plan is, and tells the run's story.
     pub(crate) text: String,
+    /// That text without the story.
+    pub(crate) brief_text: String,
+    /// The names of the faults of the shrunk run.
+    pub(crate) fault_names: BTreeSet<String>,
     /// The finding of the shrunk run, in one sentence.
     pub(crate) what: String,
     /// How many calls the shrunk run made, and how many of its faults took effect.
@@ -121,6 +126,7 @@ fn conclude(
 fn with_story(mut text: String, again: &DecidedRun) -> Shrunk {
     let _ = writeln!(text, "  recorded in {}\n", again.folder().display());
     let report = again.report();
+    let brief_text = text.clone();
     let finding = report
         .finding()
         .filter(|finding| finding.kind != FindingKind::Invariant);
@@ -139,6 +145,8 @@ fn with_story(mut text: String, again: &DecidedRun) -> Shrunk {
     Shrunk {
         folder: again.folder().to_owned(),
         text,
+        brief_text,
+        fault_names: report.fault_names(),
         what: report.in_a_sentence(),
         operations: summary.map_or(0, |summary| summary.invoked()),
         faults: summary.map_or(0, |summary| summary.all_injections().verified),
@@ -261,7 +269,7 @@ impl Size {
                     Some(steps) => steps.into_iter().map(|step| Some(step.key)).collect(),
                     None => vec![call.key.clone()],
                 });
-            keys.collect::<std::collections::BTreeSet<_>>().len()
+            keys.collect::<BTreeSet<_>>().len()
         };
         let last = script.and_then(|script| script.calls.iter().map(|call| call.at).max());
         let spec = RunSpec::of(plan);

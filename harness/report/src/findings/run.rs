@@ -125,6 +125,14 @@ impl Report<'_> {
         format!("{system} {what} (seed {seed})")
     }
 
+    /// The names of the faults that the run has injected. One that was not seen to take effect may
+    /// still have done so.
+    #[doc(hidden)]
+    pub fn fault_names(&self) -> BTreeSet<String> {
+        let injections = self.run.iter().flat_map(|run| run.injections);
+        injections.map(|fault| fault.name().to_owned()).collect()
+    }
+
     /// Whether operations were recorded, which a workload program need not do.
     pub(crate) fn has_history(&self) -> bool {
         self.run.as_ref().is_none_or(|run| run.spec.has_history())

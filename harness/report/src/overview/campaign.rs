@@ -75,6 +75,18 @@ pub struct CauseEntry {
     pub others: Vec<RunEntry>,
     /// The text by which runs are grouped into this finding.
     pub signature: Option<String>,
+    /// What the clients of the smallest run lost, in a sentence.
+    #[doc(hidden)]
+    pub harm: Option<String>,
+    /// The faults that the finding needs, in a sentence.
+    #[doc(hidden)]
+    pub faults: Option<String>,
+    /// The lab of the smallest run.
+    #[doc(hidden)]
+    pub lab: Option<String>,
+    /// The signatures of the findings that came before this one in each of its runs.
+    #[doc(hidden)]
+    pub preceded_by: Vec<String>,
     /// One-word labels of the finding, such as `new` or `open`.
     pub marks: Vec<String>,
     /// The rate of a finding, in a sentence.
@@ -144,6 +156,11 @@ impl ShardEntry {
         RunOutcome::Undecided,
         RunOutcome::Broken,
     ];
+
+    /// The words that follow each of those counts.
+    #[doc(hidden)]
+    pub const OUTCOME_WORDS: [&'static str; 4] =
+        ["passed", "with a finding", "undecided", "broken"];
 }
 
 impl PageTable {
@@ -168,6 +185,10 @@ impl CauseEntry {
             smallest,
             others: Vec::new(),
             signature: None,
+            harm: None,
+            faults: None,
+            lab: None,
+            preceded_by: Vec::new(),
             marks: Vec::new(),
             rate: None,
             history: None,
@@ -187,6 +208,19 @@ impl CauseEntry {
 
     pub(crate) fn name(&self) -> &str {
         self.signature.as_ref().unwrap_or(&self.kind)
+    }
+
+    /// The harm, or else the first line of what went wrong.
+    pub(crate) fn heading(&self) -> &str {
+        let what = self.smallest.what.lines().next();
+        self.harm.as_deref().or(what).unwrap_or(self.name())
+    }
+
+    /// The position among `findings` of the one under which this one stands.
+    pub(crate) fn parent_among(&self, findings: &[&CauseEntry]) -> Option<usize> {
+        findings.iter().position(|other| {
+            other.preceded_by.is_empty() && self.preceded_by.iter().any(|name| name == other.name())
+        })
     }
 
     /// The link to the issue, but only if it is HTTP or HTTPS, since results may be untrusted.

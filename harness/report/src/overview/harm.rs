@@ -41,6 +41,12 @@ impl Report<'_> {
         Some(Harm::assess(self)?.kind)
     }
 
+    /// The harm in one sentence, without a full stop.
+    #[doc(hidden)]
+    pub fn harm_in_words(&self) -> Option<String> {
+        Some(Harm::assess(self)?.headline)
+    }
+
     /// The reason for the outcome, after the harm if there is any.
     pub(crate) fn harm_and_reason(&self) -> String {
         let harm = Harm::assess(self).map(|harm| harm.headline + ". ");

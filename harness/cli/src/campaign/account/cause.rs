@@ -37,6 +37,9 @@ pub(crate) struct Cause {
     /// How many runs of this group had a second violation that `hunt.known` does not cover.
     #[serde(default)]
     pub(crate) with_second_finding: u64,
+    /// The signatures of the findings that came before this one in each of these runs.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) preceded_by: BTreeSet<String>,
 }
 
 /// The key by which failed runs are grouped into one cause.
@@ -67,6 +70,15 @@ pub(crate) struct Found {
     pub(crate) finding: String,
     /// What went wrong.
     pub(crate) what: String,
+    /// What the clients lost, in a sentence. Only a run with a folder has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) harm: Option<String>,
+    /// The faults that took effect in this run of a hunt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) faults: Option<BTreeSet<String>>,
+    /// The faults that shrinking has left.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) shrunk_faults: Option<BTreeSet<String>>,
     /// The command that repeats the run.
     pub(crate) command: String,
     /// The run's folder; empty if it was not kept.
@@ -140,6 +152,7 @@ impl Cause {
             known: None,
             circumstances: CircumstanceCounts::default(),
             with_second_finding: 0,
+            preceded_by: BTreeSet::new(),
         }
     }
 
@@ -199,6 +212,8 @@ impl Cause {
             .with_second_finding
             .saturating_add(other.with_second_finding);
         self.with_second_finding = with_second.min(self.count);
+        self.preceded_by
+            .retain(|signature| other.preceded_by.contains(signature));
         if other.smallest.rank() < self.smallest.rank() {
             self.smallest = other.smallest.clone();
         }

@@ -13,6 +13,9 @@ use super::trials::Trials;
 pub(crate) struct HuntFacts {
     /// When the hunt began, in RFC 3339 and UTC, so that the texts sort by time.
     pub(crate) started: String,
+    /// The scenario's file name, if it describes a system and gives that no name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) unnamed_scenario: Option<String>,
     /// The commit that was checked out. Shards should agree on it, but need not.
     pub(crate) commits: BTreeSet<String>,
     /// The time that the cluster needs to replace a leader. The hunt timed its faults by it.

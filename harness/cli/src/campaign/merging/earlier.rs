@@ -31,6 +31,13 @@ impl EarlierHunts {
         }
         let mut earlier = EarlierHunts::default();
         for file in typed.iter().flat_map(|path| files_in(path)) {
+            if matches!(file.try_exists(), Ok(false)) {
+                let note = format!("no earlier hunt yet in {}", file.display());
+                console::tell(&note);
+                earlier.notes.push(note);
+                continue;
+            }
+
             let read = read(&file, own);
             if let Err(error) = read.and_then(|hunt| add_hunt(&mut earlier.hunts, hunt)) {
                 let note = format!(

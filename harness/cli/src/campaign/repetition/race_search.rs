@@ -67,7 +67,7 @@ impl RaceSearch {
         // The other jobs wait for the sample, since they have nothing to deal without it.
         let mut progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
         if progress.runs >= progress.sample_due {
-            console::progress("single-stepping the nodes, to find places for races");
+            console::progress("preparing the search for races");
             let run = perform(races::sampling(&plan, SAMPLE_STEPS))?;
             let Some(sample) = &run.sample else {
                 return Ok(run);

@@ -8,6 +8,7 @@ use crate::campaign::account::counts::add_to;
 use crate::campaign::account::kinds::RunKind;
 use crate::campaign::decision::repeats::Settlement;
 use crate::campaign::run_result::RunResult;
+use crate::campaign::subject::Variety;
 
 impl Results {
     pub(in crate::campaign) fn add(&mut self, run: &RunResult) {
@@ -147,6 +148,8 @@ impl Results {
             .iter()
             .any(|other| other.signature != cause.signature);
         cause.with_second_finding = has_second.into();
+        cause.preceded_by.clone_from(&run.preceded_by);
+        cause.preceded_by.remove(&cause.signature);
         Some(cause)
     }
 
@@ -163,6 +166,12 @@ impl Results {
             seed: run.id.seed,
             finding,
             what,
+            harm: run.rendered.as_ref().and_then(|run| run.harm.clone()),
+            faults: match self.subject.variety() {
+                Variety::Drawn => run.certain_faults(),
+                Variety::Seeds => None,
+            },
+            shrunk_faults: None,
             command: String::new(),
             folder: run.folder().unwrap_or_default().to_owned(),
             interleaving: run.id.interleaving,

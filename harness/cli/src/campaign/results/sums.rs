@@ -88,6 +88,18 @@ impl Results {
         self.first_runs().into_values().filter(counts).count() as u64
     }
 
+    /// How many of a hunt's first runs had no finding at all. `all_runs` leaves them out.
+    pub(crate) fn clean_first_runs(&self) -> u64 {
+        let mut clean = self.first_runs();
+        for cause in self.accounts.iter().flat_map(Account::all_causes) {
+            clean.retain(|name, _| !cause.first_runs.contains(name));
+        }
+        clean
+            .into_values()
+            .filter(|outcome| *outcome == RunOutcome::Pass)
+            .count() as u64
+    }
+
     /// For each failure signature, how many runs showed it but were grouped under another finding.
     pub(crate) fn further_signatures(&self) -> Counts {
         let mut all = Counts::new();

@@ -1,6 +1,6 @@
 //! Fills the page of many runs, with links to the recordings that are on this machine.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 
 use testimony_report::campaign::{
@@ -12,12 +12,14 @@ use super::summary::{SummaryRow, behind_in_words, drawn_in_words, trouble_label}
 use crate::campaign::account::Account;
 use crate::campaign::account::cause::{Cause, Found};
 use crate::campaign::account::counts::{Counts, total};
+use crate::campaign::results::Results;
 use crate::campaign::review::reach::Reach;
-use crate::campaign::review::shared::Quantity;
+use crate::campaign::review::shared::{Circumstance, Quantity};
 use crate::campaign::review::suggestion::Suggestion;
 use crate::campaign::review::trend::short_commit;
 use crate::campaign::review::{Group, Review};
 use crate::files::run_folder::PAGE;
+use crate::judge::rate::Rate;
 
 /// The most runs of one cause, and the most causes, that the page lists. Runs with a recording come
 /// first.
@@ -30,8 +32,24 @@ impl Review<'_> {
     /// Builds the campaign's HTML page, with links relative to the folder `out`.
     pub(crate) fn to_page(&self, out: &Path) -> CampaignPage {
         let results = self.results;
-        let mut page = CampaignPage::new(results.outcome(), results.subject.to_string());
-        page.missing = results.missing();
+        let subject = &results.subject;
+        let typed = format!("{} {}", subject.method.name(), subject.with);
+        let what = format!("{} ({})", self.system_and_labs(), typed.trim_end());
+        let mut page = CampaignPage::new(results.outcome(), what);
+
+        // A hunt is meant to end at its first finding, so the runs after that are not missing.
+        let is_unsharded = matches!(&results.accounts[..], [only] if only.part.of == 1);
+        if is_unsharded && self.has_stopped_at_finding() && !results.is_interrupted() {
+            page.missing = results
+                .doubts
+                .iter()
+                .map(|doubt| doubt.why.clone())
+                .collect();
+            page.sentences
+                .push("further runs might show other findings".to_owned());
+        } else {
+            page.missing = results.missing();
+        }
         page.notes = [results.notes.clone(), results.panics()].concat();
         page.sentences.extend(self.marks_in_words());
         if let Some(why) = self.why_no_pass()
@@ -50,7 +68,7 @@ impl Review<'_> {
             .collect();
         for groups in [&self.findings, &self.known, &self.troubles] {
             for group in groups.iter().take(CAUSES_SHOWN) {
-                page.causes.push(cause_entry(group, &listed, out));
+                page.causes.push(cause_entry(group, results, &listed, out));
             }
             if groups.len() > CAUSES_SHOWN {
                 let more = counted((groups.len() - CAUSES_SHOWN) as u64, "more group");
@@ -81,17 +99,6 @@ impl Review<'_> {
                 .extend([pair_table(reach), setting_table(reach)]);
         }
         page
-    }
-
-    fn total(&self) -> ShardEntry {
-        let results = self.results;
-        let mut entry = ShardEntry::default();
-        entry.runs = results.all_runs();
-        entry.outcomes = ShardEntry::OUTCOMES.map(|outcome| results.count(outcome));
-        entry.known = results.known_runs();
-        entry.operations = results.operations();
-        entry.faults = results.faults();
-        entry
     }
 }
 
@@ -182,7 +189,12 @@ fn values_in_words(values: &Counts) -> String {
     parts.join(", ")
 }
 
-fn cause_entry(group: &Group, listed: &BTreeMap<u64, &Found>, out: &Path) -> CauseEntry {
+fn cause_entry(
+    group: &Group,
+    results: &Results,
+    listed: &BTreeMap<u64, &Found>,
+    out: &Path,
+) -> CauseEntry {
     let cause = &group.cause;
     let kind = cause.smallest.finding.clone();
     let mut entry = CauseEntry::new(
@@ -192,12 +204,28 @@ fn cause_entry(group: &Group, listed: &BTreeMap<u64, &Found>, out: &Path) -> Cau
         run_entry(&cause.smallest, out),
     );
     entry.others = other_runs(cause, listed, out);
+    entry.lab = Some(
+        cause
+            .smallest
+            .lab
+            .as_ref()
+            .unwrap_or(&results.subject.lab)
+            .clone(),
+    );
     entry.drawn = drawn_in_words(&cause.smallest);
     entry.next = group.next().map(|step| step.command());
 
     // Only a finding has a rate. Any other group is of broken or undecided runs.
     if let Some(rate) = group.rate {
         entry.signature = Some(cause.signature.clone());
+        entry.harm.clone_from(&cause.smallest.harm);
+        entry.faults = faults_in_words(group);
+        entry.preceded_by = cause.preceded_by.iter().cloned().collect();
+
+        let rate = Rate::of(
+            rate.hits,
+            rate.runs.saturating_add(results.clean_first_runs()),
+        );
         let behind = behind_in_words(group).map(|words| format!("; {words}"));
         entry.rate = Some(rate.in_full() + &behind.unwrap_or_default());
     } else {
@@ -232,6 +260,38 @@ fn cause_entry(group: &Group, listed: &BTreeMap<u64, &Found>, out: &Path) -> Cau
         .as_ref()
         .map(|suggestion| known_entry(suggestion, cause));
     entry
+}
+
+/// The faults that a finding needs, as far as its runs show that. `None` if they were not recorded.
+fn faults_in_words(finding: &Group) -> Option<String> {
+    let listed = |names: &BTreeSet<String>| Vec::from_iter(names.iter().cloned()).join(", ");
+    let run = &finding.cause.smallest;
+    let faults = run.shrunk_faults.as_ref().or(run.faults.as_ref())?;
+    if faults.is_empty() {
+        return Some("It showed without any fault.".to_owned());
+    }
+    if run.shrunk_faults.is_some() {
+        return Some(format!("It needs no fault but {}.", listed(faults)));
+    }
+
+    let mut common = BTreeSet::new();
+    for shared in &finding.shared {
+        if let Circumstance::Fault(name) = &shared.circumstance
+            && shared.failing.hits == shared.failing.runs
+        {
+            common.insert(name.clone());
+        }
+    }
+    if common.is_empty() {
+        return Some(format!(
+            "It showed under {}; shrinking tells which faults it needs.",
+            listed(faults)
+        ));
+    }
+    Some(format!(
+        "It probably needs {}, which all its runs had.",
+        listed(&common)
+    ))
 }
 
 fn known_entry(suggestion: &Suggestion, cause: &Cause) -> KnownEntry {

@@ -1,8 +1,10 @@
 //! The summary of a hunt: a headline, and rows with a label each. The page shows the same rows.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
+use testimony_report::campaign::ShardEntry;
+use testimony_report::text::Layout;
 use testimony_report::{RunOutcome, counted, not_checked};
 
 use crate::campaign::account::cause::Found;
@@ -26,52 +28,120 @@ pub(super) struct SummaryRow {
     pub(super) label: &'static str,
     /// The row's text, which may have several lines.
     pub(super) text: String,
+    /// Whether a brief summary leaves the row out. No limit of a pass is a detail.
+    is_detail: bool,
+}
+
+impl SummaryRow {
+    fn detail_if(mut self, adds_nothing: bool) -> Self {
+        self.is_detail |= adds_nothing;
+        self
+    }
+}
+
+fn detail(label: &'static str, text: String) -> SummaryRow {
+    row(label, text).detail_if(true)
 }
 
 fn row(label: &'static str, text: impl Into<String>) -> SummaryRow {
     SummaryRow {
         label,
         text: text.into(),
+        is_detail: false,
     }
 }
 
 impl Review<'_> {
+    /// The whole summary.
     pub(crate) fn to_summary(&self) -> String {
-        format!("{}\n{}", self.headline(), self.to_rows())
+        format!("{}\n{}", self.headline(), self.to_rows(Layout::new(false)))
     }
 
     /// The first line of the summary.
     pub(crate) fn headline(&self) -> String {
+        format!(
+            "{}  {}",
+            self.results.outcome().name().to_uppercase(),
+            self.title()
+        )
+    }
+
+    /// The headline without the outcome.
+    pub(crate) fn title(&self) -> String {
         let results = self.results;
         format!(
-            "{}  {} of {} in the {} lab, for {:.1} s from seed {}",
-            results.outcome().name().to_uppercase(),
+            "{} of {}: {:.1} s of runs, from seed {}",
             results.subject.method.name(),
-            results.subject.system(),
-            results.subject.lab,
+            self.system_and_labs(),
             results.seconds,
             results.first_seed(),
         )
     }
 
+    /// What was tested, in the campaign's lab and in any other that a finding comes from.
+    pub(super) fn system_and_labs(&self) -> String {
+        let subject = &self.results.subject;
+        let file = self
+            .reach
+            .as_ref()
+            .and_then(|reach| reach.facts.unnamed_scenario.clone());
+        let system = file.unwrap_or_else(|| subject.system());
+
+        let mut words = format!("{system} in the {} lab", subject.lab);
+        let others = self
+            .findings
+            .iter()
+            .flat_map(|finding| &finding.cause.smallest.lab);
+        for lab in BTreeSet::from_iter(others) {
+            words += &format!(" and the {lab} lab");
+        }
+        words
+    }
+
+    /// The counts of all runs, including those that passed before the seeds.
+    pub(super) fn total(&self) -> ShardEntry {
+        let results = self.results;
+        let first_runs = results.clean_first_runs();
+        let mut entry = ShardEntry::default();
+        entry.runs = results.all_runs().saturating_add(first_runs);
+        entry.outcomes = ShardEntry::OUTCOMES.map(|outcome| match outcome {
+            RunOutcome::Pass => results.count(outcome).saturating_add(first_runs),
+            _ => results.count(outcome),
+        });
+        entry.known = results.known_runs();
+        entry.operations = results.operations();
+        entry.faults = results.faults();
+        entry
+    }
+
     /// The summary without its headline.
-    pub(crate) fn to_rows(&self) -> String {
+    pub(crate) fn to_rows(&self, layout: Layout) -> String {
         let mut rows = self.finding_rows();
         rows.extend(self.run_rows());
-        rows.extend(self.covered_rows());
-        // Omit the gaps in coverage if the hunt stopped at a finding, since it then claims no
-        // coverage.
-        if !self.has_stopped_at_finding() {
+        // A hunt that stopped at a finding claims no coverage.
+        let has_stopped = self.has_stopped_at_finding();
+        rows.extend(
+            self.covered_rows()
+                .into_iter()
+                .map(|row| row.detail_if(has_stopped)),
+        );
+        if !has_stopped {
             rows.extend(self.uncovered_rows());
         }
         for trouble in self.troubles.iter().take(SHOWN) {
             rows.push(row(trouble_label(trouble), in_words(trouble)));
+            rows.push(row("", folders_in_words(&trouble.cause.smallest)));
         }
         rows.extend(self.why_no_pass().map(|reason| row("no pass", reason)));
+        if layout.is_brief() {
+            rows.retain(|row| !row.is_detail);
+        }
+
         let mut text = String::new();
         for SummaryRow {
             mut label,
             text: lines,
+            ..
         } in rows
         {
             for line in lines.lines() {
@@ -116,6 +186,9 @@ impl Review<'_> {
         }
         for finding in &self.findings {
             rows.push(row("finding", in_words(finding)));
+            // The report and the next command name the folders of an only finding.
+            let folders = folders_in_words(&finding.cause.smallest);
+            rows.push(row("", folders).detail_if(self.findings.len() == 1));
         }
 
         let entries = self.results.known().into_keys();
@@ -158,18 +231,7 @@ impl Review<'_> {
             rows.push(row("commits", text));
         }
 
-        let mut counts = format!(
-            "{}: {} passed, {} with a finding, {} undecided, {} broken",
-            results.all_runs(),
-            results.count(RunOutcome::Pass),
-            results.count(RunOutcome::Violation),
-            results.count(RunOutcome::Undecided),
-            results.count(RunOutcome::Broken),
-        );
-        if results.known_runs() > 0 {
-            counts += &format!(", {} with a known cause", results.known_runs());
-        }
-        rows.push(row("runs", counts));
+        rows.push(row("runs", self.runs_in_words()));
 
         let mut first_runs: Vec<String> = results
             .first_runs()
@@ -177,11 +239,14 @@ impl Review<'_> {
             .map(|(name, outcome)| format!("{name}: {outcome}"))
             .collect();
         let facts = self.reach.as_ref().map(|reach| &reach.facts);
-        if facts.is_some_and(|facts| facts.lacks_first_runs) {
+        let lacks_first_runs = facts.is_some_and(|facts| facts.lacks_first_runs);
+        if lacks_first_runs {
             let option = self.caller().duration_option();
             first_runs.push(format!("the others need a longer {option}"));
         }
-        rows.extend(list_row("first runs", first_runs, "; "));
+        rows.extend(
+            list_row("first runs", first_runs, "; ").map(|row| row.detail_if(!lacks_first_runs)),
+        );
         if let Some(facts) = facts {
             rows.extend(list_row("trials", facts.trials.in_words(), "; "));
         }
@@ -201,6 +266,23 @@ impl Review<'_> {
         }
         rows.extend(self.reach.as_ref().and_then(no_failover_row));
         rows
+    }
+
+    fn runs_in_words(&self) -> String {
+        let total = self.total();
+        let mut counts = Vec::from_iter(total.outcomes.into_iter().zip(ShardEntry::OUTCOME_WORDS));
+        counts.push((total.known, "with a known cause"));
+        counts.retain(|(count, _)| *count > 0);
+
+        let mut text = total.runs.to_string();
+        for (place, (count, words)) in counts.into_iter().enumerate() {
+            let separator = if place == 0 { ':' } else { ',' };
+            text += &format!("{separator} {count} {words}");
+        }
+        match self.results.first_runs().len() {
+            0 => text,
+            first => format!("{text}; {first} came before the seeds"),
+        }
     }
 
     pub(super) fn covered_rows(&self) -> Vec<SummaryRow> {
@@ -241,7 +323,7 @@ impl Review<'_> {
                 .map(|assertion| row("never met", assertion)),
         );
         let unchecked = self.results.activity().unchecked.unwrap_or_default();
-        rows.extend(not_checked(&unchecked).map(|words| row("not checked", words)));
+        rows.extend(not_checked(&unchecked).map(|words| row("unchecked", words)));
         if let Some(reach) = &self.reach {
             rows.extend(never_rows(reach, self.caller()));
             rows.extend(reach.unexplored().map(|words| row("unexplored", words)));
@@ -306,14 +388,16 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     let Reach {
         facts, activity, ..
     } = reach;
-    let faults = match total(activity.faults.values().copied()) {
+    let mut faults = match total(activity.faults.values().copied()) {
         0 => "none was injected".to_owned(),
         all => format!(
-            "{all} took effect, of {}; {} were attempted at events in the nodes",
-            counted(activity.faults.len() as u64, "kind"),
-            activity.strikes
+            "{all} took effect, of {}",
+            counted(activity.faults.len() as u64, "kind")
         ),
     };
+    if activity.strikes > 0 {
+        faults += &format!("; {} aimed at events in the nodes", activity.strikes);
+    }
     let mut rows = vec![row("faults", faults)];
     rows.extend(testimony_report::left_out(&facts.left_out).map(|text| row("left out", text)));
     for kind in &facts.dropped {
@@ -322,7 +406,7 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
 
     let elections = activity.failovers;
     let text = format!("{elections} won by a new leader or in a new term");
-    rows.push(row("elections", text));
+    rows.push(row("elections", text).detail_if(elections == 0));
     if !activity.rare_events.is_empty() {
         let kinds = counted(activity.rare_events.len() as u64, "kind");
         let struck = activity
@@ -333,7 +417,7 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
         let text = format!(
             "{kinds} of messages, fsyncs or log lines were rare, and a fault was aimed at {struck}"
         );
-        rows.push(row("rare events", text));
+        rows.push(detail("rare events", text));
     }
 
     if let Some(percent) = activity.served_percent() {
@@ -347,7 +431,7 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     if activity.backlog > 0 {
         let updates = counted(activity.backlog, "update");
         let text = format!("a node missed {updates}, and had to catch up");
-        rows.push(row("lagging node", text));
+        rows.push(detail("lagging node", text));
     }
 
     for sentence in &facts.weaker_lab {
@@ -356,12 +440,12 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     if let Some(races) = facts.races.filter(|races| races.instructions > 0) {
         let instructions = counted(races.instructions, "instruction");
         let text = format!("drawn among {instructions}, to show races");
-        rows.push(row("breakpoints", text));
+        rows.push(detail("breakpoints", text));
     }
     if activity.real_time_runs > 0 {
         let runs = counted(activity.real_time_runs, "run");
         let text = format!("{runs}, for races between system calls");
-        rows.push(row("real time", text));
+        rows.push(detail("real time", text));
     }
     rows
 }
@@ -379,6 +463,9 @@ fn never_rows(reach: &Reach, caller: Caller) -> Vec<SummaryRow> {
     let is_single = fixed.get("nodes").is_some_and(|nodes| nodes == "1");
     if reach.activity.backlog == 0 && !is_single {
         lacking.push("a lagging node");
+    }
+    if reach.activity.failovers == 0 && !is_single {
+        lacking.push("an election");
     }
     rows.extend(list_row("never had", lacking, ", "));
 
@@ -441,6 +528,9 @@ fn in_words(group: &Group) -> String {
     )];
 
     lines.extend(run.continued.as_ref().map(ToString::to_string));
+    for signature in &cause.preceded_by {
+        lines.push(format!("in each run it came after {signature}"));
+    }
     lines.extend(behind_in_words(group));
     lines.extend(trend_in_words(group));
     for shared in &group.shared {
@@ -459,6 +549,11 @@ fn in_words(group: &Group) -> String {
             run.id()
         ));
     }
+    lines.join("\n")
+}
+
+fn folders_in_words(run: &Found) -> String {
+    let mut lines = Vec::new();
     if !run.folder.is_empty() {
         lines.push(format!("recorded in {}", run.folder));
     }
@@ -523,7 +618,11 @@ mod tests {
             results.add(&run);
         }
         let text = Review::new(&results).to_summary();
-        for words in ["no time to judge seeds 7, 9;", "--seeds 7..8", "0 broken"] {
+        for words in [
+            "no time to judge seeds 7, 9;",
+            "--seeds 7..8",
+            "runs         0\n",
+        ] {
             assert!(text.contains(words), "{text}");
         }
         assert!(text.contains(" 0 completed\n"), "{text}");

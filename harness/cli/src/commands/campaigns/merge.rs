@@ -85,7 +85,7 @@ pub(super) fn present(results: &Results, out: &Path, json: bool) -> RunOutcome {
     output::summarise_step(&review);
     let mut text = results.to_text();
     if results.subject.variety() == Variety::Drawn || results.earlier.is_some() {
-        text += &review.to_rows();
+        text += &review.to_rows(console::installed().layout());
     }
     files.to_line().lines().for_each(console::progress);
     terminal::conclude(

@@ -16,9 +16,9 @@ use crate::campaign::views::json::Lists;
 use crate::commands::args::HuntArguments;
 use crate::commands::terminal;
 use crate::running::scenario_file;
-use crate::search::hunt;
 use crate::search::hunt::findings::FirstFinding;
 use crate::search::hunt::setup::HuntSetup;
+use crate::search::hunt::{self, FinishedHunt};
 use crate::shell::failure::Failure;
 use crate::shell::{chance, console, program};
 use lab::LabChoice;
@@ -75,11 +75,6 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
     if finished.first.is_none() {
         write_for_ci(&mut output, &review, None);
     }
-    if let Some(shrunk) = &finished.shrunk
-        && !arguments.json
-    {
-        terminal::verdict(&format!("{}\n", shrunk.text));
-    }
     if !setup.names_a_system {
         output.warn(scenario_file::BUNDLED);
     }
@@ -88,8 +83,32 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
         None => Lists::OfCauses,
     };
     let answer = review.to_answer(lists, &finished.files);
-    let text = review.to_summary() + &finished.files.to_line();
+    let text = closing_text(&review, &finished);
     Ok(terminal::conclude(arguments.format(), &text, &answer).exit_code())
+}
+
+/// What a hunt prints at its end. The report of its first finding has the banner, if there is one.
+fn closing_text(review: &Review<'_>, finished: &FinishedHunt) -> String {
+    let layout = console::installed().layout();
+    let mut text = String::new();
+    if let Some(shrunk) = &finished.shrunk {
+        let told = if layout.is_brief() {
+            &shrunk.brief_text
+        } else {
+            &shrunk.text
+        };
+        text += &format!("{}\n\n", told.trim_end());
+    }
+
+    let heading = match finished.first {
+        Some(_) => review.title(),
+        None => review.headline(),
+    };
+    format!(
+        "{text}{heading}\n{}{}",
+        review.to_rows(layout),
+        finished.files.to_line()
+    )
 }
 
 /// Writes the JUnit file, and the summary and the annotations of a job on GitHub.

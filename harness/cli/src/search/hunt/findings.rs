@@ -93,6 +93,7 @@ impl Hunter {
             results.change_run(found.id(), &|kept| {
                 if kept.folder.is_empty() {
                     kept.folder.clone_from(&rendered.folder);
+                    kept.harm.clone_from(&rendered.harm);
                 }
             });
         });
@@ -138,6 +139,11 @@ impl Hunter {
         let shrunk = shrunk
             .inspect_err(|failure| console::tell(&failure.to_string()))
             .ok()?;
+        self.sweep.amend(|results| {
+            results.change_run(first.found.id(), &|kept| {
+                kept.shrunk_faults = Some(shrunk.fault_names.clone());
+            });
+        });
 
         let folder = shrunk.folder.display().to_string();
         self.sweep.amend(|results| {

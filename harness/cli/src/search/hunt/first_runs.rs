@@ -247,7 +247,7 @@ impl Hunter {
                 "trying that rate without faults".to_owned()
             }
             FirstRun::WithoutFaults => "trying the full rate without faults".to_owned(),
-            FirstRun::Sample => "single-stepping the nodes, to find places for races".to_owned(),
+            FirstRun::Sample => "preparing the search for races".to_owned(),
             FirstRun::RealTime => format!("trying real time, in the {} lab", setup.lab),
             FirstRun::Failover | FirstRun::LongFailover => {
                 "measuring how long the cluster takes to replace its leader".to_owned()

@@ -177,10 +177,19 @@ impl<'a> HuntSetup<'a> {
         let file = file.map_or_else(String::new, |path| format!(" of {}", path.display()));
         let name = self.usual.system_name();
         let lab = self.lab;
-        console::progress(&format!("hunting {name}{file} in the {lab} lab"));
+        let system = self.unnamed_scenario().unwrap_or(format!("{name}{file}"));
+        console::progress(&format!("hunting {system} in the {lab} lab"));
         for sentence in &self.weaker_lab {
             console::warn(sentence);
         }
+    }
+
+    /// The scenario's file name, if it describes a system and gives that no name.
+    pub(super) fn unnamed_scenario(&self) -> Option<String> {
+        if self.usual.system.is_none() || self.usual.keys().name.is_some() {
+            return None;
+        }
+        Some(self.scenario.as_ref()?.file_name()?.display().to_string())
     }
 
     /// Where the hunt keeps its results and its page. Plain seeds have neither.

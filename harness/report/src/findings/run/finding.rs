@@ -79,6 +79,21 @@ impl Report<'_> {
         signatures
     }
 
+    /// The signatures of the findings about nodes that came before the run's wrong answer, if that
+    /// gives the run its signature. Any other signature is that of the first finding.
+    #[doc(hidden)]
+    pub fn preceding_signatures(&self) -> BTreeSet<String> {
+        let (Some(found), None) = (self.counterexample(), self.failed_assertion()) else {
+            return BTreeSet::new();
+        };
+        let operations = found.operations.operations().iter();
+        let answered = operations.filter_map(|operation| operation.end?.time).max();
+        self.findings()
+            .filter(|finding| finding.is_violation() && Some(finding.time.0) <= answered)
+            .map(|finding| finding.cause.clone())
+            .collect()
+    }
+
     /// The first finding, if it is a failed assertion or a forbidden log line. That is the cause of
     /// a run whether or not a client has also got a wrong answer.
     pub(crate) fn failed_assertion(&self) -> Option<&Finding> {

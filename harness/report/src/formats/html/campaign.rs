@@ -9,7 +9,9 @@ use testimony_engine::scenario::secrets::percent_encoded;
 
 use super::page::{self, Banner, command, section, tiles};
 use crate::decision::outcome::RunOutcome;
-use crate::overview::campaign::{CampaignPage, CauseEntry, KnownEntry, PageTable, RunEntry};
+use crate::overview::campaign::{
+    CampaignPage, CauseEntry, KnownEntry, PageTable, RunEntry, ShardEntry,
+};
 use crate::words::phrase::{self, counted};
 
 /// The marker by which the page of a campaign is recognised.
@@ -18,7 +20,6 @@ const MARK: &str = "<!-- testimony campaign -->";
 const WARNINGS_MAX: usize = 3;
 /// With more shards than this, their table is folded.
 const SHARDS_UNFOLDED: usize = 20;
-const OUTCOME_WORDS: [&str; 4] = ["passed", "with a finding", "undecided", "broken"];
 
 impl CampaignPage {
     /// Whether [`CampaignPage::to_html`] has written this.
@@ -38,9 +39,9 @@ impl CampaignPage {
         let content = html! {
             (PreEscaped(MARK))
             style { (PreEscaped(include_str!("campaign.css"))) }
+            @if !findings.is_empty() { (section("Findings", &filtered(&findings))) }
             (tiles(&self.tiles()))
             @if !remarks.is_empty() { ul { @for remark in &remarks { li { (remark) } } } }
-            @if !findings.is_empty() { (section("Findings", &filtered(&findings))) }
             (cause_section("Known findings", &known))
             (table_section(&self.earlier))
             (cause_section("Open and untested runs", &troubles))
@@ -67,14 +68,14 @@ impl CampaignPage {
 
     fn tiles(&self) -> Vec<(String, String)> {
         let counts = self.counts();
-        let mut numbers = Vec::from_iter(counts.outcomes.into_iter().zip(OUTCOME_WORDS));
-        let optional = [
+        let mut numbers =
+            Vec::from_iter(counts.outcomes.into_iter().zip(ShardEntry::OUTCOME_WORDS));
+        numbers.extend([
             (counts.known, "with a known finding"),
             (counts.operations, "operations"),
-            // Older files do not count their faults.
             (counts.faults, "faults"),
-        ];
-        numbers.extend(optional.into_iter().filter(|(count, _)| *count > 0));
+        ]);
+        numbers.retain(|(count, _)| *count > 0);
         let texts = numbers
             .into_iter()
             .map(|(count, words)| (phrase::count(count), words.to_owned()));
@@ -93,7 +94,7 @@ impl CampaignPage {
                     thead { tr {
                         th { "shard" }
                         th.number { "runs" }
-                        @for head in OUTCOME_WORDS { th.number { (head) } }
+                        @for head in ShardEntry::OUTCOME_WORDS { th.number { (head) } }
                         th.number { "operations" }
                     } }
                     tbody { @for shard in &self.shards {
@@ -123,12 +124,15 @@ fn filtered(findings: &[&CauseEntry]) -> Markup {
         let _ = writeln!(style, "{others} {{ display: none; }}");
     }
 
+    // A finding stands right under the one that came before it in each of its runs.
+    let mut order = Vec::from_iter(0..findings.len());
+    order.sort_by_cached_key(|&place| {
+        let parent = findings[place].parent_among(findings);
+        (parent.unwrap_or(place), parent.is_some())
+    });
+
     html! {
         style { (PreEscaped(style)) }
-        p.note {
-            "Runs are grouped by what went wrong. One finding may hold several bugs, and several "
-            "findings may be one bug."
-        }
         div.filter {
             @if kinds.len() > 1 {
                 input #kinds type="radio" name="kind" checked;
@@ -138,10 +142,16 @@ fn filtered(findings: &[&CauseEntry]) -> Markup {
                     label for={ "kind-" (number) } { (kind) }
                 }
             }
-            @for finding in findings {
+            @for place in order {
+                @let finding = findings[place];
                 @let number = kinds.partition_point(|kind| **kind < finding.kind);
-                div class={ "kind-" (number) } { (cause_card(finding)) }
+                @let follows = finding.parent_among(findings).is_some();
+                div.{ "kind-" (number) }.follows[follows] { (cause_card(finding)) }
             }
+        }
+        p.note {
+            "Runs are grouped by what went wrong. One finding may hold several bugs, and several "
+            "findings may be one bug."
         }
     }
 }
@@ -155,14 +165,21 @@ fn cause_card(cause: &CauseEntry) -> Markup {
     // The smallest run has a row of its own, and the page may list only some of the others.
     let shown = cause.others.len() as u64;
     let others = cause.count.saturating_sub(1);
+    let what = &cause.smallest.what;
+    let rest = what.strip_prefix(cause.heading()).unwrap_or(what).trim();
 
     html! {
         article.cause.red[cause.is_red()] {
             h3 {
                 @for mark in &cause.marks { span.mark data-mark=(mark) { (mark) } " " }
-                (cause.name())
+                (cause.heading())
             }
+            @if let Some(faults) = &cause.faults { p.faults { (faults) } }
             dl {
+                dt { "kind" } dd.kind { (cause.name()) }
+                @if !cause.preceded_by.is_empty() {
+                    dt { "always after" } dd { (cause.preceded_by.join("; ")) }
+                }
                 dt { "runs" }
                 dd { (cause.rate.clone().unwrap_or_else(|| phrase::count(cause.count))) }
                 @if let Some(history) = &cause.history { dt { "history" } dd { (history) } }
@@ -172,7 +189,9 @@ fn cause_card(cause: &CauseEntry) -> Markup {
                 }
                 dt { "smallest run" }
                 dd {
-                    (run_line(&cause.smallest))
+                    (run_links(&cause.smallest))
+                    @if let Some(lab) = &cause.lab { ", in the " (lab) " lab" }
+                    @if !rest.is_empty() { ": " (rest) }
                     @if let Some(drawn) = &cause.drawn { div.note { (drawn) } }
                 }
                 dt { "repeat it" } dd { (command(&cause.smallest.command)) }
@@ -227,13 +246,16 @@ fn table(content: &PageTable) -> Markup {
 }
 
 fn run_line(run: &RunEntry) -> Markup {
+    html! { (run_links(run)) @if !run.what.is_empty() { ": " (run.what) } }
+}
+
+fn run_links(run: &RunEntry) -> Markup {
     let seed = run.name.clone();
     let seed = seed.unwrap_or_else(|| format!("seed {}", run.seed));
     html! {
         @if let Some(page) = &run.page { a href=(address(page)) { (seed) } } @else { (seed) }
         @if let Some(operations) = run.operations { ", " (counted(operations, "operation")) }
         @if let Some(page) = &run.shrunk_page { ", " a href=(address(page)) { "shrunk" } }
-        @if !run.what.is_empty() { ": " (run.what) }
     }
 }
 

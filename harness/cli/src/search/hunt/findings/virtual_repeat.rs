@@ -58,12 +58,10 @@ fn look_for(
     let watch = Stopwatch::start();
     let stop_request = || StopRequest::at(watch, Some(time), plan.lab_kind());
 
+    console::progress("repeating the finding in the virtual lab, to shrink it there");
     let mut tries = 0;
     while tries < INTERLEAVINGS && stop_request() == StopRequest::None && interrupts::count() == 0 {
-        console::progress(&format!(
-            "looking for the finding in the virtual lab, in interleaving {tries}; --no-shrink \
-             leaves that out"
-        ));
+        console::detail(&format!("trying interleaving {tries}"));
         let id = RunId {
             seed: plan.seed,
             interleaving: Some(tries),
