@@ -5,6 +5,7 @@ mod excused;
 use std::borrow::Cow;
 use std::io::Write;
 use std::path::Path;
+use std::time::Duration;
 
 use testimony_checker::Verdict;
 use testimony_history::{Event, Promise, Property};
@@ -236,8 +237,13 @@ fn with_progress(
     if limits.verdict_only {
         return judge(file, &limits);
     }
-    let limit = humantime::format_duration(limits.time());
-    let what = format!("checking {} (--time-limit {limit})", file.name);
+    let mut what = format!("checking {}", file.name);
+    if limits.time() < Duration::MAX {
+        what += &format!(
+            " (--time-limit {})",
+            humantime::format_duration(limits.time())
+        );
+    }
     waiting::during(&what, limits.time(), || judge(file, &limits))
 }
 
