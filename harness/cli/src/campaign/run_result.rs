@@ -198,8 +198,8 @@ impl RunResult {
         faults
     }
 
-    /// The [`faults`](Self::faults), unless the run has tried some and seen none take effect. A node
-    /// may crash of a fault before that is verified.
+    /// The [`faults`](Self::faults), unless the run has tried some and seen none take effect. A
+    /// node may crash of a fault before that is verified.
     pub(crate) fn certain_faults(&self) -> Option<BTreeSet<String>> {
         let faults = self.faults();
         let is_unsure = faults.is_empty() && self.summary.all_injections().failed > 0;

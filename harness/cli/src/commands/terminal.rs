@@ -150,7 +150,7 @@ pub(crate) fn verdict(text: &str) {
     console::warn_on_error(answer(text));
 }
 
-/// Prints the JSON object with `--json`, or else the text and the next command. Returns the outcome.
+/// Prints the JSON object with `--json`, or else the text and the next command.
 pub(crate) fn conclude(format: FormatArgs, text: &str, answer: &Answer) -> RunOutcome {
     let next = NextStep::line_of(answer.next.as_ref());
     if format.json {

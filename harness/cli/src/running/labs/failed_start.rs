@@ -29,8 +29,8 @@ pub(crate) fn explain(failure: Failure, plan: &RunSpec, folder: &RunFolder) -> F
     }
 
     if !plan.has_addresses() && explained.why.to_lowercase().contains(PORT_IS_TAKEN) {
-        explained.why += "\nhint: the nodes share one address, so each needs ports of its own, such as \
-                          {port} and {peer-port}";
+        explained.why += "\nhint: the nodes share one address, so each needs ports of its own, \
+                          such as {port} and {peer-port}";
         if testimony_lab::is_linux() {
             explained.why += ". With `lab = \"netns\"`, all nodes can use the same ports";
         }

@@ -1,4 +1,4 @@
-//! Chooses the passages of a brief report: those that its outcome needs, and as many of them as fit.
+//! Chooses the passages of a brief report: those that its outcome needs, as far as they fit.
 
 use crate::decision::outcome::RunOutcome;
 
