@@ -128,7 +128,7 @@ fn a_run_under_faults_gives_the_same_bytes_for_another_user_in_other_surrounding
     let here = folder.path();
     let run = folder.path().join("runs/latest");
     file(here, "scenario.toml", FAULTS);
-    let passed = typed(here, "run --keep-data").exits_with(0);
+    let passed = typed(here, "run --keep-data --verbose").exits_with(0);
     passed.says(&[
         "6 planned, 6 verified, 6 healed",
         "run once",
@@ -163,9 +163,12 @@ fn workers_that_share_a_port_but_no_data_are_found_and_a_difference_from_linux_i
         sys.argv[2] = own\n\
         ThreadingHTTPServer((";
     change(here, "server.py", "ThreadingHTTPServer((", workers);
-    typed(here, "run --seed 1 --time 200ms --interleavings 0..5")
-        .exits_with(1)
-        .says(&["repeatable: two runs", "unlike on Linux, TCP_INFO"]);
+    typed(
+        here,
+        "run --seed 1 --time 200ms --interleavings 0..5 --verbose",
+    )
+    .exits_with(1)
+    .says(&["repeatable: two runs", "unlike on Linux, TCP_INFO"]);
     let differences = &verdict(here)["virtual"]["differences"];
     assert_eq!(differences.as_array().map(Vec::len), Some(1));
 }
@@ -249,7 +252,10 @@ mod slow {
         let run =
             "run --lab virtual --nodes 3 --rate 20 --time 5s --seed 1 --nemesis power-loss-all";
         typed(folder.path(), run).exits_with(0);
-        let lost = typed(folder.path(), &format!("{run} --bug write-without-sync"));
+        let lost = typed(
+            folder.path(),
+            &format!("{run} --bug write-without-sync --verbose"),
+        );
         lost.exits_with(1)
             .says(&["repeatable: two runs gave the same bytes"]);
     }
@@ -321,7 +327,14 @@ mod slow {
 
     fn search_for_the_race(project: &Path) -> Answer {
         let mut search = command(project);
-        search.args(["run", "--seed", "1", "--interleavings", "0..50"]);
+        search.args([
+            "run",
+            "--seed",
+            "1",
+            "--interleavings",
+            "0..50",
+            "--verbose",
+        ]);
         Answer::of(search.env("MISTAKE", "1").output().expect("it starts"))
     }
 
@@ -340,12 +353,15 @@ mod slow {
     #[test]
     fn a_violation_in_another_lab_names_the_command_that_finds_it_here() {
         let Some(folder) = workplace() else { return };
-        let line = "run --target broadcast --nemesis none --nodes 3 --time 1s --seed 1";
+        let line = "run --target broadcast --nemesis none --nodes 3 --time 1s --seed 1 --verbose";
         let said = typed(folder.path(), line).exits_with(1).stdout;
-        let (_, search) = said.split_once("replay exactly  testimony ").expect(&said);
-        typed(folder.path(), search.lines().next().unwrap())
-            .exits_with(1)
-            .says(&["interleaving", "repeatable: two runs"]);
+        let (_, search) = said.split_once("virtual    testimony ").expect(&said);
+        typed(
+            folder.path(),
+            &format!("{} --verbose", search.lines().next().unwrap()),
+        )
+        .exits_with(1)
+        .says(&["interleaving", "repeatable: two runs"]);
     }
 
     #[test]

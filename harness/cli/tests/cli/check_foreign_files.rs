@@ -55,7 +55,7 @@ fn a_pass_holds_under_every_meaning_of_an_unfamiliar_outcome() {
     };
     let said = [
         "Line 3: the outcome \"bounced\"",
-        "`outcomes.bounced = \"failed\"`",
+        "`--outcomes bounced=failed`",
     ];
     check(&history("bounced", 6), "", 3, &said);
     check(
@@ -73,7 +73,7 @@ fn a_pass_holds_under_every_meaning_of_an_unfamiliar_outcome() {
         &["(first on line 3)"],
     );
     let stale = table(USUAL, &["0,put,a,5,ok", "0,put,a,6,ok", "1,get,a,5,served"]);
-    check(&stale, "", 3, &["`outcomes.served = \"completed\"`"]);
+    check(&stale, "", 3, &["`--outcomes served=completed`"]);
 }
 
 #[test]
@@ -272,7 +272,7 @@ fn what_stands_around_an_answer_is_no_part_of_it() {
         )
     };
     check(&lock("denied"), "", 0, &[]);
-    check(&lock("nope"), "", 3, &["`outcomes.nope = \"refused\"`"]);
+    check(&lock("nope"), "", 3, &["`--outcomes nope=refused`"]);
 }
 
 #[test]
@@ -437,7 +437,7 @@ fn a_printed_reading_gives_the_same_verdict_until_it_is_corrected() {
     let printed = printed.says(&["fields.key = \"key\"", "Line 3"]).stdout;
     let checks = |reading: &str| {
         file(folder.path(), "r.toml", reading);
-        typed(folder.path(), "check --reading r.toml h")
+        typed(folder.path(), "check --reading r.toml h --verbose")
     };
     checks(&printed).exits_with(3);
     let entry = r#"outcomes."sent \"back\"" = "failed""#;
@@ -574,11 +574,11 @@ fn no_verdict_rests_on_a_word_that_is_half_understood() {
     check(&after("0,put,a,6,204 No Content"), "", 1, &[]);
     check(&after("1,get,a,,no such key"), "", 1, &[]);
     check(&after("1,get,a,,token not found"), "", 3, &["no such key"]);
-    check(&after("1,get,a,,unknown key"), "", 3, &["\"absent\""]);
+    check(&after("1,get,a,,unknown key"), "", 3, &["key=absent"]);
     check(&after("1,get,a,,gone"), "", 0, &[]);
     // The same word for a key that nothing wrote shows what it may mean.
     let used = table(USUAL, &["1,get,a,,gone", "0,put,a,5,ok", "1,get,a,,gone"]);
-    check(&used, "", 3, &["`outcomes.gone = \"absent\"`"]);
+    check(&used, "", 3, &["`--outcomes gone=absent`"]);
     let caught = [
         "0 invoke write 1",
         "0 ok write 1 :error :timeout",

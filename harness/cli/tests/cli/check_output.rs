@@ -38,12 +38,12 @@ fn the_easiest_key_is_told_and_the_others_are_named() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     file(folder, "h", history(&three_keys(), None));
-    typed(folder, "check h").exits_with(1).says(&[
+    typed(folder, "check h --verbose").exits_with(1).says(&[
         "on key c",
         "Also not linearizable: \"a\" (",
         "line 14 line 15",
     ]);
-    typed(folder, "check h --key a --html a.html")
+    typed(folder, "check h --key a --html a.html --verbose")
         .exits_with(1)
         .says(&["on key a", "line 2 line 3", "--key=a"]);
     assert!(
@@ -82,7 +82,7 @@ fn a_foreign_file_names_only_keys_that_no_reading_excuses() {
         format!("client,op,key,value,output,start,end,ok\n{rows}"),
     );
     for command in ["check", "explain"] {
-        let said = typed(folder, &format!("{command} h.csv")).exits_with(1);
+        let said = typed(folder, &format!("{command} h.csv --verbose")).exits_with(1);
         let other = if said.stdout.contains("on key a") {
             "d"
         } else {
@@ -134,7 +134,7 @@ fn progress_faults_and_colour_are_shown_as_asked_for() {
     };
     assert!(
         !run("")
-            .complains(&["plan.toml", "--seeds 20"])
+            .complains(&["plan.toml", "one pass says little"])
             .stderr
             .contains("halves for")
     );

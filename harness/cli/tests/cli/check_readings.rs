@@ -152,7 +152,7 @@ fn stale(status: &str) -> String {
 
 #[test]
 fn a_file_that_never_speaks_of_success_accuses_nobody_alone_by_that() {
-    says(&stale(""), &[], 3, &["(`--all-succeeded`)"]);
+    says(&stale(""), &[], 3, &["`--all-succeeded`"]);
     says(&stale(""), &["--all-succeeded"], 1, &["p1 read 1"]);
     says(&stale(",\"ok\":true"), &[], 1, &["p1 read 1"]);
 }

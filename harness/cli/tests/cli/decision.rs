@@ -60,7 +60,7 @@ fn no_excuse_lets_a_stored_run_with_a_bug_pass() {
 fn a_hunt_names_its_first_runs_and_what_its_lab_cannot_show() {
     let folder = tempfile::tempdir().unwrap();
     let hunt = "hunt --nodes 3 --time 2s --rate 30 --seeds 7..8 --no-shrink";
-    let passed = typed(folder.path(), hunt).exits_with(0);
+    let passed = typed(folder.path(), &format!("{hunt} --verbose")).exits_with(0);
     passed.says(&["the failover run: pass", "unexplored the simulator"]);
     let found = typed(folder.path(), &format!("{hunt} --bug local-reads --json")).exits_with(1);
     let found: Value = serde_json::from_str(&found.stdout).unwrap();
@@ -172,7 +172,7 @@ mod slow {
     #[test]
     fn a_hunt_that_chooses_the_virtual_lab_also_runs_in_real_time() {
         let Some(at) = workplace() else { return };
-        let chosen = run_with(at.path(), &[CLIENTS], "hunt --seeds 5..6").exits_with(0);
+        let chosen = run_with(at.path(), &[CLIENTS], "hunt --seeds 5..6 --verbose").exits_with(0);
         let chosen = chosen.says(&["in the virtual lab", "real time 2 runs"]);
         assert!(!chosen.stdout.contains("unexplored"), "{}", chosen.stdout);
         let named = typed(at.path(), "hunt --seeds 5..6 --lab virtual").exits_with(0);

@@ -152,7 +152,11 @@ fn earlier_results_that_cannot_be_used_change_no_exit_code_and_are_not_overwritt
     )
     .exits_with(0)
     .says(&["0 new, compared with 0 earlier hunts"])
-    .complains(&["are about broadcast", "absent.json", "so it stays"]);
+    .complains(&[
+        "are about broadcast",
+        "no earlier hunt yet in absent.json",
+        "so it stays",
+    ]);
     assert_eq!(text_of(at, "results.json"), "{\"mine\": 1}");
 }
 

@@ -18,6 +18,11 @@ fn object_of(at: &Path, line: &str) -> Value {
         object["outcome"].is_string() && object.get("next").is_some(),
         "{line}"
     );
+    assert!(object["warnings"].is_array(), "{line}");
+    assert!(
+        object["outcome"] == "pass" || object["what"].is_string(),
+        "{line}"
+    );
     for field in object.as_object().expect("it is an object").keys() {
         assert!(
             REFERENCE.contains(&format!("\n| `{field}` |")),
@@ -130,6 +135,7 @@ mod slow {
         }
         assert_eq!(commands, ["shrink", "confirm", "keep", "confirm"]);
         let last = follow(at, &object);
-        assert!(last["outcome"] == "pass" && last["next"].is_null());
+        assert_eq!(last["outcome"], "pass");
+        assert_eq!(last["next"], "testimony hunt scenario.toml --json");
     }
 }

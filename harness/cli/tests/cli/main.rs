@@ -39,6 +39,7 @@ mod maelstrom;
 mod manual;
 mod model_program;
 mod namespaces;
+mod output;
 mod own;
 mod pace;
 mod pipelines;

@@ -44,7 +44,7 @@ fn a_program_judges_each_key_and_its_counterexample_is_small_and_stands_alone() 
     by_tickets(&["explain", "right"])
         .exits_with(0)
         .says(&["on 2 keys", "take a → 0"]);
-    by_tickets(&["check", "wrong", "--html", "page"])
+    by_tickets(&["check", "wrong", "--html", "page", "--verbose"])
         .exits_with(1)
         .says(&["take b → 300", "on key b", "stands for all"]);
     by_tickets(&["check", "wrong", "--key", "a"]).exits_with(0);

@@ -58,7 +58,7 @@ fn two_keys_break_a_promise_that_each_keeps() {
     typed(at, "check e/counterexample.jsonl")
         .exits_with(1)
         .says(&["\"sequential\""]);
-    typed(at, "check h --promise linearizable")
+    typed(at, "check h --promise linearizable --verbose")
         .exits_with(1)
         .says(&["not linearizable", "violated sequential consistency"]);
     typed(at, "check h --promise read-your-writes")

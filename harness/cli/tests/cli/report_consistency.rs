@@ -66,8 +66,14 @@ impl Reports {
             return;
         };
         assert_eq!(self.listed.to_lowercase(), headline.to_lowercase());
+        let whole = in_one_line(&self.whole).to_lowercase();
+        assert!(whole.contains(&headline.to_lowercase()), "{}", self.whole);
+
+        let first = self.verdict["harm"]["headline"]
+            .as_str()
+            .unwrap_or(headline);
         let brief = in_one_line(&self.brief).to_lowercase();
-        assert!(brief.contains(&headline.to_lowercase()), "{}", self.brief);
+        assert!(brief.contains(&first.to_lowercase()), "{}", self.brief);
     }
 
     fn has_the_table_in_the_timeline(&self) {
@@ -92,6 +98,7 @@ impl Reports {
         let kinds = [
             (" led", "leads"),
             (" took over", "leads"),
+            (" was elected", "leads"),
             (" killed", "crashed"),
             (" restarted", "started"),
             (" healed", "healed"),
@@ -207,7 +214,7 @@ fn workers_and_the_shrinker_are_brief_unless_verbose_and_junit_has_all() {
     std::fs::write(at.join("a.toml"), "sim.audit = false").unwrap();
     let run = "run a.toml --lab sim --bug half-quorum --time 3s --rate 30 --seeds 2 --jobs 2";
     let brief = typed(at, &format!("{run} --junit junit.xml")).exits_with(1);
-    assert!(!brief.says(&["--verbose prints"]).stdout.contains("how bad"));
+    assert!(!brief.stdout.contains("how bad"));
     assert!(text_of(at, "junit.xml").contains("how bad"));
     typed(at, &format!("{run} --verbose")).says(&["how bad"]);
     let shrunk = typed(at, "shrink runs/latest --tries 1")

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::harness::{Harness, processes_in};
-use crate::program::{file, testimony, typed, wait_for};
+use crate::program::{testimony, typed, wait_for};
 use serde_json::Value;
 
 fn folder() -> tempfile::TempDir {
@@ -113,46 +113,6 @@ fn a_run_stopped_by_a_violation_that_is_none_is_undecided_never_green() {
 }
 
 #[test]
-fn a_pass_leads_to_a_hunt_unless_an_option_has_changed_the_scenario() {
-    let folder = folder();
-    let at = folder.path();
-    file(
-        at,
-        "calm.toml",
-        "lab = 'sim'\ntime = '1s'\nnemesis = 'none'",
-    );
-    let plain = typed(at, "run calm.toml").exits_with(0);
-    plain.complains(&["next: testimony hunt calm.toml"]);
-    let changed = typed(at, "run calm.toml --nodes 3").exits_with(0);
-    assert!(!changed.stderr.contains("next:"), "{}", changed.stderr);
-}
-
-#[test]
-fn the_refusal_of_a_fault_names_the_labs_that_have_it() {
-    let folder = tempfile::tempdir().unwrap();
-    typed(folder.path(), "run --nemesis clock-skew")
-        .exits_with(2)
-        .complains(&["the process lab cannot inject", "--lab netns"]);
-}
-
-/// A simulation from before 0.1.2 stored its stall only as a list of silent nodes.
-#[test]
-fn a_stored_simulation_with_a_silent_node_is_a_violation_unless_the_silence_was_excused() {
-    let folder = folder();
-    let words = "run --lab sim --time 2s --rate 50 --seed 3 --nemesis none";
-    typed(folder.path(), words).exits_with(0);
-    let path = folder.path().join("runs/latest/summary.json");
-    let mut closing: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
-    closing["summary"]["recovery"] = serde_json::json!({"not-recovered": {"silent": ["n2"]}});
-    fs::write(&path, closing.to_string()).unwrap();
-    typed(folder.path(), "report runs/latest").exits_with(1);
-    closing["silence_is_excused"] = true.into();
-    fs::write(&path, closing.to_string()).unwrap();
-    // The node is not accused, but nothing shows that it serves either.
-    typed(folder.path(), "report runs/latest").exits_with(4);
-}
-
-#[test]
 fn without_faults_a_run_is_not_broken() {
     let folder = folder();
     let words = "run --lab sim --time 2s --rate 50 --seed 3 --nemesis none --nodes 3 --json";
@@ -181,11 +141,7 @@ fn a_harness_that_is_killed_leaves_no_process_and_a_readable_recording() {
     // A run that did not finish proves nothing.
     testimony(folder.path(), &["check", "runs/latest"]).exits_with(4);
     let report = testimony(folder.path(), &["report", "runs/latest"]).exits_with(4);
-    assert!(
-        !report.stdout.contains("operations none"),
-        "{}",
-        report.stdout
-    );
+    assert!(!report.stdout.contains(" 0 completed"), "{}", report.stdout);
 }
 
 #[test]

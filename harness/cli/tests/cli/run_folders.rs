@@ -105,7 +105,7 @@ mod slow {
         let folder = folder.path();
         let answer = typed(
             folder,
-            "run --bug local-reads --nodes 3 --time 15s --seed 1",
+            "run --bug local-reads --nodes 3 --time 15s --seed 1 --verbose",
         )
         .exits_with(1);
         assert!(

@@ -79,6 +79,15 @@ fn reports(
     faults: &[InjectionRecord],
     failover: Option<u64>,
 ) -> ([String; 3], Json) {
+    reports_with_status(model, operations, faults, status(failover))
+}
+
+fn reports_with_status(
+    model: &str,
+    operations: &[Operation],
+    faults: &[InjectionRecord],
+    status: Vec<StatusSample>,
+) -> ([String; 3], Json) {
     let mut file = format!("{}\n", json!({"testimony": 1, "model": model}));
     for (process, operation) in operations.iter().enumerate() {
         let Operation {
@@ -107,7 +116,7 @@ fn reports(
     let sample = Sample {
         recording: read(file.as_bytes(), &ReadOptions::default()).expect("it is well-formed"),
         injections: faults.to_vec(),
-        status: status(failover),
+        status,
     };
     let model = sample.recording.header.model.expect("the header names it");
     let (history, _) = sample.recording.history(model).expect("it pairs");
@@ -193,6 +202,22 @@ fn the_story_has_the_last_fault_of_the_node_that_answered_wrongly() {
     assert!(text.contains("2.010 s    n3 cut off"), "{text}");
     assert!(text.contains("7.000 s    n2 killed"), "{text}");
     assert_eq!(text.matches("n2 killed").count(), 1, "{text}");
+}
+
+#[test]
+fn the_story_has_an_election_right_before_the_wrong_answer() {
+    let operations = [
+        call(1_000, "n3", "write", json!(1), "ok"),
+        call(2_500, "n3", "write", json!(2), "ok"),
+        call(8_000, "n3", "read", json!(1), "ok"),
+    ];
+    // The sample at 7.8 s has no leader, and then the same node leads again.
+    let mut samples = status(None);
+    for node in samples[77].nodes.values_mut() {
+        node.role = None;
+    }
+    let ([text, ..], _) = reports_with_status("register", &operations, &[], samples);
+    assert!(text.contains("7.900 s    n3 was elected"), "{text}");
 }
 
 #[test]

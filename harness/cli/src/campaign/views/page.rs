@@ -364,3 +364,60 @@ fn link(out: &Path, run: &str) -> Option<String> {
             .to_string(),
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use testimony_report::RunOutcome;
+
+    use super::*;
+    use crate::campaign::run_result::RunResult;
+    use crate::campaign::schedule::{RunId, Seeds};
+    use crate::campaign::subject::Subject;
+
+    /// Each run has a signature, followed by those that came before it.
+    fn hunt(runs: &[&[&str]]) -> Results {
+        let subject = Subject {
+            lab: "virtual".to_owned(),
+            ..Subject::default()
+        };
+        let mut results = Results::new(subject, &Seeds::of(&(0..9), None));
+        for (seed, signatures) in (0..).zip(runs) {
+            let mut run = RunResult::without_plan(RunId::default(), signatures[0].to_owned());
+            run.id.seed = seed;
+            run.outcome = RunOutcome::Violation;
+            run.preceded_by = signatures[1..].iter().map(ToString::to_string).collect();
+            results.add(&run);
+        }
+        results
+    }
+
+    fn page(results: &Results) -> String {
+        Review::new(results).to_page(Path::new(".")).to_html()
+    }
+
+    #[test]
+    fn a_finding_stands_under_another_only_if_that_came_first_in_all_its_runs() {
+        let html = page(&hunt(&[
+            &["stale", "crash"],
+            &["lost", "crash"],
+            &["lost"],
+            &["crash"],
+            &["stall"],
+        ]));
+        let places = ["lost", "crash", "stale", "stall"]
+            .map(|name| html.find(&format!("<h3>{name}")).unwrap());
+        assert!(places.is_sorted(), "{places:?}");
+        assert_eq!(html.matches(" follows\"").count(), 1);
+    }
+
+    #[test]
+    fn a_finding_in_real_time_has_its_own_lab() {
+        let mut results = hunt(&[&["stale"]]);
+        results.change_run(RunId::default(), &|run| {
+            run.lab = Some("process".to_owned())
+        });
+        let html = page(&results);
+        assert!(html.contains("in the virtual lab and the process lab"));
+        assert!(html.contains(", in the process lab"));
+    }
+}

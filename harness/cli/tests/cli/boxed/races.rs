@@ -22,7 +22,7 @@ fn store() -> Option<TempDir> {
 fn an_unlocked_addition_is_found_named_replayed_and_searched_for_after_a_rebuild() {
     let Some(folder) = store() else { return };
     let here = folder.path();
-    let hunt = "hunt count.toml --lab virtual --set MISTAKE=1 --seeds 0..20";
+    let hunt = "hunt count.toml --lab virtual --set MISTAKE=1 --seeds 0..20 --verbose";
     let hunted = typed(here, hunt);
     if hunted.stdout.contains("no debug registers") {
         return skip_without("debug-registers", "no thread can be held");

@@ -57,7 +57,7 @@ fn between<'a>(text: &'a str, before: &str, after: &str) -> &'a str {
 fn gdb_shows_another_user_the_stale_value_that_a_packed_server_is_about_to_send() {
     let Some(folder) = project() else { return };
     let here = folder.path();
-    typed(here, "run")
+    typed(here, "run --verbose")
         .exits_with(1)
         .says(&["--stop-at finding"]);
     assert!(text_of(here, "runs/latest/report.html").contains("replay . --stop-at finding"));
@@ -165,7 +165,7 @@ fn a_crash_behind_a_script_shows_the_frames_of_its_thread_without_their_argument
         "seed",
         "virtual.environment.MISTAKE = \"crash\"\nseed",
     );
-    typed(here, "run").exits_with(1).says(&[
+    typed(here, "run --verbose").exits_with(1).says(&[
         "replay: | #0 look_up (...) at cache.c:21 | #1 serve",
         "two runs gave the same bytes",
     ]);

@@ -165,11 +165,11 @@ fn options(scenario: &str, out: &Path) -> Options {
 fn a_pass_names_what_the_protocol_did_not_show() {
     let out = tempfile::tempdir().unwrap();
     let hidden = simulate::<Flawed>(&super::options("none", out.path())).unwrap();
-    let unchecked = "not checked  logs and votes, equal replicas, catching up, progress under a";
+    let unchecked = "unchecked    logs and votes, equal replicas, catching up, progress under a";
     assert!(hidden.to_string().contains(unchecked), "{hidden}");
 
     let shown = simulate::<Wrapped<true>>(&options(NO_FAULTS, out.path())).unwrap();
-    assert!(!shown.to_string().contains("not checked"), "{shown}");
+    assert!(!shown.to_string().contains("unchecked"), "{shown}");
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn a_protocol_that_shows_its_log_has_to_catch_up_unless_it_says_otherwise() {
 
     let excused = options(&format!("settings.excuse = 'lag'\n{behind}"), out.path());
     let green = simulate::<Wrapped<true>>(&excused).unwrap().to_string();
-    assert!(green.contains("not checked  catching up"), "{green}");
+    assert!(green.contains("unchecked    catching up"), "{green}");
 }
 
 #[test]
@@ -271,7 +271,7 @@ fn a_rule_that_is_switched_off_is_named_by_the_pass() {
         out.path(),
     );
     let green = simulate::<Wrapped<false>>(&options).unwrap().to_string();
-    let unchecked = "not checked  Durable Promises, Safe Commits";
+    let unchecked = "unchecked    Durable Promises, Safe Commits";
     assert!(green.contains(unchecked), "{green}");
 }
 

@@ -143,7 +143,7 @@ mod slow {
             );
             let code = i32::from(way == "split");
             let run = format!(
-                "run --nemesis none --seed 1 --workload {workload} --nodes {}",
+                "run --verbose --nemesis none --seed 1 --workload {workload} --nodes {}",
                 code + 1
             );
             typed(folder, &run).exits_with(code).says(&[if code == 0 {

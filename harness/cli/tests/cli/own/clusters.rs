@@ -57,7 +57,7 @@ fn a_dead_node_is_shown_before_the_contradiction() {
         &[(role, "(seed 1) n3 ended by itself: alas")],
         |folder, role, words| {
             change(folder, SCENARIO, "leader = true\n", role);
-            let run = "run --time 2s --nemesis none --seed 1 --to-the-end";
+            let run = "run --time 2s --nemesis none --seed 1 --to-the-end --verbose";
             let answer = typed(folder, run).exits_with(1).says(&[words]);
             assert!(!answer.stdout.contains("every node served"));
         },

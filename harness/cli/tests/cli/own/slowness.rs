@@ -83,9 +83,12 @@ mod slow {
             "verify_timeout = '1s'\nrecovery = '3s'",
             &["0s"],
         );
-        let answer = typed(folder, "run --time 1s --seed 1 --require-recovery 3s")
-            .exits_with(1)
-            .says(&["n2 did not serve within 3s", "`verify_timeout`"]);
+        let answer = typed(
+            folder,
+            "run --time 1s --seed 1 --require-recovery 3s --verbose",
+        )
+        .exits_with(1)
+        .says(&["n2 did not serve within 3s", "`verify_timeout`"]);
         assert!(!answer.stdout.contains("every node served"));
     }
 }
