@@ -55,15 +55,16 @@ pub(crate) fn overridden(mut plan: RunSpec, overrides: &Overrides) -> Result<Run
         let pair = pair.split_once('=').context("--set takes NAME=VALUE");
         let (name, value) = pair.map_err(Failure::usage)?;
         let set = plan.set_variable(name, value).context("--set");
-        set.map_err(Failure::usage)?;
+        let hint = "--set changes only variables and secrets; a setting goes into [settings]";
+        set.map_err(|error| Failure::usage_with_hint(error, Some(hint)))?;
         typed.push(name);
     }
     for (name, value) in plan.variables() {
         let differs =
             std::env::var(&name).is_ok_and(|exported| !exported.is_empty() && exported != value);
         if differs && !typed.contains(&name.as_str()) {
-            console::tell(&format!(
-                "warning: this run takes {name} from its plan and not from the environment; \
+            console::warn(&format!(
+                "this run takes {name} from its plan and not from the environment; \
                  --set {name}=VALUE changes it"
             ));
         }
@@ -85,7 +86,7 @@ pub(crate) fn warn_of_unused_keys(plan: &RunSpec, draft: &Draft) {
         plan.keys_of_other_workloads(),
     ];
     for sentence in unused.concat() {
-        console::tell(&format!("warning: {sentence}"));
+        console::warn(&sentence);
     }
 }
 

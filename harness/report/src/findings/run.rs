@@ -29,6 +29,7 @@ use crate::findings::report::Report;
 use crate::findings::stopped_early::StoppedEarly;
 use crate::findings::virtual_lab::Repetition;
 use crate::scene::band::Band;
+use crate::words::table::LabelledRow;
 use crate::words::{advice, links, phrase};
 use logs::{LogFile, Step};
 
@@ -124,6 +125,14 @@ impl Report<'_> {
         format!("{system} {what} (seed {seed})")
     }
 
+    /// The names of the faults that the run has injected. One that was not seen to take effect may
+    /// still have done so.
+    #[doc(hidden)]
+    pub fn fault_names(&self) -> BTreeSet<String> {
+        let injections = self.run.iter().flat_map(|run| run.injections);
+        injections.map(|fault| fault.name().to_owned()).collect()
+    }
+
     /// Whether operations were recorded, which a workload program need not do.
     pub(crate) fn has_history(&self) -> bool {
         self.run.as_ref().is_none_or(|run| run.spec.has_history())
@@ -132,13 +141,10 @@ impl Report<'_> {
     /// The reasons why a run tested too little, in sentences. Causes, such as a node that exited,
     /// come before their effects, such as missing final reads.
     pub(super) fn shortcomings_of_run(&self, run: &RunFacts<'_>) -> Vec<String> {
-        let follows = |gap: &Gap| {
-            matches!(
-                gap.reason,
-                Reason::Shortcoming(_) | Reason::TooSlow { .. } | Reason::Unseen(_)
-            )
-        };
-        let (effects, causes): (Vec<Gap>, Vec<Gap>) = run.gaps().into_iter().partition(follows);
+        let (effects, causes): (Vec<Gap>, Vec<Gap>) = run
+            .gaps()
+            .into_iter()
+            .partition(|gap| gap.reason.is_effect());
         let mut said = Vec::from_iter(causes.iter().map(|gap| gap.reason.to_string()));
         // A crash, a stall or a failure of the user's own test explains skipped faults and missing
         // reads, and advice on those would mislead.
@@ -180,7 +186,7 @@ impl Report<'_> {
     }
 
     /// The remarks on what a run has adjusted and on its virtual lab, each with a one-word label.
-    pub(crate) fn remarks(&self) -> Vec<(&'static str, String)> {
+    pub(crate) fn remarks(&self) -> Vec<LabelledRow> {
         let Some(run) = &self.run else {
             return Vec::new();
         };
@@ -200,7 +206,7 @@ impl Report<'_> {
 
     /// The remarks, as sentences without labels.
     pub(crate) fn remarks_in_sentences(&self) -> impl Iterator<Item = String> {
-        let sentence = |(_, text): (_, String)| phrase::printable(&phrase::sentence(&(text + ".")));
+        let sentence = |row: LabelledRow| phrase::printable(&phrase::sentence(&(row.text + ".")));
         self.remarks().into_iter().map(sentence)
     }
 }
@@ -274,12 +280,9 @@ impl<'a> RunFacts<'a> {
 
     /// How many of the report's shortcomings are about the run as a whole, and so lead it.
     pub(crate) fn leading_shortcomings(&self) -> usize {
-        let leads = |gap: &&Gap| {
-            !matches!(
-                gap.reason,
-                Reason::Symptom(_) | Reason::Shortcoming(_) | Reason::Unseen(_)
-            )
-        };
+        // A symptom is printed among the findings.
+        let leads =
+            |gap: &&Gap| !gap.reason.is_effect() && !matches!(gap.reason, Reason::Symptom(_));
         self.gaps().iter().filter(leads).count()
     }
 
@@ -445,30 +448,40 @@ impl<'a> RunFacts<'a> {
         let summary = self.summary;
         let has_program = self.spec.workload_program().is_some();
         let served = if has_program { "answered" } else { "served" };
+        let had_faults = summary.all_injections().planned > 0 || !self.injections.is_empty();
 
         let recovery = match &summary.recovery {
             Recovery::NotReached => "the run ended before the cluster was healed".to_owned(),
             Recovery::NotAsked => "recovery was not checked".to_owned(),
             Recovery::Recovered { after } => {
-                let after = phrase::duration(Nanos::from(*after).0);
+                let when = if had_faults {
+                    format!(
+                        " {} after the last heal",
+                        phrase::duration(Nanos::from(*after).0)
+                    )
+                } else {
+                    String::new()
+                };
                 // The summary may count a dead node as serving, if its clients went on to another.
                 let down = self.left_down();
                 let names = down.join(", ");
                 if down.is_empty() {
-                    format!("every node {served} {after} after the last heal")
+                    format!("every node {served}{when}")
                 } else if self.answer_at_end(&down) {
                     format!("the run did not wait for {names} to serve again")
                 } else if down.len() == self.plan.node_names().len() {
                     format!("{names} did not come back")
                 } else {
-                    format!(
-                        "{names} did not come back; the other nodes {served} {after} after the \
-                         last heal"
-                    )
+                    format!("{names} did not come back; the other nodes {served}{when}")
                 }
             }
             Recovery::NotRecovered { silent } => {
-                format!("{} took no update after the last heal", silent.join(", "))
+                let when = if had_faults {
+                    "after the last heal"
+                } else {
+                    "at the end"
+                };
+                format!("{} took no update {when}", silent.join(", "))
             }
         };
 

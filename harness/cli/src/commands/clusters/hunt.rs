@@ -11,16 +11,14 @@ use testimony_report::RunOutcome;
 
 use super::output::{self, Output};
 use super::{dry_run, namespaces};
-use crate::answer::NextStep;
 use crate::campaign::review::Review;
-use crate::campaign::views::files::ResultFiles;
 use crate::campaign::views::json::Lists;
 use crate::commands::args::HuntArguments;
 use crate::commands::terminal;
 use crate::running::scenario_file;
-use crate::search::hunt;
 use crate::search::hunt::findings::FirstFinding;
 use crate::search::hunt::setup::HuntSetup;
+use crate::search::hunt::{self, FinishedHunt};
 use crate::shell::failure::Failure;
 use crate::shell::{chance, console, program};
 use lab::LabChoice;
@@ -39,7 +37,8 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
         if !setup.hunt.first_runs(0).is_empty() {
             console::progress("a hunt measures the failover first, and its times may then differ");
         }
-        return dry_run::describe(setup.plan(draft)?).map(RunOutcome::exit_code);
+        return dry_run::describe(setup.plan(draft)?, arguments.format(), None)
+            .map(RunOutcome::exit_code);
     }
     if setup.lab.row().has_addresses && !inside {
         return match arguments.lab {
@@ -76,16 +75,40 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
     if finished.first.is_none() {
         write_for_ci(&mut output, &review, None);
     }
-    if let Some(shrunk) = &finished.shrunk
-        && !arguments.json
-    {
-        terminal::verdict(&format!("{}\n", shrunk.text));
-    }
-    terminal::verdict(&answer(arguments, &review, &finished.files));
     if !setup.names_a_system {
         output.warn(scenario_file::BUNDLED);
     }
-    Ok(finished.results.outcome().exit_code())
+    let lists = match arguments.shard {
+        Some(_) => Lists::OfRuns,
+        None => Lists::OfCauses,
+    };
+    let answer = review.to_answer(lists, &finished.files);
+    let text = closing_text(&review, &finished);
+    Ok(terminal::conclude(arguments.format(), &text, &answer).exit_code())
+}
+
+/// What a hunt prints at its end. The report of its first finding has the banner, if there is one.
+fn closing_text(review: &Review<'_>, finished: &FinishedHunt) -> String {
+    let layout = console::installed().layout();
+    let mut text = String::new();
+    if let Some(shrunk) = &finished.shrunk {
+        let told = if layout.is_brief() {
+            &shrunk.brief_text
+        } else {
+            &shrunk.text
+        };
+        text += &format!("{}\n\n", told.trim_end());
+    }
+
+    let heading = match finished.first {
+        Some(_) => review.title(),
+        None => review.headline(),
+    };
+    format!(
+        "{text}{heading}\n{}{}",
+        review.to_rows(layout),
+        finished.files.to_line()
+    )
 }
 
 /// Writes the JUnit file, and the summary and the annotations of a job on GitHub.
@@ -97,16 +120,6 @@ fn write_for_ci(output: &mut Output, review: &Review<'_>, first: Option<&FirstFi
     }
     output.add(review.to_junit(first.map(|first| &first.run)));
     output.close();
-}
-
-fn answer(arguments: &HuntArguments, review: &Review<'_>, files: &ResultFiles) -> String {
-    if !arguments.json {
-        review.to_summary() + &files.to_line() + &NextStep::line_of(review.next().as_ref())
-    } else if arguments.shard.is_some() {
-        review.to_json(Lists::OfRuns, files)
-    } else {
-        review.to_json(Lists::OfCauses, files)
-    }
 }
 
 /// A plan of the hunt with its first seed, and the scenario. It serves to find mistakes before a

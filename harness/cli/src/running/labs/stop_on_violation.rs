@@ -79,7 +79,7 @@ impl StopOnViolation {
             Ok(Some(found)) if stop(&interrupter) => Some(found),
             Ok(_) => None,
             Err(failure) => {
-                console::tell(&format!("warning: the run is no longer watched: {failure}"));
+                console::warn(&format!("the run is no longer watched: {failure}"));
                 None
             }
         });
@@ -90,8 +90,8 @@ impl StopOnViolation {
     pub(crate) fn end(self) -> Option<StoppedEarly> {
         drop(self.over);
         self.thread.join().unwrap_or_else(|_| {
-            console::tell(
-                "warning: watching the run failed; this is a bug in Testimony, please \
+            console::warn(
+                "watching the run failed; this is a bug in Testimony, please \
                 report it",
             );
             None
@@ -102,7 +102,7 @@ impl StopOnViolation {
 fn stop(interrupter: &Interrupter) -> bool {
     let stopped = interrupter.interrupt_once();
     if stopped {
-        console::progress("stopping early: healing and reading every key (--to-the-end goes on)");
+        console::progress("a wrong answer: stopping early (--to-the-end goes on)");
     }
     stopped
 }
@@ -129,7 +129,7 @@ fn watch(
         live.catch_up(false)?;
 
         if let Some(violation) = live.violation() {
-            console::progress(&format!("violation: {}", described(violation)));
+            console::detail(&format!("violation: {}", described(violation)));
             let event = violation.event;
             return Ok(Some(StoppedEarly {
                 event: event.index,

@@ -171,7 +171,7 @@ impl Hunter {
                 lacks_debug_registers: sample.lacks_debug_registers,
             };
             if let Some(obstacle) = races.obstacle() {
-                console::tell(&format!("warning: {obstacle}"));
+                console::warn(obstacle);
             }
             self.note(|facts| facts.races = Some(races));
 
@@ -247,7 +247,7 @@ impl Hunter {
                 "trying that rate without faults".to_owned()
             }
             FirstRun::WithoutFaults => "trying the full rate without faults".to_owned(),
-            FirstRun::Sample => "single-stepping the nodes, to find places for races".to_owned(),
+            FirstRun::Sample => "preparing the search for races".to_owned(),
             FirstRun::RealTime => format!("trying real time, in the {} lab", setup.lab),
             FirstRun::Failover | FirstRun::LongFailover => {
                 "measuring how long the cluster takes to replace its leader".to_owned()
