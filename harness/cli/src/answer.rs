@@ -72,14 +72,19 @@ impl NextStep {
         }
         let lab = plan.lab_kind().row();
         // An external cluster keeps its state from one try to the next, so it is not shrunk.
-        let command = if lab.nodes == NodeSource::Running || plan.script.is_some() {
-            "confirm"
-        } else if lab.repeatable {
-            "shrink"
+        if lab.nodes == NodeSource::Running || plan.script.is_some() {
+            return Some(NextStep::on("confirm", folder));
+        }
+        Some(NextStep::shrinking(plan, folder))
+    }
+
+    /// The command that shrinks the plan of a run.
+    pub(crate) fn shrinking(plan: &RunSpec, folder: &Path) -> Self {
+        if plan.lab_kind().row().repeatable {
+            NextStep::on("shrink", folder)
         } else {
-            "shrink --plan"
-        };
-        Some(NextStep::on(command, folder))
+            NextStep::on("shrink --plan", folder)
+        }
     }
 
     pub(crate) fn command(&self) -> String {

@@ -197,6 +197,11 @@ impl DecidedRun {
         self.recap = recap::story(&report, &log);
     }
 
+    /// The numbers of the injections that the report names on the way to the finding.
+    pub(crate) fn named_injections(&self) -> Vec<u64> {
+        Vec::from_iter(self.recap.iter().filter_map(|step| step.injection))
+    }
+
     /// Adds to a hold the functions in which its thread stood.
     pub(crate) fn add_frames(&mut self, hold: usize, frames: Vec<String>) {
         if let Some(hold) = self.artifacts.holds.get_mut(hold) {

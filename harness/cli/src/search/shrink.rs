@@ -1,5 +1,6 @@
 //! Shrinks a failed run to a smaller plan with the same finding, and records that as a new run.
 
+pub(crate) mod allowance;
 mod breakpoints;
 mod fairness;
 mod held_calls;
@@ -30,9 +31,8 @@ use crate::files::runs::Runs;
 use crate::judge::decided_run::DecidedRun;
 use crate::running::runner::Runner;
 use crate::shell::failure::Failure;
-use crate::shell::interrupts;
 use crate::shell::limits::Limits;
-use crate::shell::stopwatch::Stopwatch;
+use allowance::{Allowance, ShrinkEnding};
 
 /// The most smaller plans that are tried, unless `--tries` gives another number.
 pub(crate) const SHRINK_TRIES: u64 = 20_000;
@@ -65,6 +65,13 @@ impl ShrinkOptions {
             simulator: Simulator::BUNDLED,
         }
     }
+
+    /// Starts the clock. `usual` is the lab's default for the time limit.
+    fn allowance(&self, usual: Duration) -> Allowance {
+        let within = self.within.unwrap_or(usual);
+        let within = self.time_left.map_or(within, |left| left.min(within));
+        Allowance::new(self.tries, within)
+    }
 }
 
 /// The run of the smallest plan that was found.
@@ -77,6 +84,7 @@ pub(crate) struct Shrunk {
     /// How many calls the shrunk run made, and how many of its faults took effect.
     pub(crate) operations: u64,
     pub(crate) faults: u64,
+    pub(crate) ending: ShrinkEnding,
 }
 
 pub(crate) fn shrink(options: &ShrinkOptions) -> Result<Shrunk, Failure> {
@@ -96,12 +104,12 @@ pub(crate) fn shrink(options: &ShrinkOptions) -> Result<Shrunk, Failure> {
 }
 
 /// Runs and records the shrunk plan, checks that it still fails, and appends its timeline to
-/// `text`.
+/// the summary.
 fn conclude(
     options: &ShrinkOptions,
     earlier: &RunFolder,
     shrunk: &RunSpec,
-    text: String,
+    summary: ShrinkSummary,
 ) -> Result<Shrunk, Failure> {
     let mut runner = Runner::new(Runs::usual(&options.out), &options.limits);
     runner.simulator = options.simulator;
@@ -113,27 +121,27 @@ fn conclude(
         );
         return Err(Failure::Broken(why));
     }
-    Ok(with_story(text, &again))
+    Ok(with_story(summary, &again))
 }
 
-/// Builds the result of shrinking: `text`, followed by the folder, the timeline and the finding of
-/// the shrunk run.
-fn with_story(mut text: String, again: &DecidedRun) -> Shrunk {
-    let _ = writeln!(text, "  recorded in {}\n", again.folder().display());
+/// Builds the result of shrinking: the summary, followed by the folder, the timeline and the
+/// finding of the shrunk run.
+fn with_story(summary: ShrinkSummary, again: &DecidedRun) -> Shrunk {
+    let ShrinkSummary { mut text, ending } = summary;
+    let _ = writeln!(text, "  recorded in {}", again.folder().display());
     let report = again.report();
     let finding = report
         .finding()
         .filter(|finding| finding.kind != FindingKind::Invariant);
     let finding = finding.map(|finding| format!("  {}", finding.text));
-    // The 3 is for the lines printed afterwards: an empty one, the report's path and the next
-    // command.
+    // The 2 is for the lines printed afterwards: the report's path and the next command.
     let other_lines =
-        text.lines().count() + finding.iter().flat_map(|text| text.lines()).count() + 3;
+        text.lines().count() + finding.iter().flat_map(|text| text.lines()).count() + 2;
     for sentence in again.story_beside(other_lines).into_iter().chain(finding) {
         let _ = writeln!(text, "{sentence}");
     }
     if let Some(page) = again.page() {
-        let _ = writeln!(text, "\nreport: {page}");
+        let _ = writeln!(text, "report: {page}");
     }
     let summary = report.run.as_ref().map(|run| run.summary);
     Shrunk {
@@ -142,6 +150,7 @@ fn with_story(mut text: String, again: &DecidedRun) -> Shrunk {
         what: report.in_a_sentence(),
         operations: summary.map_or(0, |summary| summary.invoked()),
         faults: summary.map_or(0, |summary| summary.all_injections().verified),
+        ending,
     }
 }
 
@@ -178,59 +187,25 @@ fn smallest(
         .shrink(guesses)
 }
 
-/// How many tries are left, by their number and by time.
-struct Allowance {
-    left: u64,
-    made: u64,
-    seconds_max: f64,
-    caller: Caller,
-    watch: Stopwatch,
+/// What shrinking has achieved, and how it has ended.
+struct ShrinkSummary {
+    text: String,
+    ending: ShrinkEnding,
 }
 
-impl Allowance {
-    fn new(options: &ShrinkOptions, plan: &RunSpec, usual: Duration) -> Self {
-        let within = options.within.unwrap_or(usual);
-        let within = options.time_left.map_or(within, |left| left.min(within));
-        Allowance {
-            left: options.tries,
-            made: 0,
-            caller: Caller::of(plan),
-            seconds_max: within.as_secs_f64(),
-            watch: Stopwatch::start(),
+impl ShrinkSummary {
+    fn new(
+        finding: &str,
+        before: &Size,
+        after: &Size,
+        allowance: &Allowance,
+        caller: Caller,
+    ) -> Self {
+        let tries = allowance.in_words(caller);
+        ShrinkSummary {
+            text: format!("{finding}: from {before}\n  to {after}\n  {tries}\n"),
+            ending: allowance.ending(),
         }
-    }
-
-    /// Whether one more try may be made, which is then counted.
-    fn take(&mut self) -> bool {
-        if self.is_spent() {
-            self.give_up();
-            return false;
-        }
-        self.left -= 1;
-        self.made += 1;
-        true
-    }
-
-    fn is_spent(&self) -> bool {
-        self.left == 0 || self.watch.seconds() > self.seconds_max
-    }
-
-    fn give_up(&mut self) {
-        self.left = 0;
-    }
-
-    fn summary(&self, finding: &str, before: &Size, after: &Size) -> String {
-        let made = self.made;
-        let seconds = self.watch.seconds();
-        let bound = if !self.is_spent() {
-            String::new()
-        } else if interrupts::count() > 0 {
-            "; interrupted, so a smaller plan may exist".to_owned()
-        } else {
-            let hint = self.caller.how_to_shrink_longer();
-            format!("; stopped at the limit, so a smaller plan may exist ({hint})")
-        };
-        format!("{finding}: from {before}\n  to {after}\n  {made} tries in {seconds:.1} s{bound}\n")
     }
 }
 

@@ -296,7 +296,8 @@ mod slow {
         let shrunk = testimony(here, &["shrink", &red, "--tries", "12"]).exits_with(1);
         shrunk.says(&["12 tries", "calls add"]);
         let late = testimony(here, &["shrink", &red, "--within", "1ms"]).exits_with(1);
-        late.says(&["0 tries"]).complains(&["going on from"]);
+        late.says(&["0 tries", "next: testimony shrink --plan --within"])
+            .complains(&["going on from"]);
         assert!(text_of(&run, "plan.toml").contains("repeated = true"));
 
         change(here, "server.py", "nullcontext()", "threading.Lock()");

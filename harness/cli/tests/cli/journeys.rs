@@ -62,18 +62,23 @@ impl Journey<'_> {
     fn travel(&self) {
         let hunted = self.hunt("");
         // In real time a hunt leaves the shrinking to its user.
-        self.prove_the_fix(if next(&hunted).starts_with("shrink") {
+        let shrunk = if next(&hunted).starts_with("shrink") {
             self.follow(&hunted, "shrink --plan", 1)
         } else {
             hunted
-        });
+        };
+        self.prove_the_fix(self.follow(&shrunk.says(&["tries in"]), "confirm", 1));
     }
 
     /// Shrinking to the end takes hundreds of runs. The simulated journeys make them, and so do
     /// those with a wrong answer in the virtual lab and the process lab.
     fn travel_with_few_tries(&self) {
         let shrink = next(&self.hunt("--no-shrink"));
-        self.prove_the_fix(typed(self.at, &format!("{shrink} --tries 12")).exits_with(1));
+        let shrunk = typed(self.at, &format!("{shrink} --tries 12")).exits_with(1);
+        // A shrink that was cut short names itself as the next command.
+        let line = next(&shrunk.says(&["tries in"]));
+        let (_, run) = line.rsplit_once(' ').expect("a folder");
+        self.prove_the_fix(typed(self.at, &format!("confirm {run}")).exits_with(1));
     }
 
     fn hunt(&self, options: &str) -> Answer {
@@ -81,8 +86,7 @@ impl Journey<'_> {
         hunted.exits_with(1).says(&["VIOLATION", self.cause])
     }
 
-    fn prove_the_fix(&self, shrunk: Answer) {
-        let confirmed = self.follow(&shrunk.says(&["tries in"]), "confirm", 1);
+    fn prove_the_fix(&self, confirmed: Answer) {
         let confirmed = confirmed.says(&["CONFIRMED", self.cause]);
         let kept = self.follow(&confirmed, "keep", 0).says(&["KEPT"]);
         let run = next(&confirmed).replace("keep ", "");

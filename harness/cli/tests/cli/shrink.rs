@@ -83,6 +83,43 @@ fn a_node_that_hangs_where_it_used_to_crash_does_not_pass() {
     typed(at, "run hanging.toml").exits_with(1).says(&["stall"]);
 }
 
+/// Runs a scenario that fails after a kill, among three pauses that do not matter. Fails
+/// unless the first try keeps only the kill, and the next command goes on shrinking.
+fn assert_starts_from_the_story(at: &Path, scenario: &str) {
+    let mut scenario = scenario.to_owned();
+    for (number, fault) in (1..).zip(["pause", "kill", "pause", "pause"]) {
+        scenario += &format!(
+            "\n[[injections]]\nid = {number}\nat = '{}ms'\nduration = '50ms'\n\
+             kind = '{fault}-one'\nfault = {{ do = '{fault}', nodes = ['n1'] }}",
+            400 * number
+        );
+    }
+    file(at, "scenario.toml", scenario);
+    let red = typed(at, "run --seed 1").exits_with(1);
+    red.says(&["(kill-one, injection 2)"]);
+
+    let shrunk = typed(at, "shrink --plan runs/latest --tries 1").exits_with(1);
+    let shrunk = shrunk.says(&["4 injections,", " 1 injection,", "next: testimony shrink"]);
+    assert!(!shrunk.stdout.contains("\n\n"), "{}", shrunk.stdout);
+}
+
+#[test]
+fn shrinking_starts_from_the_story_and_goes_on_until_tries_gain_nothing() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let at = folder.path();
+    let scenario = "lab = 'sim'
+        target = 'single'
+        bug = 'crash-taken-for-damage'
+        nodes = 1
+        rate = 20
+        warm_up = '200ms'
+        time = '2s'
+        recovery = '2s'";
+    assert_starts_from_the_story(at, scenario);
+    let finished = typed(at, "shrink runs/latest").exits_with(1);
+    finished.says(&["gained nothing", "next: testimony confirm"]);
+}
+
 #[cfg(feature = "slow-tests")]
 mod slow {
     use std::fs;

@@ -342,7 +342,10 @@ fn fault_steps(
     if began > last || exits_of(run, fault).any(|exit| exit.at.0 <= began) {
         began = fault.requested_at.0;
     }
-    let mut steps = vec![Step::new(began, node, &what)];
+    let mut steps = vec![Step {
+        injection: Some(fault.injection),
+        ..Step::new(began, node, &what)
+    }];
     if let Some(healed) = fault.ended_at
         && healed.0 <= last
         && !fault.action.is_instant()

@@ -93,6 +93,9 @@ pub(crate) struct Found {
     /// The folder of the shrunk run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) shrunk: Option<String>,
+    /// Whether a limit or an interrupt has ended the shrinking.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_partly_shrunk: bool,
     /// Present if the run has only broken an invariant, and the hunt went on from there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) continued: Option<Continued>,

@@ -172,6 +172,7 @@ impl Results {
             operations: Some(run.summary.completed()),
             has_other_findings: run.drawn.is_some() && run.signatures.len() > 1,
             shrunk: None,
+            is_partly_shrunk: false,
             continued: None,
         };
         found.command = self.subject.again(&found);

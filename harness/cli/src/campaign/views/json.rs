@@ -331,6 +331,9 @@ impl Group {
         }
         let folder = Path::new(run.shrunk.as_ref().unwrap_or(&run.folder));
         let plan = RunFolder::open(folder).ok()?.plan().ok()?;
+        if run.is_partly_shrunk {
+            return Some(NextStep::shrinking(&plan, folder));
+        }
         if run.shrunk.is_some() {
             return Some(NextStep::on("confirm", folder));
         }

@@ -18,6 +18,7 @@ use crate::files::run_folder::RunFolder;
 use crate::running::rendered_run::RenderedRun;
 use crate::running::runner::Runner;
 use crate::running::simulation;
+use crate::search::shrink::allowance::ShrinkEnding;
 use crate::search::shrink::{self, ShrinkOptions, Shrunk};
 use crate::shell::failure::Failure;
 use crate::shell::{console, interrupts};
@@ -141,7 +142,10 @@ impl Hunter {
 
         let folder = shrunk.folder.display().to_string();
         self.sweep.amend(|results| {
-            results.change_run(first.found.id(), &|kept| kept.shrunk = Some(folder.clone()));
+            results.change_run(first.found.id(), &|kept| {
+                kept.shrunk = Some(folder.clone());
+                kept.is_partly_shrunk = shrunk.ending != ShrinkEnding::Finished;
+            });
         });
         Some(shrunk)
     }

@@ -1,21 +1,24 @@
 //! Shrinks the plan of a run on real programs, in virtual or in real time.
 //!
-//! Every try is a whole run, in which a race may not happen again. So the likely cuts come first,
-//! and when none shows the finding they are all tried more often. The virtual lab then goes on with
+//! Every try is a whole run, in which a race may not happen again. So the faults that the report
+//! names come first, and then the likely cuts. When none shows the finding they are all tried more
+//! often, unless the finding does not depend on the interleaving. The virtual lab then goes on with
 //! single operations, as the simulator does. The finding's rate among interleavings decides how
 //! often each of those plans is tried.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use testimony_engine::shrink::likely_cuts;
+use testimony_engine::shrink::{likely_cuts, with_only_injections};
 use testimony_engine::{Plan, RunSpec};
 
 use super::symptom::Symptom;
 use super::tries::Tries;
 use super::{
-    Allowance, ShrinkOptions, Shrunk, Size, TryResult, breakpoints, conclude, guesses, held_calls,
-    smallest, with_story, with_strikes,
+    ShrinkOptions, ShrinkSummary, Shrunk, Size, TryResult, breakpoints, conclude, guesses,
+    held_calls, smallest, with_story, with_strikes,
 };
+use crate::campaign::subject::caller::Caller;
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::judge::decided_run::DecidedRun;
@@ -36,9 +39,12 @@ const HITS: u64 = 3;
 const SAMPLES: u64 = 20;
 /// Each candidate plan is run often enough to expect this many failures at the measured rate.
 const EXPECTED_HITS: u64 = 2;
+/// The fewest and the most candidate plans in a row that may gain nothing before a stage ends.
+const PATIENCE_MIN: u64 = 10;
+const PATIENCE_MAX: u64 = 100;
 
 pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
-    let allowance = Allowance::new(options, &earlier.plan().map_err(Failure::usage)?, WITHIN);
+    let allowance = options.allowance(WITHIN);
     let decided = DecidedRun::load(earlier.clone(), &options.limits)?;
     let symptom = Symptom::of(&decided)?;
     let before = size_of(&decided);
@@ -48,37 +54,29 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
 
     let mut remark = String::new();
     if is_virtual {
-        // A finding that needs no breakpoint would recur with any, which would then get the blame.
-        if let Some(without) = breakpoints::without_any(&tries.best) {
-            tries.first_of(&[without], TRIES_WITHOUT_BREAKPOINTS)?;
-        }
-        cut(&mut tries, &VIRTUAL_ROUNDS)?;
-        // A plan cannot list the calls that a workload program makes.
-        if tries.best.plan().workload_program().is_none() {
-            remark = shrink_operations(&mut tries)?;
-        }
-        single_out_hold(&mut tries)?;
+        remark = shrink_in_virtual_time(&mut tries)?;
     } else {
         console::progress("shrinking in real time: each try runs the cluster (--tries, --within)");
+        try_story(&mut tries)?;
         cut(&mut tries, &REAL_ROUNDS)?;
     }
 
     let after = size_of(&tries.best);
-    let text = tries
-        .allowance
-        .summary(&tries.symptom.signature, &before, &after)
-        + &remark;
+    let finding = &tries.symptom.signature;
+    let caller = Caller::of(tries.best.plan());
+    let mut summary = ShrinkSummary::new(finding, &before, &after, &tries.allowance, caller);
+    summary.text += &remark;
     if !tries.has_shrunk {
-        return Ok(with_story(text, &tries.best));
+        return Ok(with_story(summary, &tries.best));
     }
     if !is_virtual || interrupts::count() > 0 {
         tries.best.write();
         tries.best_folder()?.point_latest_here(&options.out);
-        return Ok(with_story(text, &tries.best));
+        return Ok(with_story(summary, &tries.best));
     }
 
     // Run the smallest plan once more, to see whether it is repeatable.
-    let shrunk = conclude(options, &tries.best_folder()?, tries.best.plan(), text)?;
+    let shrunk = conclude(options, &tries.best_folder()?, tries.best.plan(), summary)?;
     console::warn_on_error(disk::remove(tries.best.folder()));
     Ok(shrunk)
 }
@@ -99,38 +97,125 @@ pub(super) fn size_of(run: &DecidedRun) -> Size {
     size
 }
 
+/// Goes through the stages of the virtual lab. Returns a line about the finding's rate, if that is
+/// worth one.
+fn shrink_in_virtual_time(tries: &mut Tries<'_>) -> Result<String, Failure> {
+    try_story(tries)?;
+    // A finding that needs no breakpoint would recur with any, which would then get the blame.
+    if let Some(without) = breakpoints::without_any(&tries.best) {
+        tries.first_of(&[without], TRIES_WITHOUT_BREAKPOINTS)?;
+    }
+
+    // If every interleaving shows the finding, a second try of a plan would only repeat the first.
+    let (first_round, further_rounds) = VIRTUAL_ROUNDS.split_at(1);
+    cut(tries, first_round)?;
+    let has_breakpoints = !tries.best.plan().virtual_lab().breakpoints().is_empty();
+    let always_shows = !has_breakpoints && tries.rate(HITS, HITS)?.hits == HITS;
+    if !always_shows {
+        cut(tries, further_rounds)?;
+    }
+
+    // A plan cannot list the calls that a workload program makes.
+    let mut remark = String::new();
+    if tries.best.plan().workload_program().is_none() {
+        if always_shows {
+            shrink_operations(tries, 1)?;
+        } else {
+            remark = shrink_operations_by_rate(tries)?;
+        }
+    }
+
+    single_out_hold(tries)?;
+    Ok(remark)
+}
+
+/// Tries the plan with only the faults that its report names.
+fn try_story(tries: &mut Tries<'_>) -> Result<(), Failure> {
+    let named = tries.best.named_injections();
+    let log = tries.best.strike_log.as_ref();
+
+    // A strike just before a system call would miss at a fixed time, so it stays a trigger.
+    let mut plans = Vec::new();
+    let mut strikes = log.iter().flat_map(|log| &log.injections);
+    if strikes.any(|strike| named.contains(&strike.id)) {
+        plans.extend(held_calls::cuts(tries.best.plan()).into_iter().next());
+    }
+
+    let listed = with_strikes(&RunSpec::try_from(until_finding(tries))?, log);
+    plans.extend(with_only_injections(&listed, &named).map(|plan| ("injections", plan)));
+    tries.first_of(&plans, 1)?;
+    Ok(())
+}
+
+/// The best plan, ending soon after its finding.
+fn until_finding(tries: &Tries<'_>) -> Plan {
+    let best = tries.best.plan();
+    match tries.symptom.end_in(&tries.best) {
+        Some(end) => best.until(end),
+        None => Plan::clone(best),
+    }
+}
+
+/// How many tries in a row may gain nothing, if each candidate is tried so many `times`. Delta
+/// debugging takes about two candidates for each part of a plan to show that all are needed.
+fn patience(best: &DecidedRun, times: u64) -> u64 {
+    let size = size_of(best);
+    let parts = size.operations.unwrap_or(0) + size.injections + size.breakpoints;
+    (PATIENCE_MIN + 2 * parts as u64).min(PATIENCE_MAX) * times
+}
+
 /// Shrinks the best plan in coarse steps, such as fewer faults or less time. Whenever no candidate
 /// fails, each is tried as often as the next entry of `rounds` says, until those run out.
 fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
     let mut round = 0;
-    while let Some(times) = rounds.get(round)
-        && !tries.is_over()
+    // The kinds of cuts that have lost the finding go last, or each gain would cost them again.
+    let mut fruitless = BTreeSet::new();
+    while let Some(&times) = rounds.get(round)
+        && !tries.allowance.is_spent()
     {
-        let best = Plan::clone(tries.best.plan());
-        let end = tries.symptom.end_in(&tries.best);
-        let brief = end.map_or(best.clone(), |end| best.until(end));
-        let listed = with_strikes(&RunSpec::try_from(&brief)?, tries.best.strike_log.as_ref());
-        let mut cuts = breakpoints::cuts(&tries.best);
-        cuts.extend(held_calls::cuts(tries.best.plan()));
-        cuts.extend(without_failed_faults(&listed, &tries.best).map(|plan| ("injections", plan)));
-        cuts.extend(likely_cuts(&listed));
-        cuts.extend((listed != brief).then_some(("triggers", listed)));
-        cuts.extend((brief.time + best.call_timeout < best.time).then_some(("time", brief)));
-        if tries.first_of(&cuts, *times)? {
-            round = round.saturating_sub(1);
-        } else {
+        let mut cuts = coarse_cuts(tries)?;
+        cuts.sort_by_key(|(what, _)| fruitless.contains(what));
+
+        tries.allowance.begin_stage(patience(&tries.best, times));
+        let Some(index) = tries.first_of(&cuts, times)? else {
             round += 1;
+            continue;
+        };
+        round = round.saturating_sub(1);
+
+        let (missed, rest) = cuts.split_at(index);
+        for (what, _) in missed {
+            if rest.iter().all(|(other, _)| other != what) {
+                fruitless.insert(*what);
+            }
         }
     }
     Ok(())
+}
+
+/// The candidates for one coarse step, the likeliest first.
+fn coarse_cuts(tries: &Tries<'_>) -> Result<Vec<(&'static str, Plan)>, Failure> {
+    let best = tries.best.plan();
+    let brief = until_finding(tries);
+    let listed = with_strikes(&RunSpec::try_from(&brief)?, tries.best.strike_log.as_ref());
+
+    let mut cuts = breakpoints::cuts(&tries.best);
+    cuts.extend(held_calls::cuts(best));
+    cuts.extend(without_failed_faults(&listed, &tries.best).map(|plan| ("injections", plan)));
+    cuts.extend(likely_cuts(&listed));
+    cuts.extend((listed != brief).then_some(("triggers", listed)));
+    cuts.extend((brief.time + best.call_timeout < best.time).then_some(("time", brief)));
+    Ok(cuts)
 }
 
 /// Looks for one held thread that is enough for the finding. Its hold lasts for another time in
 /// each interleaving.
 fn single_out_hold(tries: &mut Tries<'_>) -> Result<(), Failure> {
     let plans = breakpoints::single_holds(&tries.best);
+    // Only one of the plans may have the right hold, so the misses of the others say nothing.
+    tries.allowance.begin_stage(u64::MAX);
     for times in VIRTUAL_ROUNDS {
-        if plans.is_empty() || tries.is_over() || tries.first_of(&plans, times)? {
+        if plans.is_empty() || tries.is_over() || tries.first_of(&plans, times)?.is_some() {
             break;
         }
     }
@@ -152,20 +237,29 @@ fn without_failed_faults(plan: &Plan, run: &DecidedRun) -> Option<Plan> {
 
 /// Shrinks the best plan by removing single operations, and tries each candidate as often as the
 /// finding's rate requires. Returns a line about that rate.
-fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
+fn shrink_operations_by_rate(tries: &mut Tries<'_>) -> Result<String, Failure> {
     let Rate {
         hits,
         runs: samples,
     } = tries.rate(HITS, SAMPLES)?;
     let remark = format!("  {hits} of {samples} other interleavings showed it");
     if hits == 0 {
-        if tries.is_over() {
+        if tries.allowance.is_spent() {
             return Ok(String::new());
         }
         let why = "that rate is too low to go on, since a smaller plan would not show it either";
         return Ok(format!("{remark}: {why}\n"));
     }
     let times = (EXPECTED_HITS * samples).div_ceil(hits);
+    shrink_operations(tries, times)?;
+    Ok(format!(
+        "{remark}, so each plan was tried with up to {times}\n"
+    ))
+}
+
+/// Shrinks the best plan by removing single operations, and tries each candidate so many `times`.
+fn shrink_operations(tries: &mut Tries<'_>, times: u64) -> Result<(), Failure> {
+    tries.allowance.begin_stage(patience(&tries.best, times));
 
     // Once the plan lists its operations, each can be removed without moving the others.
     tries.best.recall_all()?;
@@ -179,12 +273,13 @@ fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
     let mut failure = None;
     smallest(start, &guesses, |plan, what| {
         let shown = match tries.first_of(&[(what, plan.clone())], times) {
-            Ok(shown) => shown,
+            Ok(index) => index.is_some(),
             Err(error) => {
                 failure = Some(error);
                 false
             }
         };
+        tries.allowance.patience = patience(&tries.best, times);
         TryResult {
             reproducing: shown.then(|| Plan::clone(tries.best.plan())),
             is_last: tries.is_over(),
@@ -193,8 +288,6 @@ fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
 
     match failure {
         Some(failure) => Err(failure),
-        None => Ok(format!(
-            "{remark}, so each plan was tried with up to {times}\n"
-        )),
+        None => Ok(()),
     }
 }

@@ -1,23 +1,26 @@
 //! Shrinks the plan of a simulated run.
 //!
-//! The shrinker first looks for a short run that shows the finding after few faults. It lists that
-//! run's operations in the plan, so that each can be removed without moving the others. Removing
-//! one still changes the timing of messages, so a plan that loses the finding is tried with a few
-//! more seeds.
+//! The shrinker first tries only the faults that the report names, and else looks for a short run
+//! that shows the finding after few faults. It lists the run's operations in the plan, so that each
+//! can be removed without moving the others. Removing one still changes the timing of messages, so
+//! a plan that loses the finding is tried with a few more seeds.
 
 use std::time::Duration;
 
 use testimony_engine::finding::FindingKind;
-use testimony_engine::shrink::{FOLLOWED, excerpt};
+use testimony_engine::shrink::{FOLLOWED, excerpt, with_only_injections};
 use testimony_engine::{Chance, Plan, RunSpec};
 use testimony_history::Event;
 use testimony_sim::{SimOptions, SimRun, Simulator};
 
+use super::allowance::Allowance;
 use super::fairness;
 use super::symptom::Symptom;
 use super::{
-    Allowance, ShrinkOptions, Shrunk, Size, TryResult, conclude, guesses, smallest, with_strikes,
+    ShrinkOptions, ShrinkSummary, Shrunk, Size, TryResult, conclude, guesses, smallest,
+    with_strikes,
 };
+use crate::campaign::subject::caller::Caller;
 use crate::files::run_folder::RunFolder;
 use crate::judge::decided_run::DecidedRun;
 use crate::judge::simulated;
@@ -38,6 +41,9 @@ const SEEDS_MAX: u64 = 64;
 /// The search for a shorter run gives up after this many excerpts of the plan in a row bring no
 /// gain.
 const MISSES_MAX: u32 = 1_500;
+/// Shrinking stops after this many tries in a row have gained nothing. The engine's search among
+/// random subsets of the injections may take 16,000, and the times are shortened only after it.
+const PATIENCE: u64 = 18_000;
 const WITHIN: Duration = Duration::from_secs(120);
 
 pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk, Failure> {
@@ -55,31 +61,43 @@ pub(super) fn run(options: &ShrinkOptions, earlier: &RunFolder) -> Result<Shrunk
         symptom: Symptom::of(&decided)?,
         calls: 0,
         size: before.to_string(),
-        allowance: Allowance::new(options, plan, WITHIN),
+        allowance: options.allowance(WITHIN),
         silence: Stopwatch::start(),
     };
+    trials.allowance.begin_stage(PATIENCE);
 
-    // Begin with a short excerpt that shows the finding, or else with the run's own operations.
+    // Begin with the faults of the story, with a short excerpt, or else with the whole run.
     let end = trials.symptom.end_in(&decided).unwrap_or(plan.time);
-    let (start, guesses) = match trials.briefest(plan, pinned.until(end)) {
-        Some(start) => (start, Vec::new()),
-        None => {
-            let listed = trials.listed(&pinned, events);
-            let guesses = guesses(report.counterexample(), events);
-            (listed.unwrap_or_else(|| Plan::clone(plan)), guesses)
-        }
+    let listed = trials.symptom.listing(&pinned, events);
+    let mut guesses = guesses(report.counterexample(), events);
+    let start = if let Some(story) = with_only_injections(&listed, &decided.named_injections())
+        && let Some(shown) = trials.shows(&story, "injections")
+    {
+        shown
+    } else if let Some(brief) = trials.briefest(plan, pinned.until(end)) {
+        // An excerpt has other operations than those that the guesses name.
+        guesses.clear();
+        brief
+    } else {
+        let shown = trials.shows(&listed, "list of operations");
+        shown.unwrap_or_else(|| Plan::clone(plan))
     };
 
     let shrunk = smallest(start, &guesses, |plan, what| TryResult {
         reproducing: trials.shows(plan, what),
-        is_last: trials.allowance.is_spent(),
+        is_last: trials.allowance.is_stage_over(),
     });
     let shrunk = RunSpec::try_from(shrunk)?;
 
     let after = Size::of(&trials.pinned(&shrunk));
-    let summary = trials
-        .allowance
-        .summary(&trials.symptom.signature, &before, &after);
+    let finding = &trials.symptom.signature;
+    let summary = ShrinkSummary::new(
+        finding,
+        &before,
+        &after,
+        &trials.allowance,
+        Caller::of(plan),
+    );
     conclude(options, earlier, &shrunk, summary)
 }
 
@@ -104,7 +122,7 @@ impl SimulatedTrials<'_> {
         let mut has_shrunk = false;
         while best.injections.len() > FOLLOWED
             && missed < MISSES_MAX
-            && !self.allowance.is_spent()
+            && !self.allowance.is_stage_over()
             && self.allowance.watch.seconds() < self.allowance.seconds_max / 3.0
         {
             missed += 1;
@@ -160,6 +178,7 @@ impl SimulatedTrials<'_> {
             self.try_once(&plan, what).map(|_| plan.into_plan())
         });
         if let Some(shown) = &shown {
+            self.allowance.note_gain();
             self.calls = calls;
             self.size = Size::of(shown).to_string();
         }

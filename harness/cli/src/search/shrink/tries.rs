@@ -7,10 +7,11 @@ use std::sync::{Mutex, PoisonError};
 use tempfile::TempDir;
 use testimony_engine::{Plan, RunSpec};
 
+use super::ShrinkOptions;
+use super::allowance::Allowance;
 use super::fairness;
 use super::recorded::size_of;
 use super::symptom::Symptom;
-use super::{Allowance, ShrinkOptions};
 use crate::campaign::repetition::interleaved;
 use crate::campaign::schedule::RunId;
 use crate::campaign::workers::{StopRequest, Workers};
@@ -111,17 +112,21 @@ impl<'a> Tries<'a> {
     }
 
     pub(super) fn is_over(&self) -> bool {
-        self.allowance.is_spent()
+        self.allowance.is_stage_over()
     }
 
     /// Runs each plan up to `times` times, and makes the first run that shows the finding the new
-    /// best. Returns whether there was one.
-    pub(super) fn first_of(&mut self, plans: &[(&str, Plan)], times: u64) -> Result<bool, Failure> {
-        let mut names = Vec::new();
+    /// best. Returns the index of its plan, if there was one.
+    pub(super) fn first_of(
+        &mut self,
+        plans: &[(&str, Plan)],
+        times: u64,
+    ) -> Result<Option<usize>, Failure> {
+        let mut indexes = Vec::new();
         let mut fitted = Vec::new();
-        for (what, plan) in plans {
+        for (index, (_, plan)) in plans.iter().enumerate() {
             if let Some(plan) = self.symptom.original.fit(plan) {
-                names.push(what);
+                indexes.push(index);
                 fitted.push(plan);
             }
         }
@@ -136,7 +141,7 @@ impl<'a> Tries<'a> {
         });
         let mut hits = self.run(attempts, 1)?.into_iter();
         let Some(hit) = hits.next() else {
-            return Ok(false);
+            return Ok(None);
         };
         for other in hits {
             disk::remove(other.folder.path())?;
@@ -156,15 +161,18 @@ impl<'a> Tries<'a> {
             self.reserve = hit.seconds;
         }
 
-        let what = names[hit.place / usize::try_from(times).unwrap_or(1)];
+        self.allowance.note_gain();
+        let index = indexes[hit.place / usize::try_from(times).unwrap_or(1)];
+        let (what, _) = plans[index];
         console::progress(&format!("{what}: {}", size_of(&self.best)));
         self.silence = Stopwatch::start();
-        Ok(true)
+        Ok(Some(index))
     }
 
     /// Measures how often other interleavings of the best plan show the finding. Stops after
     /// `enough` hits or `most` runs.
     pub(super) fn rate(&mut self, enough: u64, most: u64) -> Result<Rate, Failure> {
+        self.allowance.begin_stage(most);
         let first = self.more_interleavings(most);
         let made = self.allowance.made;
         let best = self.best.plan().clone();

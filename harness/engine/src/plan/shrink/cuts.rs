@@ -83,6 +83,19 @@ pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
     distinct
 }
 
+/// The plan with only the injections that have these numbers. `None` if it has none of them, or
+/// no others.
+#[doc(hidden)]
+pub fn with_only_injections(plan: &Plan, numbers: &[u64]) -> Option<Plan> {
+    let mut all = Vec::from_iter(&plan.injections);
+    all.sort_by_key(|injection| injection.at);
+    let cut = with_only(&RunSpec::of(plan), &|index| {
+        numbers.contains(&all[index].id)
+    });
+    let is_smaller = (1..all.len()).contains(&cut.injections.len());
+    (is_smaller && is_valid(&cut)).then_some(cut)
+}
+
 /// The plan with the injections at some places only, and without the time that the others took.
 fn with_only(spec: &RunSpec, is_kept: &dyn Fn(usize) -> bool) -> Plan {
     let plan: &Plan = spec;

@@ -46,6 +46,10 @@ pub struct Step {
     pub text: String,
     /// The lines that the node logged around the time of the step.
     pub log: Vec<LogLine>,
+    /// The number of the injection that begins with this step.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub injection: Option<u64>,
 }
 
 impl Step {
@@ -55,6 +59,7 @@ impl Step {
             node: node.map(str::to_owned),
             text: phrase::printable(text),
             log: Vec::new(),
+            injection: None,
         }
     }
 
