@@ -15,8 +15,7 @@ enum { KEYS_MAX = 4096, ABSENT = -1 };
 struct entry {
     char key[32];
     long value;
-    // `volatile` makes `count += n` a load and a store, as it is in unoptimised code.
-    volatile long count;
+    long count;
 };
 
 static bool has_mistake;
@@ -70,6 +69,13 @@ static void add(struct entry *entry, long amount) {
     if (!has_mistake) pthread_mutex_unlock(&lock);
 }
 
+static long count_of(struct entry *entry) {
+    pthread_mutex_lock(&lock);
+    long count = entry->count;
+    pthread_mutex_unlock(&lock);
+    return count;
+}
+
 // Carries out a request such as `POST /cas/k1/3/4`. Returns the status, and writes the body.
 static int execute(const char *request, char *body) {
     char operation[8], key[32];
@@ -83,7 +89,7 @@ static int execute(const char *request, char *body) {
     } else if (strcmp(operation, "add") == 0) {
         add(entry, first);
     } else if (strcmp(operation, "count") == 0) {
-        sprintf(body, "%ld", entry->count);
+        sprintf(body, "%ld", count_of(entry));
     } else {
         long value = get(entry);
         if (value == ABSENT) return 404;

@@ -1,5 +1,5 @@
-// A store of registers. With MISTAKE=1, its compare-and-set releases the lock between the comparison
-// and the update.
+// A store of registers and counters. With MISTAKE=1, its compare-and-set releases the lock between
+// the comparison and the update, and its addition takes no lock at all.
 package main
 
 import (
@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 )
@@ -16,6 +17,7 @@ var (
 	hasMistake = os.Getenv("MISTAKE") == "1"
 	lock       sync.Mutex
 	values     = map[string]string{}
+	counters   = map[string]*int{}
 )
 
 func read(key string) (string, bool) {
@@ -48,6 +50,29 @@ func compareAndSet(key string, old string, value string) bool {
 	return true
 }
 
+func counterOf(key string) *int {
+	lock.Lock()
+	defer lock.Unlock()
+	if counters[key] == nil {
+		counters[key] = new(int)
+	}
+	return counters[key]
+}
+
+func add(counter *int, amount int) {
+	if !hasMistake {
+		lock.Lock()
+		defer lock.Unlock()
+	}
+	*counter += amount
+}
+
+func count(counter *int) int {
+	lock.Lock()
+	defer lock.Unlock()
+	return *counter
+}
+
 func serve(answer http.ResponseWriter, request *http.Request) {
 	words := strings.Split(request.URL.Path, "/")[1:]
 	switch {
@@ -57,6 +82,11 @@ func serve(answer http.ResponseWriter, request *http.Request) {
 		if !compareAndSet(words[1], words[2], words[3]) {
 			answer.WriteHeader(http.StatusConflict)
 		}
+	case words[0] == "add" && len(words) == 3:
+		amount, _ := strconv.Atoi(words[2])
+		add(counterOf(words[1]), amount)
+	case words[0] == "count" && len(words) == 2:
+		io.WriteString(answer, strconv.Itoa(count(counterOf(words[1]))))
 	default:
 		value, found := read(words[len(words)-1])
 		if !found {

@@ -23,6 +23,7 @@ use testimony_engine::plan::virtual_lab::Behaviours;
 use crate::clocks::{Clock, NEVER, START};
 use crate::kernel::tracee::{Stop, Tracee};
 use crate::terms::Order;
+use crate::terms::requests::Host;
 use call::{Call, Cause};
 use descriptor::Descriptor;
 use journal::Journal;
@@ -44,6 +45,8 @@ pub(crate) struct Machine {
     pub(crate) behaviours: Behaviours,
     /// Whether a disk's size has been limited, so that it can become full.
     pub(crate) has_small_disks: bool,
+    /// The hosts on which a program has asked to pin a thread to one core.
+    pub(crate) pinning_hosts: BTreeSet<Host>,
     /// The process of the command that the box runs.
     pub(crate) first_process: Tracee,
     /// The exit code of the command that the box runs, once it has ended.
@@ -77,6 +80,7 @@ impl Machine {
             journal: Journal::new(order.trace)?,
             behaviours: order.behaviours(),
             has_small_disks: false,
+            pinning_hosts: BTreeSet::new(),
             first_process: first,
             exit_code: None,
             chance: Moments::new(order.seed, "random bytes"),

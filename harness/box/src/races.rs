@@ -4,10 +4,14 @@
 //! touches shared memory: an atomic one, which takes a lock again, or a store of a value that was
 //! loaded just before. One run single-steps the nodes and lists those instructions (`sampling`).
 //! Other runs get some of them as breakpoints, and hold the threads that arrive there (`holding`).
+//! If one instruction makes both the load and the store, the hold lies inside it (`splitting`).
 
 mod holding;
 mod instruction;
 mod sampling;
+mod splitting;
+
+use std::collections::BTreeMap;
 
 use rustix::io::Result;
 use testimony_engine::CodeSample;
@@ -18,11 +22,14 @@ use crate::terms::Order;
 use crate::terms::requests::Host;
 use holding::Holding;
 use sampling::Sampler;
+use splitting::{PendingStore, Split};
 
 pub(crate) struct Races {
     /// Since when threads may be held and stepped, if they may.
     allowed_since: Option<u64>,
     pub(crate) holding: Holding,
+    /// The stores that held threads make when they go on.
+    pending: BTreeMap<Tracee, Box<PendingStore>>,
     sampler: Option<Sampler>,
 }
 
@@ -31,6 +38,7 @@ impl Races {
         Races {
             allowed_since: None,
             holding: Holding::new(order),
+            pending: BTreeMap::new(),
             sampler: order.sampling.map(Sampler::new),
         }
     }
@@ -50,11 +58,26 @@ impl Races {
     /// Notes that a thread is about to run its own code, in a new turn.
     pub(crate) fn begin_turn(&mut self, machine: &Machine, thread: Tracee) -> Result<()> {
         self.holding.release(thread, machine.clock.now());
+        if let Some(store) = self.pending.remove(&thread) {
+            store.finish(thread)?;
+        }
+
         let searched_for = self.searched_for(machine, thread);
         match &mut self.sampler {
             Some(sampler) => sampler.begin_turn(machine, thread, searched_for),
             None => Ok(()),
         }
+    }
+
+    /// Lets a thread that is about to be held make the load of its instruction, if that is an
+    /// unlocked read-modify-write. Returns a stop that has come in between.
+    pub(crate) fn split(&mut self, machine: &mut Machine, thread: Tracee) -> Result<Option<Stop>> {
+        match splitting::begin(machine, thread)? {
+            Split::Whole => {}
+            Split::Pending(store) => drop(self.pending.insert(thread, store)),
+            Split::Stopped(stop) => return Ok(Some(stop)),
+        }
+        Ok(None)
     }
 
     /// Single-steps a thread if its turn is sampled. Returns its next stop, or `None` if it is to

@@ -154,6 +154,17 @@ pub(crate) fn sched_getaffinity(call: &Call) -> Answer {
         .and(Reply::count(8))
 }
 
+/// Moves no thread, but notes a mask that leaves fewer than two of the box's processors.
+pub(crate) fn sched_setaffinity(machine: &mut Machine, call: &Call) -> Answer {
+    if let Ok(mask) = call.thread.read(call.args[2], 1)
+        && (mask[0] & ((1 << PROCESSORS) - 1)).count_ones() < 2
+    {
+        let host = machine.thread(call.thread)?.host;
+        machine.pinning_hosts.insert(host);
+    }
+    Reply::DONE
+}
+
 pub(crate) fn getcpu(call: &Call) -> Answer {
     let mut asked = call.args[..2].iter().filter(|address| **address != 0);
     asked

@@ -13,7 +13,8 @@ use rustix::io::Result;
 use testimony_engine::CodeSample;
 use testimony_engine::plan::virtual_lab::CodeAddress;
 
-use super::instruction::{self, Instruction, LENGTH_MAX};
+use super::instruction::{self, Instruction};
+use super::splitting;
 use crate::kernel::tracee::{Registers, Stop, Tracee};
 use crate::kernel::{PAGE_BYTES, WORD_BYTES, page};
 use crate::machine::Machine;
@@ -228,12 +229,17 @@ impl Sampler {
         }
 
         let address = match instruction {
-            Instruction::Load(operand) | Instruction::Store(operand) => operand.address(registers),
+            Instruction::Load(operand)
+            | Instruction::Store(operand)
+            | Instruction::Update(operand) => operand.address(registers),
             Instruction::Atomic => {
                 self.atomics.insert(at.clone());
                 return Ok(());
             }
             Instruction::Other => return Ok(()),
+        };
+        let Some(address) = address else {
+            return Ok(());
         };
         // Memory close to the stack pointer is taken for local variables.
         if address.abs_diff(registers.rsp) < FRAME_BYTES {
@@ -254,7 +260,11 @@ impl Sampler {
         if matches!(instruction, Instruction::Load(_)) {
             turn.loads.push_front(word.address);
             turn.loads.truncate(LOADS_REMEMBERED);
-        } else if turn.loads.contains(&word.address) && !is_of_libc(at) {
+            return Ok(());
+        }
+        let has_loaded =
+            matches!(instruction, Instruction::Update(_)) || turn.loads.contains(&word.address);
+        if has_loaded && !is_of_libc(at) {
             self.updates.entry(at.clone()).or_default().insert(word);
         }
         Ok(())
@@ -296,12 +306,14 @@ fn can_race(machine: &Machine, thread: Tracee, process: Tracee) -> bool {
 }
 
 fn decode_at(machine: &mut Machine, thread: Tracee, address: u64) -> Result<Decoded> {
-    let to_end_of_page = crate::kernel::size(PAGE_BYTES - address % PAGE_BYTES);
-    let code = thread
-        .read(address, LENGTH_MAX)
-        .or_else(|_| thread.read(address, to_end_of_page.min(LENGTH_MAX)));
+    let instruction = match instruction::read(thread, address) {
+        Instruction::Update(operand) if !splitting::may_split(machine, thread)? => {
+            Instruction::Store(operand)
+        }
+        instruction => instruction,
+    };
     Ok(Decoded {
         at: machine.mappings(thread)?.instruction_at(address),
-        instruction: instruction::decode(&code.unwrap_or_default()),
+        instruction,
     })
 }

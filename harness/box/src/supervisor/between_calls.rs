@@ -153,11 +153,17 @@ impl Supervisor {
         let Some(duration) = holding.draw(&mut self.machine, thread, address)? else {
             return Ok(Course::GoesOn);
         };
-        if !self.survey.stops_before(&self.machine, thread) {
-            holding.note(&mut self.machine, thread, address, self.survey.point)?;
-            let due = self.machine.clock.now() + duration;
-            self.machine.schedule(thread, due);
+        if self.survey.stops_before(&self.machine, thread) {
+            return Ok(Course::TurnEnds);
         }
+        if let Some(stop) = self.races.split(&mut self.machine, thread)? {
+            return Ok(Course::Stopped(stop));
+        }
+
+        let holding = &mut self.races.holding;
+        holding.note(&mut self.machine, thread, address, self.survey.point)?;
+        let due = self.machine.clock.now() + duration;
+        self.machine.schedule(thread, due);
         Ok(Course::TurnEnds)
     }
 

@@ -44,7 +44,7 @@ const ABSENT: &[i64] = &[
 /// The calls that only tune the machine. They succeed and do nothing.
 #[rustfmt::skip]
 const IDLE: &[i64] = &[
-    SYS_sched_setaffinity, SYS_sched_setscheduler, SYS_sched_setparam, SYS_sched_getscheduler,
+    SYS_sched_setscheduler, SYS_sched_setparam, SYS_sched_getscheduler,
     SYS_setpriority, SYS_ioprio_set, SYS_mlock, SYS_mlock2, SYS_mlockall, SYS_munlock,
     SYS_munlockall, SYS_getgroups, SYS_sync, SYS_syncfs,
 ];
@@ -56,7 +56,7 @@ const TIMELESS: &[i64] = &[
     SYS_sched_getparam, SYS_sched_get_priority_max, SYS_sched_get_priority_min,
     SYS_set_tid_address, SYS_statfs, SYS_fstatfs, SYS_getsockname, SYS_getpeername,
     SYS_setsockopt, SYS_getsockopt, SYS_execve, SYS_execveat, SYS_socket, SYS_dup,
-    SYS_rt_sigaction, SYS_ioctl, CLOCK_CALL,
+    SYS_rt_sigaction, SYS_ioctl, SYS_sched_setaffinity, CLOCK_CALL,
 ];
 
 /// The calls that change the names in a folder.
@@ -261,6 +261,7 @@ impl Supervisor {
             SYS_uname => inquiries::uname(call),
             SYS_sysinfo => inquiries::sysinfo(machine, call),
             SYS_sched_getaffinity => inquiries::sched_getaffinity(call),
+            SYS_sched_setaffinity => inquiries::sched_setaffinity(machine, call),
             SYS_sched_getparam => call.thread.write(call.args[1], &[0; 4]).and(Reply::DONE),
             SYS_getcpu => inquiries::getcpu(call),
             SYS_getpriority => Ok(Reply::Value(NICE_ZERO)),

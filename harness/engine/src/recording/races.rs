@@ -46,7 +46,7 @@ impl ThreadHold {
 #[non_exhaustive]
 pub struct CodeSample {
     /// The instructions before which another thread could get in the way: atomic ones, and stores
-    /// to shared memory that the thread has just read.
+    /// to shared memory that the thread has just read, also within one instruction.
     pub candidates: Vec<CodeAddress>,
     /// Whether much of the code was compiled at run time. Such code gets no breakpoints.
     pub has_generated_code: bool,

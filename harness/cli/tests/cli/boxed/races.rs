@@ -1,13 +1,18 @@
 //! Races between two instructions, and loops that wait without a system call.
 
+use std::path::Path;
+
 use prerequisites::skip_without;
+use serde_json::Value;
 use tempfile::TempDir;
+use testimony_engine::CodeSample;
 
 use super::stop_at::{stop, tool};
-use super::{assert_same_bytes, replay_elsewhere};
+use super::{assert_same_bytes, replay_elsewhere, verdict};
 use crate::example::{change, example_in_lab};
 use crate::program::{file, text_of, typed};
 
+const ADDITION: &str = "entry->count += amount";
 const COMPILE: &str = "-g -O2 -pthread node.c -o node";
 
 /// The store in C of `examples/races`, compiled.
@@ -49,6 +54,147 @@ fn an_unlocked_addition_is_found_named_replayed_and_searched_for_after_a_rebuild
     let fixed = format!("confirm {} --fixed", red.display());
     typed(here, &fixed).exits_with(1).says(&["NOT FIXED"]);
     typed(here, &format!("{fixed} --set MISTAKE=0")).exits_with(0);
+}
+
+/// A second of additions to one counter, which often overlap.
+const COUNTING: &str = "lab = 'virtual'
+    seed = 1
+    warm_up = '0s'
+    time = '1s'
+    rate = 100
+    workload.keys = 1";
+
+/// Samples the store, and writes `held.toml` with a breakpoint at each listed instruction of the
+/// source line that contains `statement`. `base` is the address at which the program is linked.
+fn hold_at(here: &Path, source: &str, statement: &str, base: u64, steps: u64) -> Option<()> {
+    let scenario = format!("{COUNTING}\n{}", text_of(here, "count.toml"));
+    file(
+        here,
+        "sampled.toml",
+        format!("virtual.sample = {steps}\n{scenario}"),
+    );
+    typed(here, "run sampled.toml --set MISTAKE=1").exits_with(0);
+    let sample = text_of(here, "runs/latest/sample.json");
+    let sample: CodeSample = serde_json::from_str(&sample).expect("a sample");
+    if sample.lacks_debug_registers {
+        skip_without("debug-registers", "no thread can be held");
+        return None;
+    }
+
+    let text = text_of(here, source);
+    let index = text.lines().position(|line| line.contains(statement));
+    let wanted = format!("{source}:{}", index.expect("the statement") + 1);
+    let mut candidates = sample.candidates;
+    candidates.retain(|candidate| candidate.file.ends_with("/node"));
+    let mut options = "-s -e node".to_owned();
+    for candidate in &candidates {
+        options += &format!(" {:x}", base + candidate.offset);
+    }
+    let places = tool(here, "addr2line", &options)?.stdout;
+
+    let mut breakpoints = Vec::new();
+    for (candidate, place) in candidates.iter().zip(places.lines()) {
+        if place.split(' ').next() == Some(&wanted) {
+            breakpoints.push(candidate.to_string());
+        }
+    }
+    assert!(!breakpoints.is_empty(), "{wanted} is not among\n{places}");
+    file(
+        here,
+        "held.toml",
+        format!("virtual.breakpoints = {breakpoints:?}\n{scenario}"),
+    );
+    Some(())
+}
+
+/// The store in C with another type of counter and another addition, at which threads are held.
+fn counter_in_c(kind: &str, addition: &str) -> Option<TempDir> {
+    let folder = example_in_lab("races/c-lock", "virtual")?;
+    let here = folder.path();
+    change(here, "node.c", "long count;", &format!("{kind} count;"));
+    change(here, "node.c", ADDITION, addition);
+    tool(here, "cc", COMPILE)?;
+    hold_at(here, "node.c", addition, 0, 60_000)?;
+    Some(folder)
+}
+
+#[track_caller]
+fn assert_loses_an_addition(here: &Path) {
+    let red = typed(here, "run held.toml --set MISTAKE=1").exits_with(1);
+    red.says(&["not linearizable"]);
+    assert!(text_of(here, "runs/latest/plan.toml").contains("repeated = true"));
+}
+
+#[track_caller]
+fn assert_passes_with_holds(here: &Path, mistake: u8) {
+    typed(here, &format!("run held.toml --set MISTAKE={mistake}")).exits_with(0);
+    assert!(text_of(here, "runs/latest/holds.jsonl").lines().count() >= 3);
+}
+
+#[test]
+fn one_instruction_loses_an_addition_but_not_on_one_core_or_in_an_older_plan() {
+    let Some(folder) = counter_in_c("long", ADDITION) else {
+        return;
+    };
+    let here = folder.path();
+    assert_loses_an_addition(here);
+
+    let scenario = text_of(here, "held.toml");
+    file(
+        here,
+        "held.toml",
+        format!("virtual.revision = 2\n{scenario}"),
+    );
+    assert_passes_with_holds(here, 1);
+
+    let pinned = scenario.replace("\"./node\"", "'taskset', '1', './node'");
+    file(here, "held.toml", pinned);
+    assert_passes_with_holds(here, 1);
+}
+
+#[test]
+fn an_unlocked_addition_to_a_double_is_lost() {
+    let Some(folder) = counter_in_c("double", ADDITION) else {
+        return;
+    };
+    assert_loses_an_addition(folder.path());
+}
+
+#[test]
+fn an_atomic_addition_is_never_split() {
+    let Some(folder) = counter_in_c("_Atomic long", ADDITION) else {
+        return;
+    };
+    assert_passes_with_holds(folder.path(), 1);
+}
+
+/// The node aborts unless the register and the parity flag fit the value that was stored.
+#[test]
+fn a_split_instruction_leaves_the_registers_and_flags_of_its_load() {
+    let addition = r#"long old = amount; bool is_odd;
+        asm volatile("xadd %0, %1" : "+r"(old), "+m"(entry->count), "=@ccnp"(is_odd));
+        if (entry->count != old + amount || is_odd != __builtin_parity(entry->count & 255))
+            abort()"#;
+    let Some(folder) = counter_in_c("long", &addition.replace('\n', " ")) else {
+        return;
+    };
+    assert_loses_an_addition(folder.path());
+    assert_eq!(verdict(folder.path())["findings"][0], Value::Null);
+}
+
+#[test]
+fn an_addition_in_go_is_lost_only_without_its_lock() {
+    let Some(folder) = example_in_lab("races/go-lock", "virtual") else {
+        return;
+    };
+    let here = folder.path();
+    if tool(here, "go", "build -o node node.go").is_none()
+        || hold_at(here, "node.go", "*counter += amount", 0x40_0000, 150_000).is_none()
+    {
+        return;
+    }
+    assert_loses_an_addition(here);
+    assert_passes_with_holds(here, 0);
 }
 
 #[test]

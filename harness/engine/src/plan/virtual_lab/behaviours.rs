@@ -24,7 +24,7 @@ pub enum Revision {
     /// breakpoints.
     Second = 2,
     /// The lab records excused symptoms, waits for a silent node before it restarts one, and fits
-    /// its load to a slow cluster.
+    /// its load to a slow cluster. A hold splits an unlocked read-modify-write.
     Third = 3,
 }
 
@@ -111,6 +111,8 @@ pub struct Behaviours {
     /// Before a restart, the lab waits for a node that has stopped serving. Before it reports a
     /// stall, it fits its load to the cluster and asks the services.
     pub examines_stalls: bool,
+    /// At an unlocked read-modify-write, a thread is held between the load and the store.
+    pub splits_updates: bool,
 }
 
 impl Behaviours {
@@ -162,6 +164,7 @@ impl Behaviours {
             names_asked_node: since_third,
             records_everything: since_third,
             examines_stalls: since_third,
+            splits_updates: since_third,
         }
     }
 }
