@@ -10,6 +10,10 @@ use crate::campaign::account::counts::{Counts, add_all, count_of};
 use crate::campaign::account::hunt_facts::HuntFacts;
 use crate::campaign::results::Results;
 
+/// What the virtual lab misses even with breakpoints.
+const RACES_OUT_OF_REACH: &str = "breakpoints miss races in libc, in code that the single-stepped \
+    run did not reach, between processes or pinned threads, and from reordered memory accesses";
+
 /// The coverage of all shards of a hunt.
 pub(crate) struct Reach {
     pub(crate) facts: HuntFacts,
@@ -98,7 +102,7 @@ impl Reach {
         if self.lab.is_simulated() {
             Some("the simulator runs no server, so its threads, sockets and files are not tested")
         } else if let Some(races) = self.facts.races {
-            races.obstacle()
+            Some(races.obstacle().unwrap_or(RACES_OUT_OF_REACH))
         } else if self.lab.row().has_interleavings && self.activity.real_time_runs == 0 {
             Some(
                 "the virtual lab does not interleave the code between two system calls in a hunt \
