@@ -12,6 +12,7 @@ mod sampling;
 mod splitting;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use rustix::io::Result;
 use testimony_engine::CodeSample;
@@ -39,7 +40,9 @@ impl Races {
             allowed_since: None,
             holding: Holding::new(order),
             pending: BTreeMap::new(),
-            sampler: order.sampling.map(Sampler::new),
+            sampler: order
+                .sampling
+                .map(|size| Sampler::new(size, order.sample_time)),
         }
     }
 
@@ -81,12 +84,12 @@ impl Races {
     }
 
     /// Single-steps a thread if its turn is sampled. Returns its next stop, or `None` if it is to
-    /// run at full speed. `on_step` is called for each instruction.
+    /// run at full speed. `on_step` is called for each instruction, and gives the real time.
     pub(crate) fn sample(
         &mut self,
         machine: &mut Machine,
         thread: Tracee,
-        on_step: &dyn Fn(),
+        on_step: &dyn Fn() -> Duration,
     ) -> Result<Option<Stop>> {
         match &mut self.sampler {
             Some(sampler) => sampler.step(machine, thread, on_step),

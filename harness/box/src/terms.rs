@@ -93,6 +93,10 @@ pub struct Order {
     /// How much of the code on the hosts is single-stepped for [`Account::sample`].
     #[serde(default)]
     pub sampling: Option<Sampling>,
+    /// The real time that those steps may take.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub sample_time: Option<Duration>,
     /// One instruction of each loop in which threads are known to wait, from earlier runs that
     /// ended with [`Ending::FoundLoop`].
     #[serde(default)]
@@ -136,6 +140,7 @@ impl Order {
             breakpoints: Vec::new(),
             hit: None,
             sampling: None,
+            sample_time: None,
             loops: Vec::new(),
             finds_loops: false,
             breakpoint: None,

@@ -7,6 +7,7 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 use rustix::fs::FileType;
 use rustix::io::Result;
@@ -23,7 +24,7 @@ use crate::terms::Sampling;
 
 /// The most steps of one turn. A longer turn probably computes in a loop.
 const TURN_STEPS_MAX: u64 = 20_000;
-/// Once the steps are used up, the next burst waits until this many are due.
+/// Once the steps are used up, the next burst waits until this many are due, or a third of all.
 const BURST_STEPS: u64 = 40_000;
 /// After this many turns from one place have shown no new instruction, no more are sampled.
 const FRUITLESS_TURNS_MAX: u32 = 40;
@@ -36,6 +37,9 @@ const GENERATED_SHARE: u64 = 10;
 
 pub(super) struct Sampler {
     size: Sampling,
+    /// The real time that the steps may take, and that they have taken.
+    time_max: Option<Duration>,
+    time: Duration,
     steps: u64,
     generated_steps: u64,
     is_in_burst: bool,
@@ -85,9 +89,11 @@ struct Decoded {
 }
 
 impl Sampler {
-    pub(super) fn new(size: Sampling) -> Self {
+    pub(super) fn new(size: Sampling, time_max: Option<Duration>) -> Self {
         Sampler {
             size,
+            time_max,
+            time: Duration::ZERO,
             steps: 0,
             generated_steps: 0,
             is_in_burst: true,
@@ -118,7 +124,8 @@ impl Sampler {
         // Steps are spent in bursts that are long enough for a whole request. A burst lasts until
         // no step is left.
         let steps_left = self.steps_due(time).saturating_sub(self.steps);
-        self.is_in_burst = steps_left >= BURST_STEPS || (self.is_in_burst && steps_left > 0);
+        let burst = BURST_STEPS.min(self.affordable_steps() / 3);
+        self.is_in_burst = steps_left > burst || (self.is_in_burst && steps_left > 0);
         if !self.is_in_burst
             || self.has_debug_registers == Some(false)
             || !can_race(machine, thread, record.process)
@@ -149,10 +156,23 @@ impl Sampler {
         Ok(())
     }
 
+    /// How many steps the whole sample can make in its time, at the pace so far.
+    fn affordable_steps(&self) -> u64 {
+        // The clock is coarse, so the first steps say little about the pace.
+        let Some(time_max) = self.time_max.filter(|time_max| self.time > *time_max / 10) else {
+            return self.size.steps;
+        };
+        let steps =
+            u128::from(self.steps).saturating_mul(time_max.as_nanos()) / self.time.as_nanos();
+        u64::try_from(steps)
+            .unwrap_or(u64::MAX)
+            .min(self.size.steps)
+    }
+
     /// How many steps may have been made after `time`. A short plan may make all its calls at once,
     /// so a third is due from the start.
     fn steps_due(&self, time: u64) -> u64 {
-        let all = u128::from(self.size.steps);
+        let all = u128::from(self.affordable_steps());
         let over = self.size.over.as_nanos().max(1);
         let due = all / 3 + (all * 2 / 3).saturating_mul(u128::from(time).min(over)) / over;
         u64::try_from(due).unwrap_or(u64::MAX)
@@ -162,16 +182,20 @@ impl Sampler {
         &mut self,
         machine: &mut Machine,
         thread: Tracee,
-        on_step: &dyn Fn(),
+        on_step: &dyn Fn() -> Duration,
     ) -> Result<Option<Stop>> {
         let Some(mut turn) = self.turn.take() else {
             return Ok(None);
         };
 
+        let mut last_step = None;
         while turn.steps < TURN_STEPS_MAX {
             turn.steps += 1;
             self.steps += 1;
-            on_step();
+            let now = on_step();
+            self.time += now - last_step.unwrap_or(now);
+            last_step = Some(now);
+
             let registers = match machine.step_instruction(thread)? {
                 Stepped::To(registers) => registers,
                 Stepped::Stopped(stop) => {
@@ -316,4 +340,25 @@ fn decode_at(machine: &mut Machine, thread: Tracee, address: u64) -> Result<Deco
         at: machine.mappings(thread)?.instruction_at(address),
         instruction,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_machine_makes_fewer_steps_in_the_same_time() {
+        let size = Sampling {
+            steps: 400_000,
+            over: Duration::from_secs(5),
+        };
+        let mut sampler = Sampler::new(size, Some(Duration::from_secs(10)));
+        assert_eq!(sampler.affordable_steps(), 400_000);
+
+        sampler.time = Duration::from_secs(2);
+        for (made, affordable) in [(12_000, 60_000), (60_000, 300_000), (120_000, 400_000)] {
+            sampler.steps = made;
+            assert_eq!(sampler.affordable_steps(), affordable);
+        }
+    }
 }

@@ -105,7 +105,10 @@ impl Supervisor {
 
     fn resume(&mut self, thread: Tracee, process: Tracee, signal: i32) -> Result<Stop> {
         self.renew_breakpoints(thread, process)?;
-        let on_step = || self.watchdog.count_stop();
+        let on_step = || {
+            self.watchdog.count_stop();
+            self.watchdog.real_time()
+        };
         if signal == 0
             && let Some(stop) = self.races.sample(&mut self.machine, thread, &on_step)?
         {

@@ -45,6 +45,7 @@ pub(super) struct Watchdog {
     is_overdue: AtomicBool,
     was_preempted: AtomicBool,
     elapsed_nanos: AtomicU64,
+    real_nanos: AtomicU64,
     is_interrupted: AtomicBool,
     is_resting: AtomicBool,
     ending: OnceLock<Ending>,
@@ -96,6 +97,11 @@ impl Watchdog {
         self.elapsed_nanos.store(nanos, Relaxed);
     }
 
+    /// The real time since the run began, as of the watchdog's last round. No run may depend on it.
+    pub(super) fn real_time(&self) -> Duration {
+        Duration::from_nanos(self.real_nanos.load(Relaxed))
+    }
+
     /// Stops watching threads, because the run is over.
     pub(super) fn rest(&self) {
         self.is_resting.store(true, Relaxed);
@@ -135,6 +141,8 @@ impl Watchdog {
                 });
             }
 
+            let real_nanos = u64::try_from(began.elapsed().as_nanos()).unwrap_or(u64::MAX);
+            self.real_nanos.store(real_nanos, Relaxed);
             let now = self.elapsed_nanos.load(Relaxed);
             if round % 4 == 0 {
                 Note::Elapsed(Duration::from_nanos(now)).send();

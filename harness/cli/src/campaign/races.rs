@@ -93,10 +93,11 @@ pub(crate) fn searching(plan: RunSpec) -> Result<RunSpec, PlanError> {
 }
 
 /// The plan of a run that takes a sample, and holds no thread.
-pub(crate) fn sampling(plan: &RunSpec, steps: u64) -> RunSpec {
+pub(crate) fn sampling(plan: &RunSpec, steps: u64, time: Option<Duration>) -> RunSpec {
     plan.with_virtual_lab(|settings| {
         settings.breakpoints = None;
         settings.hit = None;
         settings.sample = Some(steps);
+        settings.sample_time = time;
     })
 }

@@ -60,8 +60,9 @@ pub(crate) struct VirtualRun {
     secrets: Secrets,
     /// The fingerprint of an earlier run of exactly this plan.
     recorded: Option<Fingerprint>,
-    /// How many instructions the first run single-steps.
+    /// How many instructions the first run single-steps, and for how long at most.
     sample: Option<u64>,
+    sample_time: Option<Duration>,
     interrupted: Cell<bool>,
 }
 
@@ -86,8 +87,10 @@ impl VirtualRun {
             plan: settled.with_virtual_lab(|virtual_lab| {
                 virtual_lab.ran = None;
                 virtual_lab.sample = None;
+                virtual_lab.sample_time = None;
             }),
             sample: plan.virtual_lab().sample,
+            sample_time: plan.virtual_lab().sample_time,
             surroundings,
             secrets: secrets::look_up(plan)?,
             interrupted: Cell::new(false),
@@ -249,6 +252,7 @@ impl VirtualRun {
     fn first_order(&self, folder: &RunFolder) -> Result<Order, Failure> {
         let mut order = self.order(folder)?;
         order.finds_loops = self.plan.behaviours().finds_loops;
+        order.sample_time = self.sample_time;
         order.sampling = self.sample.map(|steps| Sampling {
             steps,
             over: self.plan.warm_up + self.plan.time,

@@ -5,10 +5,12 @@ mod difference;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::seed;
+use crate::units::span;
 
 pub use behaviours::{Behaviours, Revision};
 pub use difference::Difference;
@@ -64,6 +66,9 @@ pub struct Virtual {
     /// That does not change the run, so its folder's plan lacks this key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sample: Option<u64>,
+    /// The real time that the steps of the sample may take. A slow machine then makes fewer.
+    #[serde(skip_serializing_if = "Option::is_none", with = "span::text_option")]
+    pub sample_time: Option<Duration>,
     /// One instruction of each loop in which a thread waits for another and counts its rounds. The
     /// first run finds them.
     #[serde(skip_serializing_if = "Vec::is_empty")]

@@ -68,7 +68,7 @@ impl RaceSearch {
         let mut progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
         if progress.runs >= progress.sample_due {
             console::progress("single-stepping the nodes, to find places for races");
-            let run = perform(races::sampling(&plan, SAMPLE_STEPS))?;
+            let run = perform(races::sampling(&plan, SAMPLE_STEPS, None))?;
             let Some(sample) = &run.sample else {
                 return Ok(run);
             };

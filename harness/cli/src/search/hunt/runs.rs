@@ -176,7 +176,9 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     /// Lets a plan of the virtual lab take the hunt's sample, or gives it breakpoints from that.
     fn with_race_search(&self, setup: &HuntSetup<'_>, id: RunId, plan: RunSpec) -> RunSpec {
         match (id.first_run, self.candidates.get()) {
-            (Some(FirstRun::Sample), _) => races::sampling(&plan, setup.sample_steps()),
+            (Some(FirstRun::Sample), _) => {
+                races::sampling(&plan, setup.sample_steps(), setup.sample_time())
+            }
             (None, Some(candidates)) if races::may_deal(&plan) => candidates.deal(&plan, id.seed),
             _ => plan,
         }

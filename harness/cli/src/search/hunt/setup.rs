@@ -26,9 +26,12 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
-/// How many steps of a sample each second and each run of a hunt pays for. With 1,400 for each
-/// second, a hunt of two minutes may miss the race of `examples/races/tokio-lock`.
-const STEPS_PER_SECOND: u64 = 2_500;
+/// The steps of a sample take one part in this many of a hunt's time. With 170,000 steps, a hunt
+/// of two minutes may miss the race of `examples/races/tokio-lock`.
+const SAMPLE_SHARE: u32 = 7;
+/// A shorter hunt takes no sample.
+const SAMPLED_HUNT_MIN: Duration = Duration::from_secs(60);
+/// How many steps of a sample each run of a hunt pays for.
 const STEPS_PER_RUN: u64 = 7_500;
 /// A smaller sample would not cover one request of each kind.
 const SAMPLE_STEPS_MIN: u64 = 150_000;
@@ -204,20 +207,23 @@ impl<'a> HuntSetup<'a> {
         !lab.repeatable && lab.nodes == NodeSource::Started && is_apart
     }
 
-    /// How many instructions the hunt single-steps, to find places for breakpoints. That takes
-    /// up to a seventh of a `--for`. It is 0 if the hunt is too short for a useful sample.
+    /// The most instructions that the hunt single-steps, to find places for breakpoints. It is 0 if
+    /// the hunt is too short for a useful sample.
     pub(super) fn sample_steps(&self) -> u64 {
         let options = self.options;
-        let by_time = options
-            .duration
-            .map(|time| time.as_secs().saturating_mul(STEPS_PER_SECOND));
-        let by_runs = options.runs.map(|runs| runs.saturating_mul(STEPS_PER_RUN));
-        let steps = by_time
-            .into_iter()
-            .chain(by_runs)
-            .fold(SAMPLE_STEPS, u64::min);
-        let is_useful = steps >= SAMPLE_STEPS_MIN && races::may_deal(&self.usual);
+        let steps = match options.runs {
+            Some(runs) => runs.saturating_mul(STEPS_PER_RUN).min(SAMPLE_STEPS),
+            None => SAMPLE_STEPS,
+        };
+        let has_time = options.duration.is_none_or(|time| time >= SAMPLED_HUNT_MIN);
+        let is_useful = has_time && steps >= SAMPLE_STEPS_MIN && races::may_deal(&self.usual);
         if is_useful { steps } else { 0 }
+    }
+
+    /// The real time that those steps may take.
+    pub(super) fn sample_time(&self) -> Option<Duration> {
+        let share = self.options.duration? / SAMPLE_SHARE;
+        Some(Duration::from_secs(share.as_secs()))
     }
 
     /// The keys that the scenario sets, and that a hunt would otherwise randomize.

@@ -370,6 +370,8 @@ pub(super) const VIRTUAL: &[KeyRow] = keys! {
     "virtual.hit" = "3", default "the hits are drawn" {}
     /// how many instructions are single-stepped to list places for breakpoints in `sample.json`
     "virtual.sample" = "400000", default "none" {}
+    /// the real time that the steps of `sample` may take; a hunt sets it from `--for`
+    "virtual.sample_time" = r#""10s""#, default "no limit" {}
     /// the [loops](../appendix/virtual-rules.md#repeatability) in which threads wait
     "virtual.loops" = r#"["/box/work/server+0x1a2b"]"#, default "set by the first run" {}
     /// what the run depended on
