@@ -9,7 +9,7 @@ pub(super) type WordList = fn() -> Vec<&'static str>;
 
 /// The type of a value. It may allow more than the parser does, but never less.
 #[derive(Clone, Copy)]
-pub(super) enum ValueShape {
+pub(super) enum Shape {
     Any,
     Boolean,
     Integer,
@@ -21,25 +21,24 @@ pub(super) enum ValueShape {
     Spans,
     /// One of these words.
     Word(WordList),
-    List(&'static ValueShape),
-    Either(&'static [ValueShape]),
+    List(&'static Shape),
+    Either(&'static [Shape]),
     /// A table whose keys have rows of their own.
     Table,
     /// A table with the keys whose rows stand under this other name.
     TableLike(&'static str),
     /// A table with these keys, which have no rows.
-    Fields(&'static [(&'static str, ValueShape)]),
+    Fields(&'static [(&'static str, Shape)]),
     /// A table whose keys the user chooses.
-    Map(&'static ValueShape),
+    Map(&'static Shape),
     /// A table whose keys are among these words.
-    MapOf(WordList, &'static ValueShape),
+    MapOf(WordList, &'static Shape),
 }
 
 /// The value of a setting or a variable.
-pub(super) const SETTING: ValueShape =
-    ValueShape::Either(&[ValueShape::Text, ValueShape::Integer, ValueShape::Boolean]);
+pub(super) const SETTING: Shape = Shape::Either(&[Shape::Text, Shape::Integer, Shape::Boolean]);
 /// A seed is a string if it is too large for an integer of TOML.
-pub(super) const SEED: ValueShape = ValueShape::Either(&[ValueShape::Integer, ValueShape::Text]);
+pub(super) const SEED: Shape = Shape::Either(&[Shape::Integer, Shape::Text]);
 
 /// The variants of an enum or the fields of a struct, as the parser knows them.
 pub(super) fn names<T: DeserializeOwned>() -> Vec<&'static str> {

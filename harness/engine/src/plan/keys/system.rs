@@ -1,7 +1,7 @@
 //! The rows of the keys in `[system]`.
 
 use super::row::{KeyRow, extend, keys, replace};
-use super::shape::ValueShape::{
+use super::shape::Shape::{
     self, Any, Boolean, Either, Fields, Integer, List, Map, MapOf, Span, Table, TableLike, Text,
     Word,
 };
@@ -177,7 +177,7 @@ pub(super) const SYSTEM: &[KeyRow] = keys! {
     /// a shell command that succeeds once the service is ready
     "system.services.ready": Text = r#""./store ping {port}""# {}
 
-    /// [a fault of your own](../guides/your-test.md#faults). Each step is a shell command, or a
+    /// [a fault of your own](../guides/your-faults.md). Each step is a shell command, or a
     /// table with `path` and any of `method` (GET), `body`, `to_leader`, `ok` (a status) and
     /// `contains`
     "system.faults": Map(&Table) = r#"{ flush = { inject = "./admin flush {node}" } }"# {
@@ -206,7 +206,7 @@ pub(super) const SYSTEM: &[KeyRow] = keys! {
     /// the built-in fault that this one supplies
     "system.faults.as": Word(names::<BuiltIn>) = r#""snapshot-now""# {}
 
-    /// [a workload of your own](../guides/your-test.md#a-workload-program-and-a-check)
+    /// [a workload of your own](../guides/your-workload.md)
     "system.workload": Table = r#"{ command = "python3 load.py" }"# {
         overlay: replace!(own_test.workload),
     }
@@ -232,7 +232,7 @@ pub(super) const SYSTEM: &[KeyRow] = keys! {
         overlay: replace!(own_test.check),
     }
 
-    /// how the first start of `n1` [differs](../guides/your-system.md#nodes-that-differ) from
+    /// how the first start of `n1` [differs](clusters.md#nodes-that-differ) from
     /// `start`
     "system.first": Table = r#"{ args = ["--bootstrap"] }"# {}
     /// replaces the command
@@ -257,28 +257,28 @@ pub(super) const SYSTEM: &[KeyRow] = keys! {
     "system.roles.clients": Boolean = "false", default "true" {}
 };
 
-const COMMAND: ValueShape = Either(&[Text, List(&Text)]);
-const FILES: ValueShape = List(&Fields(&[("path", Text), ("text", Text)]));
-const PEER: ValueShape = Fields(&[("each", Text), ("separator", Text)]);
-const DIGEST: ValueShape = Fields(&[("path", Text), ("value", Text), ("applied", Text)]);
-const OPERATION: ValueShape = Fields(&[
+const COMMAND: Shape = Either(&[Text, List(&Text)]);
+const FILES: Shape = List(&Fields(&[("path", Text), ("text", Text)]));
+const PEER: Shape = Fields(&[("each", Text), ("separator", Text)]);
+const DIGEST: Shape = Fields(&[("path", Text), ("value", Text), ("applied", Text)]);
+const OPERATION: Shape = Fields(&[
     ("weight", Integer),
     ("values", List(&Any)),
     ("read", Boolean),
 ]);
-const CONDITION: ValueShape = Fields(&[
+const CONDITION: Shape = Fields(&[
     ("status", Integer),
     ("at", Text),
     ("is", Any),
     ("missing", Boolean),
     ("body", Text),
 ]);
-const ANSWERS: ValueShape = Either(&[
+const ANSWERS: Shape = Either(&[
     Integer,
     CONDITION,
     List(&Either(&[Integer, CONDITION, List(&Any)])),
 ]);
-const STEP: ValueShape = Either(&[
+const STEP: Shape = Either(&[
     Text,
     Fields(&[
         ("method", Text),

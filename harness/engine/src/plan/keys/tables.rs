@@ -3,7 +3,7 @@
 use super::drawn;
 use super::limits::{CLIENTS_MAX, Limit};
 use super::row::{KeyRow, extend, keys, replace};
-use super::shape::ValueShape::{
+use super::shape::Shape::{
     self, Any, Boolean, Either, Fields, Integer, List, Map, MapOf, Span, Spans, Text, Word,
 };
 use super::shape::{SEED, SETTING, names};
@@ -131,7 +131,7 @@ pub(super) const TEMPO: &[KeyRow] = keys! {
 };
 
 pub(super) const TRIGGERS: &[KeyRow] = keys! {
-    /// the [events](../guides/hunt.md#triggers) that the trigger waits for. In the netns and the
+    /// the [events](../guides/triggers.md) that the trigger waits for. In the netns and the
     /// virtual lab, `{ before = { call = "sync", file = "wal", nth = 3 } }` holds a call until a
     /// kill, a power loss or `fail-call` hits it. Each key is optional. `call` is `sync` or
     /// `rename`, and `file` is a part of the path below `{data}`. Every `nth` such call of a node
@@ -141,7 +141,7 @@ pub(super) const TRIGGERS: &[KeyRow] = keys! {
     "triggers.on": EVENT = r#""send""# {
         is_required: true,
     }
-    /// [a fault](../how-it-works/hunting.md#what-a-trigger-can-inject), or several with commas
+    /// [a fault](../guides/triggers.md#what-a-trigger-can-inject), or several with commas
     /// between them
     "triggers.strike": Text = r#""kill,pause""# {
         is_required: true,
@@ -212,7 +212,7 @@ pub(super) const HUNT: &[KeyRow] = keys! {
     "hunt.backlog": Integer = "6000", default "6000; 0 if `rate` or `time` is set" {
         overlay: replace!(hunt.backlog),
     }
-    /// the findings to [look past](../guides/hunt.md#looking-past-a-known-bug)
+    /// the findings to [look past](../guides/nightly.md#looking-past-a-known-bug)
     "hunt.known": List(&KNOWN) = r#"["^crash"]"# {
         overlay: replace!(hunt.known),
     }
@@ -371,7 +371,7 @@ pub(super) const COMPOSE: &[KeyRow] = keys! {
 };
 
 pub(super) const EXTERNAL: &[KeyRow] = keys! {
-    /// the address of each node of a [running cluster](labs.md#testing-a-running-cluster)
+    /// the address of each node of a [running cluster](../guides/external.md)
     "external.nodes": Map(&Text) = r#"{ n1 = "http://10.0.0.1:8080" }"# {
         is_required: true,
     }
@@ -425,6 +425,10 @@ pub(super) const VIRTUAL: &[KeyRow] = keys! {
     "virtual.sample": Integer = "400000" {
         is_recorded: true,
     }
+    /// the real time that the steps of `sample` may take; a hunt sets it from `--for`
+    "virtual.sample_time": Span = r#""10s""#, default "no limit" {
+        is_recorded: true,
+    }
     /// the [loops](../how-it-works/virtual-rules.md#repeatability) in which threads wait
     "virtual.loops": List(&Text) = r#"["/box/work/server+0x1a2b"]"# {
         is_recorded: true,
@@ -435,16 +439,16 @@ pub(super) const VIRTUAL: &[KeyRow] = keys! {
     }
 };
 
-const FAULT: ValueShape = Word(names::<FaultKind>);
+const FAULT: Shape = Word(names::<FaultKind>);
 /// A kind, which editors offer, or the name of a fault that the scenario declares.
-const ANY_FAULT: ValueShape = Either(&[FAULT, Text]);
-const EXIT: ValueShape = Fields(&[("code", Integer), ("signal", Integer), ("log", Text)]);
-const EXCUSE: ValueShape = Fields(&[
+const ANY_FAULT: Shape = Either(&[FAULT, Text]);
+const EXIT: Shape = Fields(&[("code", Integer), ("signal", Integer), ("log", Text)]);
+const EXCUSE: Shape = Fields(&[
     ("faults", List(&FAULT)),
     ("findings", List(&Word(names::<Excusable>))),
     ("for", Span),
 ]);
-const EVENT: ValueShape = Either(&[
+const EVENT: Shape = Either(&[
     Word(|| vec!["send", "sync", "answer", "vote", "member-change"]),
     Fields(&[
         ("log", Text),
@@ -454,13 +458,13 @@ const EVENT: ValueShape = Either(&[
         ("before", DISK_CALL),
     ]),
 ]);
-const DISK_CALL: ValueShape = Fields(&[
+const DISK_CALL: Shape = Fields(&[
     ("call", Word(names::<DiskCall>)),
     ("file", Text),
     ("nth", Integer),
 ]);
-const CHOICES: ValueShape = Map(&List(&SETTING));
-const KNOWN: ValueShape = Either(&[
+const CHOICES: Shape = Map(&List(&SETTING));
+const KNOWN: Shape = Either(&[
     Text,
     Fields(&[
         ("finding", Text),
@@ -470,7 +474,7 @@ const KNOWN: ValueShape = Either(&[
         ("settings", CHOICES),
     ]),
 ]);
-const EXTERNAL_FAULT: ValueShape = Fields(&[
+const EXTERNAL_FAULT: Shape = Fields(&[
     ("inject", Text),
     ("verify", Text),
     ("heal", Text),

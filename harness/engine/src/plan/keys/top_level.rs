@@ -3,7 +3,7 @@
 use super::drawn::{self, VALUE_SIZE_MAX};
 use super::limits::{self, CLIENTS_MAX, Limit};
 use super::row::{BY_ITS_KEYS, KeyRow, extend, keys, replace};
-use super::shape::ValueShape::{
+use super::shape::Shape::{
     self, Any, Boolean, Either, Fields, Integer, List, Map, MapOf, Number, Span, Table, Text, Word,
 };
 use super::shape::{SEED, SETTING, names};
@@ -169,11 +169,11 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     "final_reads": Span = r#""10s""#, default "10s" {
         limit: Limit::PositiveSpan(|spec| Some(spec.final_reads)),
     }
-    /// [variables](../guides/your-system.md#variables) and their defaults
+    /// [variables](substitution.md#variables) and their defaults
     "variables": Map(&SETTING) = r#"{ ENGINE = "btree" }"# {
         overlay: extend!(variables),
     }
-    /// variables that are [never written to a file](../guides/your-system.md#secrets)
+    /// variables that are [never written to a file](substitution.md#secrets)
     "secrets": List(&Text) = r#"["TOKEN"]"# {
         overlay: extend!(secrets),
     }
@@ -265,21 +265,21 @@ pub(super) const TABLES: &[KeyRow] = keys! {
     }
 };
 
-const SERVER: ValueShape = Fields(&[
+const SERVER: Shape = Fields(&[
     ("program", Text),
     ("ran", Fields(&[("path", Text), ("version", Text)])),
 ]);
-const ORIGIN: ValueShape = Fields(&[("scenario", Text), ("hashes", Map(&Text))]);
+const ORIGIN: Shape = Fields(&[("scenario", Text), ("hashes", Map(&Text))]);
 /// The keys of `fault` depend on its `do`, and are left to the parser.
-const INJECTION: ValueShape = Fields(&[
+const INJECTION: Shape = Fields(&[
     ("id", Integer),
     ("at", Span),
     ("duration", Span),
     ("kind", Word(names::<FaultKind>)),
     ("fault", Map(&Any)),
 ]);
-const SCRIPT: ValueShape = Fields(&[("probes", Boolean), ("calls", List(&CALL))]);
-const CALL: ValueShape = Fields(&[
+const SCRIPT: Shape = Fields(&[("probes", Boolean), ("calls", List(&CALL))]);
+const CALL: Shape = Fields(&[
     ("at", Span),
     ("client", Integer),
     ("node", Text),

@@ -49,6 +49,10 @@ pub struct Step {
     pub text: String,
     /// The lines that the node logged around the time of the step.
     pub log: Vec<LogLine>,
+    /// The number of the injection that begins with this step.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub injection: Option<u64>,
 }
 
 impl Step {
@@ -59,6 +63,7 @@ impl Step {
             is_aside: false,
             text: phrase::printable(text),
             log: Vec::new(),
+            injection: None,
         }
     }
 
