@@ -96,7 +96,7 @@ enum Chore {
     },
     /// Write the manual's reference of JSON fields, from the types that are printed.
     Json,
-    /// Regenerate the example of a violation in the README and the manual, with its pictures.
+    /// Draw the pictures of the README and the manual anew. It needs Chromium.
     Readme,
     /// Build the manual as a site with search in target/site/book, and check its links.
     ///

@@ -11,8 +11,8 @@ import pytest
 from testimony_client import CheckError, Recorder, Violation, check
 
 PACKAGE = Path(__file__).parents[1]
-MANUAL = (PACKAGE / "../../docs/guides/recording.md").read_text(encoding="utf-8")
-STACK = MANUAL.split("## A model of your own")[1].split("```python\n")[1].split("```")[0]
+MANUAL = (PACKAGE / "../../docs/guides/your-model.md").read_text(encoding="utf-8")
+STACK = MANUAL.split("```python file=stack.py\n")[1].split("```")[0]
 PROGRAM = shlex.join(["env", f"PYTHONPATH={PACKAGE}", sys.executable, "-c", STACK])
 
 

@@ -1,19 +1,20 @@
-//! Regenerates the example of a violation in the README and in the manual, with its pictures.
+//! Draws the pictures of the README and the manual, from simulated runs.
 
 use std::fmt::Write;
 use std::fs;
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 
 use crate::launcher::{self, VIOLATION};
-use crate::region;
 use crate::toolbox;
 
-/// The arguments of the example run. It is simulated, so its output is the same on every machine.
+/// The run that "Reading a report" explains.
 const RUN: &str = "run --lab sim --bug stale-leader-read --time 5s --seed 1";
-const PICTURE: &str = "docs/start/violation.svg";
-const PAGE: &str = "docs/start/report.md";
 const OVERVIEW: &str = "docs/start/report.svg";
+const HUNT: &str = "hunt --bug ack-before-majority --no-audit --workload register --rate 50 \
+                    --time 4s --seeds 2..5 --keep-going --no-shrink";
+const SCREENSHOT: &str = "docs/start/hunt.png";
 /// The headings in the HTML report whose drawings the overview shows.
 const SECTIONS: [&str; 4] = [
     "The contradiction",
@@ -22,45 +23,57 @@ const SECTIONS: [&str; 4] = [
     "Throughput",
 ];
 
-/// Makes the run, and writes the README's excerpt, the whole report and the pictures.
+/// Makes the run and the hunt, and writes a picture of each one's page.
 pub(crate) fn write() -> Result<()> {
-    let out = toolbox::root().join("target").join("readme");
-    let folder = out.display().to_string();
-    let words: Vec<&str> = RUN.split(' ').chain(["--out", &folder]).collect();
-    let answer = launcher::run(&toolbox::program()?, &words, &[])?;
+    let program = launcher::absolute(&toolbox::program()?)?;
+    let folder = tempfile::tempdir()?;
+    let folder = folder.path();
+
+    find_violation(&program, RUN, folder)?;
+    let report = fs::read_to_string(folder.join("runs/latest/report.html"))?;
+    let drawing = overview(&report).context("the report lacks a drawing")?;
+    let picture = picture(&report, &drawing).context("the report has no style")?;
+    fs::write(toolbox::root().join(OVERVIEW), picture).context(OVERVIEW)?;
+
+    find_violation(&program, HUNT, folder)?;
+    take_screenshot(folder)
+}
+
+/// Runs a command inside `folder`, so that its page names no path of this machine.
+fn find_violation(program: &Path, line: &str, folder: &Path) -> Result<()> {
+    let mut launch = launcher::Launch::new(program)?;
+    launch.command.current_dir(folder).args(line.split(' '));
+    let ended = launch.run()?;
     ensure!(
-        answer.code == Some(VIOLATION),
-        "`testimony {RUN}` found nothing"
+        ended.code == Some(VIOLATION),
+        "`testimony {line}` found nothing:\n{}",
+        ended.log
+    );
+    Ok(())
+}
+
+/// Saves the top of the hunt's page.
+fn take_screenshot(folder: &Path) -> Result<()> {
+    // Chromium's sandbox refuses root, and the page is our own.
+    let browser = toolbox::command("chromium")
+        .current_dir(folder)
+        .args(["--headless", "--no-sandbox", "--user-data-dir=profile"])
+        .arg("--host-resolver-rules=MAP * ~NOTFOUND")
+        .args([
+            "--hide-scrollbars",
+            "--window-size=1100,520",
+            "--screenshot=hunt.png",
+        ])
+        .arg(folder.join("runs/index.html"))
+        .output()
+        .context("chromium could not be started")?;
+    ensure!(
+        browser.status.success(),
+        "chromium failed:\n{}",
+        String::from_utf8_lossy(&browser.stderr)
     );
 
-    // The README shows only the verdict and the story, whose lines have times in seconds.
-    let mut paragraphs = answer.stdout.split("\n\n");
-    let verdict = paragraphs.next().unwrap_or_default();
-    let story = paragraphs
-        .find(|paragraph| paragraph.contains(" s    "))
-        .context("the output has no story")?;
-    let excerpt = format!("```text\n$ testimony {RUN}\n{verdict}\n\n{story}\n```");
-    region::replace("README.md", "readme", &excerpt)?;
-
-    // The last word is the run's folder, whose name holds the time of day.
-    let run = answer.stdout.split_whitespace().last().unwrap_or(&folder);
-    let whole = answer.stdout.replace(run, "runs/latest");
-    region::replace(
-        PAGE,
-        "readme",
-        &format!("```text\n$ testimony {RUN}\n{whole}```"),
-    )?;
-
-    let report = fs::read_to_string(out.join("latest").join("report.html"))?;
-    for (file, drawing) in [
-        (PICTURE, first_drawing(&report)),
-        (OVERVIEW, overview(&report)),
-    ] {
-        let picture = drawing
-            .and_then(|drawing| picture(&report, &drawing))
-            .with_context(|| format!("the report lacks a drawing of {file}"))?;
-        fs::write(toolbox::root().join(file), picture).context(file)?;
-    }
+    fs::copy(folder.join("hunt.png"), toolbox::root().join(SCREENSHOT)).context(SCREENSHOT)?;
     Ok(())
 }
 

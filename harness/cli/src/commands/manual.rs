@@ -33,6 +33,8 @@ const PARTS: &[(&str, &[Page])] = &[
         pages![
             "manual/start/install",
             "manual/start/tutorial",
+            "manual/start/tutorial-2",
+            "manual/start/concepts",
             "manual/start/report",
             "manual/start/other-tools"
         ],
@@ -43,15 +45,21 @@ const PARTS: &[(&str, &[Page])] = &[
             "manual/guides/your-system",
             "manual/guides/http",
             "manual/guides/clients",
-            "manual/guides/whose-bug",
             "manual/guides/compose",
+            "manual/guides/external",
             "manual/guides/services",
-            "manual/guides/your-test",
+            "manual/guides/whose-bug",
             "manual/guides/hunt",
+            "manual/guides/triggers",
             "manual/guides/fixing",
             "manual/guides/virtual",
             "manual/guides/ci",
+            "manual/guides/nightly",
             "manual/guides/campaigns",
+            "manual/guides/your-test",
+            "manual/guides/your-faults",
+            "manual/guides/your-workload",
+            "manual/guides/your-model",
             "manual/guides/histories",
             "manual/guides/recording",
             "manual/guides/your-protocol",
@@ -65,12 +73,12 @@ const PARTS: &[(&str, &[Page])] = &[
         pages![
             "manual/reference/commands",
             "manual/reference/scenario-keys",
+            "manual/reference/clusters",
             "manual/reference/substitution",
             "manual/reference/labs",
             "manual/reference/compose-rules",
             "manual/reference/faults",
             "manual/reference/workloads",
-            "manual/reference/workload-rules",
             "manual/reference/program-protocols",
             "manual/reference/properties",
             "manual/reference/promises",
@@ -108,17 +116,13 @@ const PARTS: &[(&str, &[Page])] = &[
             "manual/how-it-works/netns",
             "manual/how-it-works/power-loss",
             "manual/how-it-works/simulation",
-            "pages/checker/algorithms"
+            "manual/how-it-works/checker"
         ],
     ),
     (
         "Evidence",
         pages![
             "manual/evidence/results",
-            "pages/checker/benchmarks",
-            "pages/consensus/costs",
-            "pages/harness/maelstrom-results",
-            "pages/harness/virtual-results",
             "pages/known-bugs/known-bugs",
             "pages/known-bugs/etcd-snapshot-rename",
             "pages/known-bugs/omnipaxos-delta-snapshot",
@@ -152,13 +156,16 @@ const PARTS: &[(&str, &[Page])] = &[
 
 /// The names that pages had in earlier releases, and their names now.
 const ALIASES: &[(&str, &str)] = &[
-    ("appendix", "results"),
-    ("clusters", "your-system"),
+    ("algorithms", "checker"),
+    ("appendix", "findings"),
+    ("benchmarks", "results"),
     ("consistency", "promises"),
+    ("costs", "results"),
     ("exit-codes", "commands"),
-    ("external", "labs"),
+    ("maelstrom-results", "results"),
     ("rabbitmq-boot-hang", "known-bugs"),
-    ("your-model", "recording"),
+    ("virtual-results", "results"),
+    ("workload-rules", "workloads"),
 ];
 
 #[derive(Serialize)]
@@ -253,10 +260,6 @@ mod tests {
         fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../README.md")).unwrap()
     }
 
-    fn guide() -> impl Iterator<Item = &'static Page> {
-        all_pages().filter(|(path, _)| path.starts_with("manual/guides/"))
-    }
-
     fn text_of(name: &str) -> &'static str {
         let (_, text) = all_pages()
             .find(|(path, _)| stem(path) == name)
@@ -330,13 +333,26 @@ mod tests {
     }
 
     #[test]
-    fn every_scenario_of_the_guide_can_be_read() {
+    fn every_fragment_of_a_scenario_can_be_read() {
         // These have a reading, a Cargo.toml, and fragments that the tests of `init` complete.
         let others = ["histories", "recording", "async-protocol", "http"];
-        for (path, text) in guide().filter(|(path, _)| !others.contains(&stem(path))) {
+        for (path, text) in all_pages().filter(|(path, _)| !others.contains(&stem(path))) {
             for rest in text.split("```toml\n").skip(1) {
                 let (sample, _) = rest.split_once("```").unwrap();
                 Draft::from_toml(sample).unwrap_or_else(|error| panic!("{path}: {error}"));
+            }
+        }
+    }
+
+    #[test]
+    fn every_guide_shows_an_output_and_every_explanation_a_case() {
+        for (path, text) in all_pages() {
+            if path.starts_with("manual/guides/") {
+                let has_output = text.contains("```console") || text.contains("```text printed");
+                assert!(has_output, "{path} shows no output");
+            }
+            if path.starts_with("manual/how-it-works/") {
+                assert!(text.contains("```"), "{path} shows no case");
             }
         }
     }
@@ -362,7 +378,8 @@ mod tests {
     fn every_page_is_in_a_table_of_contents() {
         let readme = readme();
         let lists = [readme.as_str(), text_of("results"), text_of("systems")].concat();
-        for (path, _) in all_pages() {
+        let for_users = PARTS.iter().filter(|(part, _)| *part != "Contributing");
+        for (path, _) in for_users.flat_map(|(_, pages)| *pages) {
             let link = format!("/{}.md)", stem(path));
             assert!(lists.contains(&link), "list {path} in the README");
         }

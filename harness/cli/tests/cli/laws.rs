@@ -1,4 +1,19 @@
-//! The laws of `docs/reference/promises.md`, for every model with each of its promises and levels.
+//! These laws hold for every model, with each of its promises and levels:
+//!
+//! - A failed call counts as never made. A call of unknown outcome excuses only what it can have
+//!   done: once, on its own key, and after its invocation if the property knows real time.
+//! - A history with an answer that no system can give never passes.
+//! - Nothing is dropped silently: no client, digit of a time, answer of an update, or member beside
+//!   the operations. An entry of a reading for a field that no record has is an error.
+//! - Renaming keys, clients or values, and shifting or rescaling all times, changes no verdict, in
+//!   any format.
+//! - A history gets the same verdict as events and as operations. Unfamiliar names of fields may
+//!   only make it undecided or refused.
+//! - Following a hint never accuses a correct history. Where a question offers several answers,
+//!   give the true one.
+//! - A counterexample, checked again, gives the same verdict and the same sentence.
+//! - The operations that a report shows contradict each other. Each "before" agrees with the
+//!   recorded times, and each process and time is the file's own.
 //!
 //! The rows come from the tables themselves, and a new model does not compile without its system.
 //! Every case starts the binary, so only the slow tests try all rows and seeds.

@@ -21,6 +21,7 @@ mod excuses;
 mod explain;
 mod external;
 mod fix_commands;
+mod guides;
 mod harness;
 mod headlines;
 mod hunt;
@@ -57,5 +58,4 @@ mod shrink;
 mod simulate;
 #[cfg(feature = "slow-tests")]
 mod systems;
-mod tutorial;
 mod watches;

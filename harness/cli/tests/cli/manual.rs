@@ -3,14 +3,14 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::program::{file, testimony, text_of, typed};
+use crate::program::{testimony, text_of, typed};
 
-fn root() -> PathBuf {
+pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
 /// The Markdown files in a folder and its subfolders.
-fn pages_in(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn pages_in(folder: &Path) -> Vec<PathBuf> {
     let mut pages = Vec::new();
     for entry in fs::read_dir(folder).expect("the folder can be listed") {
         let path = entry.expect("the folder can be listed").path();
@@ -50,13 +50,26 @@ fn anchors(page: &Path) -> Vec<String> {
     headings.map(anchor).collect()
 }
 
+/// Tables of measurements and internals, which the manual sums up and links to.
+const ONLY_BESIDE_THE_CODE: [&str; 5] = [
+    "algorithms.md",
+    "benchmarks.md",
+    "costs.md",
+    "maelstrom-results.md",
+    "virtual-results.md",
+];
+
 #[test]
 fn every_page_of_the_manual_is_in_the_binary() {
     let folder = tempfile::tempdir().unwrap();
     for page in all_pages() {
         let name = page.file_name().unwrap().to_str().unwrap();
         let answer = testimony(folder.path(), &["manual", name]).exits_with(0);
-        assert_eq!(answer.stdout, fs::read_to_string(&page).unwrap());
+        if ONLY_BESIDE_THE_CODE.contains(&name) {
+            answer.says(&[name]);
+        } else {
+            assert_eq!(answer.stdout, fs::read_to_string(&page).unwrap());
+        }
     }
     let list = typed(folder.path(), "manual").exits_with(0);
     let parts = list.stdout.lines().skip(1);
@@ -71,15 +84,20 @@ fn every_page_of_the_manual_is_in_the_binary() {
         .complains(&["no page", "your-system"]);
 }
 
-/// Every page of the releases 0.1.0 to 0.1.2.
+/// Every page of the releases 0.1.0 to 0.1.4.
 const RELEASED: &str = "\
-    add-a-fault add-a-lab add-a-model add-a-system add-a-workload algorithms benchmarks bugs \
-    building campaigns ci clients clusters compose consistency convergence costs etcd exit-codes \
-    external faults findings fixing history-format http hunt install isolation-levels known-bugs \
-    labs limits maelstrom nats netns omnipaxos-delta-snapshot openraft postgres power-loss \
-    promises properties protocols pysyncobj-journal-cleared pysyncobj-snapshot-commit \
-    rabbitmq-boot-hang recording redis runs scenario-keys simulation staleness streams systems \
-    timing transactions tutorial virtual watches workloads your-model your-system zookeeper";
+    add-a-fault add-a-lab add-a-model add-a-system add-a-workload algorithms appendix \
+    async-protocol benchmarks bugs building campaigns ci clients clusters commands compose \
+    compose-rules consistency convergence costs etcd etcd-snapshot-rename exit-codes \
+    extend-a-hunt external faults findings fixing fixing-rules glossary histories history-format \
+    http hunt hunt-results hunting install isolation-levels json known-bugs labs limits maelstrom \
+    maelstrom-results nats netns omnipaxos-delta-snapshot omnipaxos-repeated-delta \
+    omnipaxos-withdrawn-promise openraft other-tools postgres postgres-commit-race power-loss \
+    program-protocols promises properties protocols pysyncobj-journal-cleared \
+    pysyncobj-snapshot-commit rabbitmq-boot-hang raft-io-stale-read recording redis report runs \
+    scenario-keys services simulation staleness streams substitution systems timing transactions \
+    tutorial virtual virtual-results virtual-rules watches whose-bug workload-rules workloads \
+    your-model your-protocol your-system your-test zookeeper";
 
 #[test]
 fn the_names_of_pages_in_earlier_releases_still_work() {
@@ -126,45 +144,17 @@ fn every_link_leads_to_a_file_and_a_heading_that_exist() {
     assert!(links > 100 && broken.is_empty(), "{broken:#?}");
 }
 
-/// The first block of code on a page that begins with `start`, without that beginning.
-fn block(page: &str, start: &str) -> String {
-    let text = text_of(&root().join("docs"), page);
-    let found = text
-        .split("```")
-        .find_map(|block| block.strip_prefix(start));
-    found.expect(start).to_owned()
-}
-
-/// If this fails after a change to the report, run `cargo xtask readme`.
 #[test]
-fn the_explained_report_is_real_and_its_json_fields_are_listed() {
+fn the_fields_of_a_verdict_are_listed() {
     let folder = tempfile::tempdir().unwrap();
-    let example = block("start/report.md", "text\n$ testimony ");
-    let (words, shown) = example.split_once('\n').unwrap();
-    let printed = typed(folder.path(), words).exits_with(1).stdout;
+    let run = "run --lab sim --bug stale-leader-read --time 5s --seed 1";
+    typed(folder.path(), run).exits_with(1);
     let verdict = text_of(folder.path(), "runs/latest/verdict.json");
     let verdict: serde_json::Value = serde_json::from_str(&verdict).unwrap();
-    let run = printed.split_whitespace().last().unwrap();
-    assert_eq!(printed.replace(run, "runs/latest"), shown);
     let page = text_of(&root(), "docs/reference/json.md");
     for field in verdict.as_object().unwrap().keys() {
         assert!(page.contains(&format!("`{field}`")), "{field} is missing");
     }
-}
-
-#[test]
-fn the_home_made_table_is_judged_as_the_page_says() {
-    let folder = tempfile::tempdir().unwrap();
-    let page = "guides/histories.md";
-    file(folder.path(), "calls.csv", block(page, "csv\n"));
-    file(folder.path(), "reading.toml", block(page, "toml\n"));
-    let example = block(page, "text\n$ testimony ");
-    let (words, shown) = example.split_once('\n').unwrap();
-    let printed = typed(folder.path(), words).exits_with(1).stdout;
-    assert!(
-        shown.lines().all(|line| printed.contains(line)),
-        "{printed}"
-    );
 }
 
 #[test]

@@ -82,12 +82,24 @@ static PATH_WITH_PYTHON: LazyLock<Option<OsString>> = LazyLock::new(|| {
 });
 
 /// The program, to be called in this folder, without the variables of a CI system.
+pub(crate) fn command(folder: &Path) -> Command {
+    command_for(env!("CARGO_BIN_EXE_testimony"), folder)
+}
+
+/// Runs a line of the shell in this folder. `testimony` in that line is the program.
+pub(crate) fn in_shell(folder: &Path, line: &str) -> Answer {
+    let script = format!("PATH=$(dirname \"$0\"):$PATH; {line}");
+    let mut shell = command_for("sh", folder);
+    shell.args(["-c", &script, env!("CARGO_BIN_EXE_testimony")]);
+    Answer::of(shell.output().expect("a shell"))
+}
+
 #[expect(
     clippy::disallowed_methods,
     reason = "the tests call the program as a person does"
 )]
-pub(crate) fn command(folder: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_testimony"));
+fn command_for(program: &str, folder: &Path) -> Command {
+    let mut command = Command::new(program);
     command
         .current_dir(folder)
         .envs(PATH_WITH_PYTHON.iter().map(|path| ("PATH", path)))

@@ -103,6 +103,6 @@ fn command_of_run(history: &str) -> Result<String, Failure> {
 
 fn failed(command: &str, why: &str) -> Failure {
     Failure::usage(anyhow!(
-        "the model program `{command}` failed: {why}; see `testimony manual recording`"
+        "the model program `{command}` failed: {why}; see `testimony manual your-model`"
     ))
 }

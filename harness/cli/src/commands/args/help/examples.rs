@@ -24,7 +24,7 @@ pub(crate) const HUNT: &str = "Examples:
   testimony hunt --bug commit-earlier-term --no-audit
   testimony hunt --target multi-paxos --seeds 1000 --keep-going
 
-More: testimony manual hunt";
+More: testimony manual hunt, nightly or triggers";
 
 pub(crate) const SIMULATE: &str = "Examples:
   testimony simulate --seeds 200
