@@ -15,7 +15,7 @@ use crate::third_party::{etcd, postgres, redis};
 type Promises = &'static [(&'static str, Option<Level>)];
 
 /// The isolations of a target in a mode, and the level that each promises.
-/// `docs/appendix/systems.md` links the sources.
+/// `docs/reference/systems.md` links the sources.
 fn promises(target: &str, mode: Option<&str>) -> Option<Promises> {
     Some(match (target, mode) {
         // "Caveats" (13.6): a standby offers repeatable read at most. It shows commits in the order

@@ -1,7 +1,7 @@
 //! The table of faults: one row for each kind.
 //!
 //! Seeds depend on the order of the rows, so a new row goes at the end. The sentence above a row
-//! also stands in `docs/test/faults.md`.
+//! also stands in `docs/reference/faults.md`.
 
 use serde::{Deserialize, Serialize};
 

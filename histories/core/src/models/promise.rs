@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::models::table::Model;
 
-/// The guarantee that a history of objects is judged by; `docs/appendix/promises.md` defines
+/// The guarantee that a history of objects is judged by; `docs/reference/promises.md` defines
 /// each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]

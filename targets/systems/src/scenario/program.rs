@@ -1,4 +1,4 @@
-//! Calls a system through a program of the user's; `docs/test/clients.md` defines the protocol.
+//! Calls a system through a program of the user's; `docs/guides/clients.md` defines the protocol.
 //!
 //! A slow answer makes one outcome unknown. A program that dies, hangs or breaks the protocol ends
 //! the run without a verdict, because its earlier answers cannot be trusted either.

@@ -304,6 +304,6 @@ pub(in crate::plan) fn check_declared(
     if kind != WorkloadKind::Own || target.models.contains(&kind.model()) {
         return Ok(());
     }
-    let problem = "the workload `own` needs [system.workload]; see `testimony manual your-test`";
+    let problem = "the workload `own` needs [system.workload]; see `testimony manual your-model`";
     Err(PlanError::Own(problem.to_owned()))
 }

@@ -104,8 +104,8 @@ impl RunSpec {
             };
             if !is_seen {
                 let problem = format!(
-                    "the {lab} lab does not see `{}`; `testimony manual hunt` lists the events of \
-                     each lab",
+                    "the {lab} lab does not see `{}`; `testimony manual triggers` lists the events \
+                     of each lab",
                     trigger.on
                 );
                 return Err(PlanError::Trigger { number, problem });
