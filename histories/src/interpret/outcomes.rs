@@ -1,5 +1,6 @@
 //! Determines an operation's outcome from its record, refined by errors, marks and answers.
 
+pub(super) mod actual;
 pub(super) mod swaps;
 
 use std::sync::Arc;

@@ -16,6 +16,7 @@ use super::Conventions;
 use super::extras::Extras;
 use super::glance::Glance;
 use super::messages::Messages;
+use super::outcomes::actual::NullActuals;
 use super::outcomes::swaps::SwapAnswers;
 use super::outcomes::{Outcomes, SuggestedOutcome, is_answered};
 use super::rules::clients::is_client;
@@ -83,6 +84,7 @@ pub(crate) struct Raw<'a> {
     pub(super) extras: Extras,
     pub(super) outcomes: Outcomes,
     pub(crate) swaps: SwapAnswers,
+    pub(crate) actuals: NullActuals,
     pub(super) updates: Updates,
     /// Whether each key starts as the empty string, as in Porcupine's map.
     pub(crate) starts_as_empty_text: bool,
@@ -146,6 +148,7 @@ impl<'a> Raw<'a> {
             extras,
             outcomes: Outcomes::default(),
             swaps: SwapAnswers::default(),
+            actuals: NullActuals::default(),
             starts_as_empty_text: false,
             messages: Messages::default(),
             open: Vec::new(),
@@ -493,6 +496,11 @@ impl<'a> Raw<'a> {
     /// their statistics.
     fn conclude(&mut self, number: u32, pair: &mut Pair, mut said: SuggestedOutcome) {
         let is_foreign = self.shape != RecordShape::Settled;
+        if is_foreign {
+            self.actuals
+                .read(pair, &said, self.options.failed_cas, &self.ledger);
+        }
+
         let f = if is_foreign {
             pair.events().next().map(|first| &first.event.f)
         } else {

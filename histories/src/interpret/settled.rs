@@ -117,6 +117,7 @@ impl Raw<'_> {
             self.number_clients(&mut events);
         }
 
+        self.actuals.doubt(&mut self.ledger);
         self.doubt_fields(is_keyed, is_txn)?;
         self.doubt_clients(&events.packed);
         events.rules.carried = self.carried();

@@ -91,8 +91,6 @@ struct RecordCollector<'a, 'r> {
     skipped: Occurrences,
     clock: Clock,
     outcomes: RecordOutcomes,
-    /// The line of the first comparison without a swap whose null in `actual` was dropped.
-    dropped_null: Option<u32>,
     /// How many fields the user named as the key.
     key_fields: usize,
     /// Whether functions are numbers, as in Porcupine's map, in which each key starts as the empty
@@ -128,7 +126,6 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             skipped: Occurrences::default(),
             clock: Clock::default(),
             outcomes: RecordOutcomes::default(),
-            dropped_null: None,
             key_fields: told.fields(Part::Key).map_or(0, <[_]>::len),
             are_numbered: false,
             has_operations: false,
@@ -467,7 +464,6 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             let problem = ReadProblem::NoRecord;
             return Err(ReadError { place, problem });
         };
-        self.doubt_actuals();
 
         let raw = self.raw;
         if raw.shape == RecordShape::Operations && !self.has_ends {

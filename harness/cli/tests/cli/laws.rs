@@ -18,6 +18,7 @@ macro_rules! test_laws {
 
 mod clients;
 mod history;
+mod rare_stories;
 mod readers;
 mod shown;
 mod spelling;

@@ -1,6 +1,5 @@
 //! Records of events: calls, and what became of them.
 
-pub(super) mod actual;
 pub(super) mod returns;
 
 use testimony_core::pairing::answers::looks_like_failure;
@@ -205,7 +204,7 @@ impl RecordCollector<'_, '_> {
                 _ => {}
             }
         }
-        event.actual = self.actual(record, &event, &said);
+        event.actual = record.take(Part::Actual);
         event.extra = record.rest(&self.layout, true);
         let placed = Placed {
             event,

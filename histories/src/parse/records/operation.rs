@@ -9,7 +9,7 @@ use super::layout::Layout;
 use super::record::Record;
 use crate::account::ledger::Why;
 use crate::interpret::packed::{Pair, Placed};
-use crate::interpret::{SuggestedOutcome, removes, writes};
+use crate::interpret::{removes, writes};
 use crate::reading::fields::Part;
 use crate::reading::outcomes::Meaning;
 
@@ -58,19 +58,13 @@ impl RecordCollector<'_, '_> {
         if let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
             call.event.time = Some(start);
             end.event.time = returned;
-            self.fill(record, &mut call.event, &mut end.event, &said);
+            self.fill(record, &mut call.event, &mut end.event);
         }
         self.raw.operation(&mut pair, said)
     }
 
     /// Moves the parts of a record into its two events, which are too large to be moved often.
-    fn fill(
-        &mut self,
-        record: &mut Record,
-        call: &mut Event,
-        end: &mut Event,
-        said: &SuggestedOutcome,
-    ) {
+    fn fill(&mut self, record: &mut Record, call: &mut Event, end: &mut Event) {
         call.key = record
             .key(self.key_fields)
             .filter(|key| *key != Value::Null);
@@ -103,7 +97,7 @@ impl RecordCollector<'_, '_> {
             }
         }
 
-        end.actual = self.actual(record, end, said);
+        end.actual = record.take(Part::Actual);
         end.extra = record.rest(&self.layout, false);
     }
 

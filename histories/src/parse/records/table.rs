@@ -53,6 +53,7 @@ pub(super) fn read(
         });
     };
     collector.outcomes.are_ours = heading.is_ours;
+    collector.raw.actuals.are_empty_cells = !heading.is_ours;
     let fields = heading.fields(&mut collector.layout);
     if !heading.lacking.is_empty() {
         let parts: Vec<String> = heading
@@ -153,7 +154,7 @@ impl Rows<'_> {
         let has_newline = cells.row(|cell| {
             is_blank = is_blank && cell.text.trim().is_empty();
             match self.fields.get(count) {
-                Some(Some(field)) => {
+                Some(Some(field)) if !self.heading.omits(count, &cell) => {
                     let value = self.heading.value(&cell, &mut self.strings);
                     let cell = record::Cell::new(*field, value, cell.place.column);
                     record.cells.push(cell);
@@ -385,6 +386,11 @@ impl Heading {
             (!layout.meet(field, Place { line: 0, column: 1 })).then_some(field)
         };
         self.titles.iter().map(field).collect()
+    }
+
+    /// Whether a cell stands for no field at all. Our own tables spell a null `actual` out.
+    fn omits(&self, column: usize, cell: &TableCell<'_>) -> bool {
+        self.is_ours && cell.text.is_empty() && !cell.is_quoted && self.titles[column] == "actual"
     }
 
     #[inline]

@@ -68,6 +68,8 @@ pub(super) struct UsualReader {
     uses: Vec<FieldUse>,
     are_events: bool,
     are_ours: bool,
+    /// Whether a null `actual` on a usual record would show nothing new about the file.
+    skips_null_actual: bool,
     /// The status that is known to mean success.
     success: Option<Value>,
     trusts_silence: bool,
@@ -114,6 +116,7 @@ impl UsualReader {
     pub(super) fn follow(&mut self, collector: &RecordCollector<'_, '_>) {
         self.are_events = collector.raw.shape != RecordShape::Operations;
         self.are_ours = collector.outcomes.are_ours;
+        self.skips_null_actual = !collector.layout.spells_null || collector.raw.actuals.has_default;
         self.success = collector.outcomes.success();
         self.trusts_silence = collector.outcomes.trusts_silence(&collector.raw.ledger);
         let uses = collector
@@ -239,7 +242,8 @@ impl UsualReader {
                     record.extra.push((name, zero));
                 }
             }
-            (Part::Actual, Found::Other(Value::Null)) if !self.are_events => {}
+            (Part::Actual, Found::Other(Value::Null))
+                if !self.are_events && self.skips_null_actual => {}
             _ => return None,
         }
         Some(())

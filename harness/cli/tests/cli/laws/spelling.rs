@@ -163,7 +163,7 @@ fn keyword(value: &Value) -> String {
         .map_or(form(value), |word| format!(":{word}"))
 }
 
-fn edn(event: &Value) -> String {
+pub(super) fn edn(event: &Value) -> String {
     let entry = |(name, value): (&String, &Value)| match name.as_str() {
         "type" | "f" | "process" => format!(":{name} {}", keyword(value)),
         _ => format!(":{name} {}", form(value)),

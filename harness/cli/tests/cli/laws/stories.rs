@@ -85,13 +85,12 @@ fn judge(trial: &Trial<'_>, text: &str, reading: &str) -> Judged {
     trial.check("history.jsonl", &options)
 }
 
-/// The reading for what a spelling leaves open. A recorder for a correct store may write a null
+/// The reading for what a spelling leaves open. A table of a correct store may have an empty
 /// `actual` because it is never told the value, and an append may answer with a position in bytes.
 fn reading_for(trial: &Trial<'_>, reader: Reader, text: &str) -> &'static str {
     match reader {
         _ if trial.row.model == Model::Log => "updates.answer = 'result'",
-        Reader::Edn | Reader::Events | Reader::Log => "",
-        _ if text.contains("cas") => "missing-answer = 'null'",
+        Reader::Table | Reader::EventTable if text.contains("cas") => "missing-answer = 'null'",
         _ => "",
     }
 }

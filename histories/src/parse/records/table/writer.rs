@@ -20,7 +20,7 @@ pub(crate) const COLUMNS: &str = "index,process,f,key,value,old,new,answer,actua
 ///
 /// An absent part and `null` are an empty field; a string stands as it is, an empty one in quotes;
 /// lists and maps are JSON. Events of processes with names are left out. A completion that has no
-/// call is a row without a time of call.
+/// call is a row without a time of call. Only the `actual` of a mismatch spells `null` out.
 ///
 /// # Errors
 /// Those of `out`.
@@ -97,7 +97,7 @@ impl TableRow<'_> {
             optional_field(old),
             optional_field(new),
             self.answer(),
-            optional_field(self.completed().and_then(|end| end.actual.as_ref())),
+            self.actual(),
             self.outcome().into(),
             time_field(self.call),
             time_field(self.end),
@@ -137,6 +137,17 @@ impl TableRow<'_> {
             Some(_) => None,
             None => end.value.as_ref(),
         }))
+    }
+
+    /// A mismatch that found nothing must differ from one that does not say what it found.
+    fn actual(&self) -> Cow<'_, str> {
+        let Some(end) = self.completed() else {
+            return "".into();
+        };
+        if end.swapped == Some(false) && end.actual == Some(Value::Null) {
+            return "null".into();
+        }
+        optional_field(end.actual.as_ref())
     }
 
     fn outcome(&self) -> &'static str {

@@ -1,0 +1,74 @@
+//! Stories that the simulated systems seldom or never tell get one verdict in every spelling too.
+
+use serde_json::{Value, json};
+
+use super::spelling::edn;
+use crate::check_foreign_files::check;
+use crate::program::{file, typed};
+
+/// Calls of one client, as events in JSON and in EDN, and as operations. Each call has `f`, `value`
+/// and the fields of its completion, whose `type` is `ok` unless it says otherwise.
+fn spellings(calls: &[Value]) -> [String; 3] {
+    let mut events = String::new();
+    let mut maps = String::new();
+    let mut operations = String::new();
+    for (turn, call) in calls.iter().enumerate() {
+        let argument = if call["f"] == "read" {
+            &Value::Null
+        } else {
+            &call["value"]
+        };
+        let invocation = json!({ "type": "invoke", "f": call["f"], "value": argument });
+        let mut completion = call.clone();
+        completion["type"] = call.get("type").cloned().unwrap_or(json!("ok"));
+
+        let mut operation = completion.clone();
+        operation["process"] = json!(0);
+        operation["start_ns"] = json!(10 * turn);
+        operation["end_ns"] = json!(10 * turn + 1);
+        operations += &format!("{operation}\n");
+
+        for (time, mut event) in (10 * turn..).zip([invocation, completion]) {
+            event["process"] = json!(0);
+            event["time"] = json!(time);
+            events += &format!("{event}\n");
+            maps += &format!("{}\n", edn(&event));
+        }
+    }
+    [events, maps, operations]
+}
+
+#[track_caller]
+fn always_exits_with(calls: &[Value], options: &str, code: i32) {
+    for text in spellings(calls) {
+        check(&text, options, code, &[]);
+    }
+}
+
+#[test]
+fn a_null_actual_is_an_absent_key_unless_it_may_be_a_default() {
+    let write = json!({ "f": "write", "value": 4 });
+    let with_default = json!({ "f": "write", "value": 4, "actual": null });
+    let cas = json!({ "f": "cas", "value": [3, 5], "swapped": false, "actual": null });
+
+    always_exits_with(&[write.clone(), cas.clone()], "", 1);
+    always_exits_with(&[with_default.clone(), cas.clone()], "", 3);
+    always_exits_with(&[cas.clone(), write], "", 0);
+    always_exits_with(&[cas, with_default], "", 0);
+}
+
+#[test]
+fn an_exported_table_keeps_whether_a_cas_found_nothing() {
+    for (actual, code) in [(None, 0), (Some(json!(4)), 0), (Some(Value::Null), 1)] {
+        let mut cas = json!({ "f": "cas", "value": [3, 5], "swapped": false });
+        if let Some(actual) = actual {
+            cas["actual"] = actual;
+        }
+        let [events, ..] = spellings(&[json!({ "f": "write", "value": 4 }), cas]);
+
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        file(folder.path(), "h.jsonl", events);
+        typed(folder.path(), "convert h.jsonl h.csv").exits_with(0);
+        typed(folder.path(), "check h.csv").exits_with(code);
+    }
+}
