@@ -64,8 +64,11 @@ impl Raw<'_> {
 
         // Most files have no clauses, so the rule is skipped for their operations.
         let has_fields = !clauses.fields.is_empty() || !clauses.other_conditions.is_empty();
-        let has_any =
-            has_fields || is_named || clauses.silence_refuses_cas || self.updates.has_flags;
+        let has_any = has_fields
+            || is_named
+            || clauses.silence_refuses_cas
+            || clauses.drops_offsets
+            || self.updates.has_flags;
         events.rules.clauses = has_any.then_some(clauses);
 
         if let Some(fields @ [_, ..]) = self.ledger.told.clause(Clause::Expiry) {

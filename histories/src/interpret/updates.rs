@@ -9,6 +9,7 @@ mod answers;
 mod conditions;
 mod evidence;
 pub(super) mod inference;
+mod insertions;
 mod slots;
 mod versions;
 

@@ -40,6 +40,8 @@ pub(in crate::interpret) struct Clauses {
     pub(in crate::interpret) tell_found: bool,
     /// Whether a conditional write that took effect may answer with its own argument.
     pub(in crate::interpret) echoes_on_success: bool,
+    /// Whether a number in the `result` of an append is something other than its offset.
+    pub(in crate::interpret) drops_offsets: bool,
 }
 
 impl Clauses {
@@ -87,6 +89,9 @@ impl Clauses {
 
         if writes(&call.f) || removes(&call.f) {
             end.swapped = None;
+        }
+        if self.drops_offsets && call.f == Function::Append {
+            end.result.take_if(|result| matches!(result, Value::Int(_)));
         }
         if let Some(answer) = self.answer(call, end) {
             end.result = Some(answer);

@@ -1,112 +1,16 @@
-//! Doubts the answers of updates that systems mean in different ways.
+//! Doubts the answers of conditional writes, which systems mean in different ways.
 
 use std::sync::Arc;
 
-use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_core::{Function, Model, ReadError, Value};
+use testimony_core::Value;
 
-use super::evidence::{Sampled, Written, ends_in};
+use super::evidence::{Sampled, Written};
 use super::inference::ClauseInference;
-use crate::account::words::{NOVELTY, OFFSETS};
 use crate::account::{Concern, Doubt};
-use crate::interpret::rules::roles::{Role, Usage};
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::fields::Part;
-use crate::reading::outcomes::truth;
 
 impl ClauseInference<'_> {
-    /// Doubts a field that may say whether an element was new, or where it was appended. Returns
-    /// whether only such updates have the field.
-    pub(super) fn doubt_insertions(
-        &mut self,
-        name: &Arc<str>,
-        role: Role,
-        samples: &[Sampled],
-    ) -> bool {
-        let updates: Vec<&Sampled> = samples
-            .iter()
-            .filter(|update| update.end.is_some() && inserts(update))
-            .collect();
-        let Some(first) = updates.first() else {
-            return false;
-        };
-
-        let is_set = first.call.f == Function::Add;
-        let is_answer = role == Role::Answers;
-        let is_constant = updates.iter().all(|update| update.value == first.value);
-        let echoes = updates
-            .iter()
-            .all(|update| update.call.value.as_ref() == Some(&update.value));
-
-        // An answer that never changes is a code for success.
-        let is_code = is_answer
-            && is_constant
-            && if is_set {
-                truth(&first.value) != Some(true)
-            } else {
-                updates.len() > 2
-            };
-        let is_named = is_answer || ends_in(name, if is_set { NOVELTY } else { OFFSETS });
-
-        // Codes and positions in bytes that begin at 0 may as well be wrong offsets.
-        let begins_as_offsets = is_answer
-            && first.call.f == Function::Append
-            && updates.iter().any(|update| update.value == Value::Int(0));
-        if !is_named || (is_code && !begins_as_offsets) || (is_answer && echoes && !is_constant) {
-            return samples.iter().all(inserts);
-        }
-
-        // Values that the model could judge put a pass in doubt. Other positions must at least
-        // rise.
-        let fits_model = if is_set {
-            updates.iter().all(|update| truth(&update.value).is_some())
-        } else {
-            begins_as_offsets || count_elements(&updates) || first.call.f == Function::Send
-        };
-        if fits_model {
-            let question = format!("{name:?} is not read here, and may be the answer of an update");
-            self.doubt(Concern::Pass, Clause::Answer, name, first.line, question);
-        } else if !is_set && let Some(update) = first_out_of_order(&updates, self.clock_error) {
-            let question = format!(
-                "{name:?} may be the position of an element, and {} is not behind the earlier ones",
-                update.value
-            );
-            let none = Entry::Updates(Clause::Answer, Vec::new());
-            self.ledger
-                .doubt(Doubt::new(Concern::Untested, update.line, question, none));
-        }
-
-        samples.iter().all(inserts)
-    }
-
-    /// Doubts a violation if answers were judged as offsets, and may be codes, echoes or other
-    /// positions. [`Self::doubt_insertions`] asks the same of answers that were not judged.
-    pub(super) fn doubt_offsets(&mut self) -> Result<(), ReadError> {
-        if self.clauses.model != Some(Model::Log) {
-            return Ok(());
-        }
-        let name = Arc::clone(&self.clauses.answers);
-        let usage = Usage::new(&name, Role::Answers);
-        let samples = self.sampled(&name, &usage, &self.updates.offsets)?;
-        let updates = Vec::from_iter(samples.iter().filter(|update| update.end.is_some()));
-        let Some(first) = updates.first() else {
-            return Ok(());
-        };
-
-        let is_constant = updates.iter().all(|update| update.value == first.value);
-        let echoes = updates.iter().copied().all(is_echo);
-        if count_elements(&updates) && !is_constant && !echoes {
-            return Ok(());
-        }
-
-        let question = format!("{name:?} may be an offset, a code or another kind of position");
-        let unjudged = Entry::Updates(Clause::Answer, Vec::new());
-        let as_read = Entry::Updates(Clause::Answer, vec![name]);
-        let doubt = Doubt::new(Concern::Violation, first.line, question, unjudged);
-        self.ledger.doubt(doubt.confirmed_by(as_read));
-        Ok(())
-    }
-
     /// Doubts the answers of conditional writes that may be the values that they found, as with
     /// Java's `putIfAbsent`, and may as well tell of success. Adopts the user's meaning.
     pub(super) fn found_values(&mut self, updates: &[Sampled], written: &Written) {
@@ -250,21 +154,13 @@ impl ClauseInference<'_> {
     }
 }
 
-/// Whether an update adds an element to a set, a log or a stream.
-fn inserts(update: &Sampled) -> bool {
-    matches!(
-        update.call.f,
-        Function::Add | Function::Append | Function::Send
-    )
-}
-
 fn two_meanings(concern: Concern, line: u32, otherwise: Entry) -> Doubt {
     let question =
         "this answer may be the value that its update found, or say whether it was stored";
     Doubt::new(concern, line, question.to_owned(), otherwise)
 }
 
-fn is_echo(update: &Sampled) -> bool {
+pub(super) fn is_echo(update: &Sampled) -> bool {
     update.call.value.as_ref() == Some(&update.value)
 }
 
@@ -274,42 +170,4 @@ fn was_written(update: &Sampled, written: &Written) -> bool {
         .values
         .get(&(update.call.key.clone(), update.value.clone()))
         == Some(&true)
-}
-
-/// The first update whose number repeats on its key, or is below one that was returned before.
-fn first_out_of_order<'a>(updates: &[&'a Sampled], clock_error: u64) -> Option<&'a Sampled> {
-    let mut seen = FxHashSet::default();
-    let mut previous = FxHashMap::default();
-    let mut numbered = updates
-        .iter()
-        .copied()
-        .filter(|update| update.value.to_u64().is_some());
-    numbered.find(|&update| {
-        let key = &update.call.key;
-        let called = update
-            .call
-            .time
-            .map(|time| time.saturating_sub(clock_error.saturating_mul(2)));
-        let is_behind = previous.insert(key, update).is_some_and(|before| {
-            before.value > update.value && before.end.as_ref().is_some_and(|end| end.time < called)
-        });
-        is_behind || !seen.insert((key, &update.value))
-    })
-}
-
-/// Whether numbers count the elements of each key from 0, as the model's offsets do. Lengths,
-/// offsets in bytes and positions in a log of all keys do not, but they rise too.
-fn count_elements(updates: &[&Sampled]) -> bool {
-    let offsets: FxHashSet<u64> = updates
-        .iter()
-        .filter_map(|update| update.value.to_u64())
-        .collect();
-    let has_one_key = updates
-        .iter()
-        .all(|update| update.call.key == updates[0].call.key);
-    let has_steps = offsets.len() == 1
-        || offsets
-            .iter()
-            .any(|offset| offsets.contains(&offset.wrapping_add(1)));
-    offsets.contains(&0) && has_steps && (has_one_key || offsets.len() < updates.len())
 }

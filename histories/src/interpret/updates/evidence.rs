@@ -10,6 +10,8 @@ use crate::interpret::rules::synonyms::{removes, writes};
 
 /// A value of a field, and the update that has it.
 pub(super) struct Sampled {
+    /// The number of the operation.
+    pub(super) number: u32,
     pub(super) value: Value,
     pub(super) call: Event,
     /// The completion, if the update completed.

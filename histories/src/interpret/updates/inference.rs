@@ -99,7 +99,7 @@ impl ClauseInference<'_> {
 
         self.answers(extras.answer.is_some() || extras.has(&extras.answer()));
         self.found_values(&conditional, &written);
-        self.doubt_offsets()?;
+        self.infer_offsets()?;
         Ok(self.clauses)
     }
 
@@ -175,6 +175,7 @@ impl ClauseInference<'_> {
 
             let end = end.map(|end| end.event).filter(|end| end.kind == Kind::Ok);
             samples.push(Sampled {
+                number: *number,
                 value: self.clauses.described(name, value).canonical(),
                 line: call.line,
                 call: call.event,
@@ -301,7 +302,7 @@ impl ClauseInference<'_> {
         }
     }
 
-    fn adopt_clause(&mut self, clause: Clause, name: &Arc<str>) {
+    pub(super) fn adopt_clause(&mut self, clause: Clause, name: &Arc<str>) {
         self.clauses.fields.push((clause, Arc::clone(name)));
         let names = self
             .clauses
@@ -352,7 +353,7 @@ impl ClauseInference<'_> {
         if matches!(
             self.clauses.model,
             Some(Model::Set | Model::Log | Model::Stream)
-        ) && self.doubt_insertions(name, role, samples)
+        ) && self.infer_insertions(name, role, samples)
         {
             return;
         }

@@ -72,3 +72,35 @@ fn an_exported_table_keeps_whether_a_cas_found_nothing() {
         typed(folder.path(), "check h.csv").exits_with(code);
     }
 }
+
+fn appends(results: &[u8]) -> Vec<Value> {
+    (70..)
+        .zip(results)
+        .map(|(value, result)| json!({ "f": "append", "value": value, "result": result }))
+        .collect()
+}
+
+#[test]
+fn the_numbers_that_appends_return_have_one_meaning() {
+    for (results, code) in [
+        ([0, 1, 2, 3], 0),
+        ([0, 2, 1, 3], 1),
+        ([1, 2, 3, 4], 0),
+        ([1, 3, 2, 4], 3),
+        ([16, 32, 48, 64], 0),
+        ([70, 71, 72, 73], 0),
+        ([200, 200, 200, 200], 0),
+        ([1, 1, 0, 1], 3),
+    ] {
+        always_exits_with(&appends(&results), "--model log", code);
+    }
+}
+
+#[test]
+fn a_first_append_that_timed_out_hides_no_wrong_offset() {
+    for (results, code) in [([1, 2], 0), ([1, 3], 3)] {
+        let mut calls = appends(&results);
+        calls.insert(0, json!({ "f": "append", "value": 9, "type": "info" }));
+        always_exits_with(&calls, "--model log", code);
+    }
+}

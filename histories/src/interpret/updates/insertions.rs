@@ -1,0 +1,250 @@
+//! The answers of updates that insert an element. A number may be an offset, a length, a position
+//! in bytes, a code or an echo, and the models know only the first.
+
+use std::sync::Arc;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_core::{Function, Kind, Model, ReadError, Value};
+
+use super::answers::is_echo;
+use super::evidence::{Sampled, ends_in};
+use super::inference::ClauseInference;
+use crate::account::words::{NOVELTY, OFFSETS};
+use crate::account::{Concern, Doubt};
+use crate::interpret::packed::Placed;
+use crate::interpret::rules::roles::{Role, Usage};
+use crate::reading::definition::{Clause, Entry};
+use crate::reading::outcomes::truth;
+
+/// What the answers of a log's appends are, as far as their values show.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AppendAnswers {
+    Offsets,
+    /// They begin as offsets do, and may be wrong ones.
+    Unclear,
+    /// They begin too high for offsets, as lengths do.
+    Others,
+}
+
+impl ClauseInference<'_> {
+    /// Adopts or doubts a field that may say whether an element was new, or where it was appended.
+    /// Returns whether only such updates have the field.
+    pub(super) fn infer_insertions(
+        &mut self,
+        name: &Arc<str>,
+        role: Role,
+        samples: &[Sampled],
+    ) -> bool {
+        let updates: Vec<&Sampled> = samples
+            .iter()
+            .filter(|update| update.end.is_some() && inserts(update))
+            .collect();
+        let Some(first) = updates.first() else {
+            return false;
+        };
+
+        let is_of_log = role == Role::Answers && first.call.f == Function::Append;
+        let answers = if is_of_log {
+            self.classify_appends(&updates)
+        } else {
+            AppendAnswers::Others
+        };
+        match answers {
+            AppendAnswers::Offsets if self.ledger.told.clause(Clause::Answer).is_none() => {
+                self.adopt_clause(Clause::Answer, name);
+            }
+            AppendAnswers::Offsets | AppendAnswers::Unclear => self.doubt_unread(name, first),
+            AppendAnswers::Others => self.doubt_insertions(name, role, &updates),
+        }
+        samples.iter().all(inserts)
+    }
+
+    /// Applies the rule of [`Self::infer_insertions`] to the `result` of events. That is where our
+    /// format has the offset, so it is judged unless it is dropped here.
+    pub(super) fn infer_offsets(&mut self) -> Result<(), ReadError> {
+        if self.clauses.model != Some(Model::Log)
+            || self.ledger.told.clause(Clause::Answer).is_some()
+        {
+            return Ok(());
+        }
+        let name = Arc::clone(&self.clauses.answers);
+        let usage = Usage::new(&name, Role::Answers);
+        let samples = self.sampled(&name, &usage, &self.updates.offsets)?;
+        let updates = Vec::from_iter(samples.iter().filter(|update| update.end.is_some()));
+        let Some(first) = updates.first() else {
+            return Ok(());
+        };
+
+        match self.classify_appends(&updates) {
+            AppendAnswers::Offsets => {}
+            AppendAnswers::Unclear => {
+                let question =
+                    format!("{name:?} may be an offset, a code or another kind of position");
+                let unjudged = Entry::Updates(Clause::Answer, Vec::new());
+                let as_read = Entry::Updates(Clause::Answer, vec![name]);
+                let doubt = Doubt::new(Concern::Violation, first.line, question, unjudged);
+                self.ledger.doubt(doubt.confirmed_by(as_read));
+            }
+            AppendAnswers::Others => {
+                self.clauses.drops_offsets = true;
+                self.doubt_insertions(&name, Role::Answers, &updates);
+                self.ledger.account.unread.push(name);
+            }
+        }
+        Ok(())
+    }
+
+    fn classify_appends(&self, updates: &[&Sampled]) -> AppendAnswers {
+        let may_be_flags =
+            updates.len() > 3 && updates.iter().all(|update| truth(&update.value).is_some());
+        let are_natural = updates.iter().all(|update| update.value.to_u64().is_some());
+        let echoes = updates.iter().copied().all(is_echo);
+        let has_other_meaning = is_constant(updates) || may_be_flags || echoes;
+        if are_natural && count_elements(updates) && !has_other_meaning {
+            return AppendAnswers::Offsets;
+        }
+
+        let numbered = updates
+            .iter()
+            .filter(|update| update.value.to_u64().is_some());
+        let lowest = numbered.min_by_key(|update| update.value.to_u64());
+        let are_echoes = echoes && !is_constant(updates);
+        if !are_echoes && lowest.is_some_and(|lowest| self.may_be_offset(lowest, updates)) {
+            AppendAnswers::Unclear
+        } else {
+            AppendAnswers::Others
+        }
+    }
+
+    /// Whether other elements can fill the places below the lowest answer. A log whose first append
+    /// has timed out has no answer 0.
+    fn may_be_offset(&self, lowest: &Sampled, updates: &[&Sampled]) -> bool {
+        if self.starts_filled || lowest.value == Value::Int(0) {
+            return true;
+        }
+        let Some(end) = self.packed.pair(lowest.number).end else {
+            return true;
+        };
+
+        let answered = FxHashSet::from_iter(updates.iter().map(|update| update.number));
+        let mut earlier = 0;
+        let counted = self.rules.for_each_pair(self.packed, &mut |number, pair| {
+            let Some(call) = &pair.call else { return };
+            let has_failed = pair.events().any(|placed| placed.event.kind == Kind::Fail);
+            if call.event.f == Function::Append
+                && call.event.key == lowest.call.key
+                && !has_failed
+                && !answered.contains(&number)
+                && may_precede(call, &end, self.clock_error)
+            {
+                earlier += 1;
+            }
+        });
+        counted.is_err() || lowest.value.to_u64() <= Some(earlier)
+    }
+
+    /// Doubts a pass that leaves these values of a field unread. There is at least one.
+    fn doubt_insertions(&mut self, name: &Arc<str>, role: Role, updates: &[&Sampled]) {
+        let first = updates[0];
+        let is_set = first.call.f == Function::Add;
+
+        // An answer that never changes is a code for success.
+        let says_nothing = if role != Role::Answers {
+            !ends_in(name, if is_set { NOVELTY } else { OFFSETS })
+        } else if !is_constant(updates) {
+            updates.iter().copied().all(is_echo)
+        } else if is_set {
+            truth(&first.value) != Some(true)
+        } else {
+            updates.len() > 2
+        };
+        if says_nothing {
+            return;
+        }
+
+        // Values that the model could judge put a pass in doubt. Other positions must at least
+        // rise.
+        let fits_model = if is_set {
+            updates.iter().all(|update| truth(&update.value).is_some())
+        } else {
+            count_elements(updates) || first.call.f == Function::Send
+        };
+        if fits_model {
+            self.doubt_unread(name, first);
+        } else if !is_set && let Some(update) = first_out_of_order(updates, self.clock_error) {
+            let question = format!(
+                "{name:?} may be the position of an element, and {} is not behind the earlier ones",
+                update.value
+            );
+            let none = Entry::Updates(Clause::Answer, Vec::new());
+            self.ledger
+                .doubt(Doubt::new(Concern::Untested, update.line, question, none));
+        }
+    }
+
+    fn doubt_unread(&mut self, name: &Arc<str>, first: &Sampled) {
+        let question = format!("{name:?} is not read here, and may be the answer of an update");
+        self.doubt(Concern::Pass, Clause::Answer, name, first.line, question);
+    }
+}
+
+/// Whether an update adds an element to a set, a log or a stream.
+fn inserts(update: &Sampled) -> bool {
+    matches!(
+        update.call.f,
+        Function::Add | Function::Append | Function::Send
+    )
+}
+
+fn is_constant(updates: &[&Sampled]) -> bool {
+    updates
+        .iter()
+        .all(|update| update.value == updates[0].value)
+}
+
+fn may_precede(call: &Placed, end: &Placed, clock_error: u64) -> bool {
+    match (call.event.time, end.event.time) {
+        (Some(called), Some(returned)) => {
+            called.saturating_sub(clock_error.saturating_mul(2)) <= returned
+        }
+        _ => call.line <= end.line,
+    }
+}
+
+/// The first update whose number repeats on its key, or is below one that was returned before.
+fn first_out_of_order<'a>(updates: &[&'a Sampled], clock_error: u64) -> Option<&'a Sampled> {
+    let mut seen = FxHashSet::default();
+    let mut previous = FxHashMap::default();
+    let mut numbered = updates
+        .iter()
+        .copied()
+        .filter(|update| update.value.to_u64().is_some());
+    numbered.find(|&update| {
+        let key = &update.call.key;
+        let called = update
+            .call
+            .time
+            .map(|time| time.saturating_sub(clock_error.saturating_mul(2)));
+        let is_behind = previous.insert(key, update).is_some_and(|before| {
+            before.value > update.value && before.end.as_ref().is_some_and(|end| end.time < called)
+        });
+        is_behind || !seen.insert((key, &update.value))
+    })
+}
+
+/// Whether numbers count the elements of each key from 0, as the model's offsets do. Lengths,
+/// offsets in bytes and positions in a log of all keys do not, but they rise too.
+fn count_elements(updates: &[&Sampled]) -> bool {
+    let offsets: FxHashSet<u64> = updates
+        .iter()
+        .filter_map(|update| update.value.to_u64())
+        .collect();
+    let has_one_key = updates
+        .iter()
+        .all(|update| update.call.key == updates[0].call.key);
+    let has_steps = offsets.len() == 1
+        || offsets
+            .iter()
+            .any(|offset| offsets.contains(&offset.wrapping_add(1)));
+    offsets.contains(&0) && has_steps && (has_one_key || offsets.len() < updates.len())
+}
