@@ -394,9 +394,7 @@ impl Raw<'_> {
             let problem = ReadProblem::Transactions;
             return Err(ReadError { place, problem });
         }
-        if matches!(self.shape, RecordShape::Events | RecordShape::Operations)
-            && self.header.model.is_none()
-        {
+        if guesses && self.model().is_none() {
             self.header.model = self.glance.store(!self.extras.key.is_empty());
         }
 

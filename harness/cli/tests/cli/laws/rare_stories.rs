@@ -104,3 +104,15 @@ fn a_first_append_that_timed_out_hides_no_wrong_offset() {
         always_exits_with(&calls, "--model log", code);
     }
 }
+
+#[test]
+fn the_commands_of_a_store_suggest_its_model() {
+    for (seen, code) in [(4, 0), (6, 1)] {
+        let calls = [
+            json!({ "f": "putIfAbsent", "value": 4, "result": true }),
+            json!({ "f": "putIfAbsent", "value": 6, "result": false }),
+            json!({ "f": "read", "value": seen }),
+        ];
+        always_exits_with(&calls, "", code);
+    }
+}
