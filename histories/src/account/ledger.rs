@@ -284,6 +284,27 @@ impl Ledger {
         }
     }
 
+    /// The end of a question about an unfamiliar outcome. It names the user's words that no record
+    /// has, since one of them may be meant for that outcome.
+    fn unused_words(&self) -> String {
+        let mut unused = Vec::new();
+        for entry in self.told.entries() {
+            if let Entry::Outcome(word, _) = entry
+                && !matches!(&**word, "" | UNFAMILIAR)
+                && Meaning::of_familiar(word).is_none()
+                && !self.has_met(word)
+            {
+                unused.push(format!("{:?}", excerpt(word)));
+            }
+        }
+        if unused.is_empty() {
+            return String::new();
+        }
+
+        unused.truncate(LISTED_MAX);
+        format!(", and no record has the outcome {}", unused.join(" or "))
+    }
+
     /// Finishes the [`Account`]: adds a doubt for the plausible meanings of unfamiliar outcome
     /// words, and a warning for each group of incomplete records. `has_completed` says whether any
     /// call of a function completed.
@@ -292,6 +313,7 @@ impl Ledger {
             self.doubt_misspelling(&plain);
         }
 
+        let unused = self.unused_words();
         let mut words: Vec<(Arc<str>, Uses)> = self.unfamiliar.into_iter().collect();
         words.sort_by_key(|(word, uses)| (uses.line, Arc::clone(word)));
 
@@ -324,11 +346,17 @@ impl Ledger {
             }
         }
 
-        let doubts = &mut self.account.doubts;
-        doubts.extend(joined_beyond(LISTED_MAX, completed, Meaning::Completed));
+        let mut doubts = joined_beyond(LISTED_MAX, completed, Meaning::Completed);
         doubts.extend(joined_beyond(LISTED_MAX, refused, Meaning::Refused));
         // A history that passes with all of these updates failed passes with any of them failed.
         doubts.extend(joined_beyond(1, failed, Meaning::Failed));
+        for mut doubt in doubts {
+            doubt.question += &unused;
+            for narrower in &mut doubt.narrower {
+                narrower.question += &unused;
+            }
+            self.account.doubts.push(doubt);
+        }
 
         let mut groups = Vec::from_iter(self.groups);
         groups.sort_by_cached_key(|((_, why), group)| (group.first_line, why.reason()));

@@ -212,3 +212,11 @@ fn a_field_that_numbers_the_invocations_holds_no_answers() {
     ]);
     check(&lost, "", 1, &[]);
 }
+
+#[test]
+fn an_unknown_outcome_is_shown_with_the_entries_that_went_unused() {
+    let text = table("op,value,status", &["write,4,swamped", "read,4,ok"]);
+    let said = ["swamped=failed", "no record has the outcome \"smapwt\""];
+    check(&text, "--outcomes smapwt=failed", 3, &said);
+    check(&text, "--outcomes swamped=failed", 1, &[]);
+}
