@@ -180,6 +180,12 @@ pub trait Client: Send {
     fn late_reply(&mut self) -> Option<BoxFuture<'static, Reply>> {
         None
     }
+
+    /// Whether a node answered the last call, but not in the shape that the scenario describes.
+    #[doc(hidden)]
+    fn has_misread(&self) -> bool {
+        false
+    }
 }
 
 /// The settings shared by all clients of a run.

@@ -163,6 +163,7 @@ impl OwnTarget {
         };
 
         OwnClient {
+            has_misread: false,
             system: Arc::clone(&self.system),
             variables: Arc::clone(&self.variables),
             http,

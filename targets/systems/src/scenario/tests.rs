@@ -243,6 +243,7 @@ fn client(urls: &[&str], timeout: Duration) -> OwnClient {
     let names = (1..).map(NodeName::numbered);
     OwnClient {
         names_asked_node: true,
+        has_misread: false,
         system: Arc::new(system.into()),
         variables: Arc::default(),
         process: ProcessId(0),

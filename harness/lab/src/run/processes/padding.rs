@@ -101,6 +101,10 @@ impl Client for PaddingClient {
             reply
         })
     }
+
+    fn has_misread(&self) -> bool {
+        self.inner.has_misread()
+    }
 }
 
 #[cfg(test)]

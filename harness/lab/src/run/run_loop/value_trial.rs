@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_engine::finding::{Finding, Occasion};
-use testimony_engine::scenario::is_misread;
 use testimony_engine::{ClientOptions, NodeName, ProcessId, RunSpec};
 use testimony_history::{Answer, Call, Ending, Function, Value};
 use tokio::time::{Instant, sleep, timeout};
@@ -31,6 +30,8 @@ pub(super) struct PaddingTrial {
     process: ProcessId,
     /// Whether any write of the padded value was acknowledged.
     was_acknowledged: bool,
+    /// Whether the answer to the last call did not have the shape that the scenario describes.
+    was_misread: bool,
 }
 
 /// What became of the padded value.
@@ -120,6 +121,7 @@ impl PaddingTrial {
             plan: plan.clone(),
             process: ProcessId(TRIAL.into()),
             was_acknowledged: false,
+            was_misread: false,
         })
     }
 
@@ -179,7 +181,7 @@ impl PaddingTrial {
                 read = match self.read(lab, &node, self.plan.call_timeout).await {
                     Ending::Ok(answer) if has_trial_value(&answer) => return ValueFate::Stored,
                     Ending::Ok(answer) => answer.value.unwrap_or_default().to_string(),
-                    Ending::Fail(why) | Ending::Info(why) if self.may_read_only_numbers(&why) => {
+                    Ending::Fail(why) | Ending::Info(why) if self.may_read_only_numbers() => {
                         return ValueFate::Refused(format!("the read ended with: {why:.300}"));
                     }
                     Ending::Fail(why) | Ending::Info(why) => format!("an error ({why})"),
@@ -189,14 +191,14 @@ impl PaddingTrial {
         ValueFate::Changed(format!("{read:.300}"))
     }
 
-    /// Whether a read's error may come from the scenario's pointer or the user's client program,
-    /// although the server has returned the text.
-    fn may_read_only_numbers(&self, error: &str) -> bool {
+    /// Whether the last read's error may come from the scenario's pointer or the user's client
+    /// program, although the server has returned the text.
+    fn may_read_only_numbers(&self) -> bool {
         let has_client = self
             .plan
             .description()
             .is_some_and(|system| system.client.is_some());
-        has_client || is_misread(error)
+        has_client || self.was_misread
     }
 
     async fn read(&mut self, lab: &dyn Lab, node: &NodeName, limit: Duration) -> Ending {
@@ -295,7 +297,9 @@ impl PaddingTrial {
         if let Some(padding) = padding {
             client = padding.around(client);
         }
-        client.invoke(node, call).await.ending
+        let reply = client.invoke(node, call).await;
+        self.was_misread = client.has_misread();
+        reply.ending
     }
 }
 

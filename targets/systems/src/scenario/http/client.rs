@@ -35,6 +35,8 @@ pub(crate) struct OwnClient {
     pub(crate) options: ClientOptions,
     /// False only for a stored plan of the virtual lab, whose history has to stay the same.
     pub(crate) names_asked_node: bool,
+    /// Whether the answer to the last call could not be decoded.
+    pub(crate) has_misread: bool,
 }
 
 enum RequestOutcome {
@@ -46,7 +48,8 @@ enum RequestOutcome {
 }
 
 impl OwnClient {
-    async fn perform(&self, node: &NodeName, call: &Call) -> Reply {
+    async fn perform(&mut self, node: &NodeName, call: &Call) -> Reply {
+        self.has_misread = false;
         let deadline = Instant::now() + self.options.timeout;
         let mut at = self
             .nodes
@@ -96,7 +99,7 @@ impl OwnClient {
 
     /// One request to one node, and its answer if one came.
     async fn ask(
-        &self,
+        &mut self,
         at: usize,
         call: &Call,
         request: &Request,
@@ -129,6 +132,8 @@ impl OwnClient {
                 match answer::answer(call, self.workload, operation, meaning, &heard) {
                     Ok(answer) => RequestOutcome::End(Ending::Ok(answer)),
                     Err(error) => {
+                        self.has_misread = true;
+
                         // The error may quote the response, so take it from one without secrets.
                         let redacted = self.redacted(&heard);
                         let again =
@@ -243,5 +248,9 @@ fn status_error(heard: &Heard) -> String {
 impl Client for OwnClient {
     fn invoke<'a>(&'a mut self, node: &'a NodeName, call: &'a Call) -> BoxFuture<'a, Reply> {
         Box::pin(self.perform(node, call))
+    }
+
+    fn has_misread(&self) -> bool {
+        self.has_misread
     }
 }
