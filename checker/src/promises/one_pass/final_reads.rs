@@ -125,10 +125,7 @@ impl FinalStretch {
                 let marked: Vec<u32> = late
                     .iter()
                     .copied()
-                    .filter(|&op| {
-                        let index = history.index(op as usize);
-                        circumstances.marked.binary_search(&index).is_ok()
-                    })
+                    .filter(|&op| is_marked_after_heal(inspection, op))
                     .collect();
 
                 // If no read came late enough, one that is marked as final is taken at its word.
@@ -159,6 +156,18 @@ impl FinalStretch {
     pub(super) fn has(&self, history: &CompactHistory, read: u32) -> bool {
         read >= self.from && self.updates.are_before(history, read)
     }
+}
+
+/// Whether a read is marked as final, and follows the last heal. A mark can shorten the quiet time,
+/// but correct replicas may differ for as long as a fault lasts.
+fn is_marked_after_heal(inspection: &Inspection<'_>, read: u32) -> bool {
+    let circumstances = inspection.circumstances;
+    let index = inspection.history.index(read as usize);
+    let is_healed = match call_time(inspection.history, read as usize) {
+        Some(called) => called >= circumstances.healed_at,
+        None => circumstances.healed_at != u64::MAX,
+    };
+    is_healed && circumstances.marked.binary_search(&index).is_ok()
 }
 
 /// The first of the `late` reads that was invoked after the quiet time. For a `marked` one that

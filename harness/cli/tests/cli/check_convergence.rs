@@ -163,6 +163,23 @@ fn a_marked_read_is_final_after_the_least_quiet_time() {
 }
 
 #[test]
+fn a_marked_read_is_not_final_while_a_fault_lasts() {
+    let nemesis = |f: &str, time: u64| {
+        format!("{{:process :nemesis, :type :info, :f :{f}-partition, :time {time}}}\n")
+    };
+    let start = nemesis("start", 1) + &calls(&["0 add 4 :time 2"]);
+    let read = calls(&["1 read nil :final? true :time 5 -> 0 :time 6"]);
+
+    for (end, code, said) in [
+        (read.clone(), 3, "never healed"),
+        (read.clone() + &nemesis("stop", 7), 3, "No read is final"),
+        (nemesis("stop", 4) + &read, 1, "returned 0"),
+    ] {
+        check(&format!("{start}{end}"), "--model g-counter", code, &[said]);
+    }
+}
+
+#[test]
 fn every_answer_about_a_converging_object_is_judged() {
     let judged = |model: &str, history: &[&str], code, said| {
         let options = format!("--model {model} --promise eventual~0s --initial null");
