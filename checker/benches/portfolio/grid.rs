@@ -6,6 +6,7 @@ struct Grid {
     name: &'static str,
     store: TimedStore,
     calls: &'static [usize],
+    clients: &'static [u64],
     values: &'static [Option<i64>],
 }
 
@@ -14,18 +15,21 @@ const GRIDS: [Grid; 3] = [
         name: "grid",
         store: TimedStore::Register,
         calls: &[2_000, 20_000],
+        clients: &[5, 10, 30],
         values: &[Some(5), Some(20), Some(100), None],
     },
     Grid {
         name: "sequential",
         store: TimedStore::LaggingRegister,
         calls: &[1_000, 20_000],
+        clients: &[5, 10, 30],
         values: &[Some(5), Some(100)],
     },
     Grid {
         name: "amounts",
         store: TimedStore::Counter,
         calls: &[5_000],
+        clients: &[5, 10, 20, 30],
         values: &[Some(5), Some(100), Some(10_000)],
     },
 ];
@@ -47,7 +51,7 @@ impl Grid {
         let mut cells = Vec::new();
         for timeouts in [0, 1, 5, 20] {
             for &values in self.values {
-                for clients in [5, 10, 30] {
+                for &clients in self.clients {
                     for stale in [false, true] {
                         cells.extend(self.calls.iter().map(|&calls| GridCell {
                             grid: self.name,

@@ -91,8 +91,6 @@ pub(crate) struct Passes<C: Course> {
     levels: Vec<PassLevel>,
     /// How many moves wait on all levels.
     queued: usize,
-    /// A state of the furthest level that was searched.
-    furthest: usize,
     /// Falls with each pass, and is part of the rank of each new move. Otherwise the many near
     /// misses of an old guess would keep the moves after a new guess waiting.
     seniority: u64,
@@ -112,7 +110,6 @@ impl<C: Course> Passes<C> {
             states: vec![start],
             levels: vec![PassLevel::default()],
             queued: 0,
-            furthest: 0,
             seniority: u64::MAX / 2,
             turns: 0,
         };
@@ -172,9 +169,6 @@ impl<C: Course> Passes<C> {
         let state = self.state_of(node);
         if self.course.is_goal(&self.states[state]) {
             return Some(node);
-        }
-        if level + 1 == self.levels.len() {
-            self.furthest = state;
         }
 
         let mut offers = Vec::new();
@@ -254,15 +248,6 @@ impl<C: Course> Passes<C> {
         }
         path.reverse();
         path
-    }
-
-    /// A state of the furthest level that was searched.
-    pub(crate) fn furthest(&self) -> &C::State {
-        &self.states[self.furthest]
-    }
-
-    pub(crate) fn states(&self) -> usize {
-        self.states.len()
     }
 
     pub(crate) fn steps(&self) -> u64 {

@@ -51,10 +51,11 @@ fn registers_with_many_time_outs_are_decided_in_linear_steps() {
 
 #[test]
 fn counters_with_many_amounts_and_time_outs_are_decided_in_linear_steps() {
-    for timeouts in [1, 5] {
+    for (clients, timeouts) in [(10, 1), (10, 5), (20, 0), (20, 1)] {
         for stale in [false, true] {
             let load = TimedLoad {
                 values: Some(100),
+                clients,
                 timeouts,
                 stale,
                 ..USUAL

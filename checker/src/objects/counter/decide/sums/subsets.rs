@@ -1,180 +1,107 @@
-//! Finds the cheapest subsets of some amounts that have a given sum.
+//! Finds the subsets of some adds that have a given sum, by meeting in the middle.
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use super::window::SlotSet;
 
-use rustc_hash::FxHashSet;
+/// The most summands in the low half, whose hash table has to stay small.
+const MOST_LOWS: usize = 14;
+/// Ends the list of a bucket.
+const END: u32 = u32::MAX;
 
-/// An add that may be part of a subset.
+/// An open add that has not happened.
 #[derive(Clone, Copy)]
 pub(super) struct Summand {
-    pub(super) op: u32,
+    pub(super) slot: SlotSet,
     pub(super) amount: i64,
-    pub(super) cost: u32,
 }
 
-/// The subset number `rest`, with the summand number `last`.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct SummedSubset {
-    cost: u32,
-    rest: usize,
-    last: usize,
-    sum: i64,
-}
-
-pub(super) struct Subsets {
+/// The sums of all subsets of each half of the summands. The bits of an index name the members.
+#[derive(Default)]
+pub(super) struct SubsetSums {
     summands: Vec<Summand>,
-    /// The subsets by rising cost. The first one is empty.
-    all: Vec<SummedSubset>,
-    /// Whether a longer list would have more subsets.
-    pub(super) is_cut: bool,
-    pub(super) tried: usize,
+    lows: Vec<i64>,
+    highs: Vec<i64>,
+    /// A hash table of `lows`: the first index in each bucket, and the next one after each index.
+    buckets: Vec<u32>,
+    next: Vec<u32>,
+    pub(super) looks: usize,
 }
 
-impl Subsets {
-    /// Tries the `most` cheapest subsets. With `is_by_sum` it keeps and extends only the first one
-    /// of each sum, so that dozens of equal amounts do not crowd out the others.
-    pub(super) fn cheapest(mut summands: Vec<Summand>, most: usize, is_by_sum: bool) -> Self {
-        summands.sort_unstable_by_key(|summand| (summand.cost, summand.op));
-        let mut subsets = Subsets {
-            summands,
-            all: vec![SummedSubset::default()],
-            is_cut: false,
-            tried: 1,
-        };
-        let mut sums = FxHashSet::default();
+impl SubsetSums {
+    /// Starts anew with these summands, of which the first are preferred.
+    pub(super) fn fill(&mut self, summands: impl Iterator<Item = Summand>, searches: usize) {
+        self.summands.clear();
+        self.summands.extend(summands);
 
-        // Every subset comes from one that costs no more: the next summand either replaces the
-        // last one, or joins it.
-        let mut open = BinaryHeap::new();
-        open.extend(subsets.extended(0, 0));
-        while subsets.tried < most
-            && let Some(Reverse(subset)) = open.pop()
-        {
-            subsets.tried += 1;
-            open.extend(subsets.extended(subset.rest, subset.last + 1));
+        // Each search goes through the high half, so more searches make that half smaller.
+        let count = self.summands.len();
+        let middle = count
+            .midpoint(searches.ilog2() as usize)
+            .min(count)
+            .min(MOST_LOWS);
+        list_sums(&self.summands[..middle], &mut self.lows);
+        list_sums(&self.summands[middle..], &mut self.highs);
 
-            let number = subsets.all.len();
-            if is_by_sum && (subset.sum == 0 || !sums.insert(subset.sum)) {
-                continue;
-            }
-            subsets.all.push(subset);
-            open.extend(subsets.extended(number, subset.last + 1));
+        self.buckets.clear();
+        self.buckets.resize(8 * self.lows.len(), END);
+        self.next.resize(self.lows.len(), END);
+        for low in (0..1_u32 << middle).rev() {
+            let bucket = self.bucket(self.lows[low as usize]);
+            self.next[low as usize] = self.buckets[bucket];
+            self.buckets[bucket] = low;
         }
-        subsets.is_cut = !open.is_empty();
-        subsets
+        self.looks += 2 * self.lows.len();
     }
 
-    fn extended(&self, rest: usize, last: usize) -> Option<Reverse<SummedSubset>> {
-        let summand = self.summands.get(last)?;
-        Some(Reverse(SummedSubset {
-            cost: self.all[rest].cost + summand.cost,
-            sum: self.all[rest].sum + summand.amount,
-            rest,
-            last,
-        }))
+    /// Lists up to `most` subsets with this sum. None contains another.
+    pub(super) fn find(&mut self, sum: i64, most: usize, found: &mut Vec<SlotSet>) {
+        found.clear();
+        if sum == 0 {
+            found.push(0);
+            return;
+        }
+
+        for (high, high_sum) in self.highs.iter().enumerate() {
+            self.looks += 1;
+            let missing = sum - high_sum;
+            let mut low = self.buckets[self.bucket(missing)];
+            while low != END {
+                if self.lows[low as usize] == missing {
+                    self.looks += 8 + found.len();
+                    let subset = self.members(high * self.lows.len() + low as usize);
+                    if found.iter().all(|smaller| smaller & !subset != 0) {
+                        found.push(subset);
+                    }
+                    if found.len() == most {
+                        return;
+                    }
+                }
+                low = self.next[low as usize];
+            }
+        }
     }
 
-    pub(super) fn bytes(&self) -> usize {
-        self.all.capacity() * size_of::<SummedSubset>() + size_of_val(&self.summands[..])
+    fn bucket(&self, sum: i64) -> usize {
+        // Fibonacci hashing, since amounts may all be multiples of a power of two.
+        let hash = sum.cast_unsigned().wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        (hash >> 40) as usize & (self.buckets.len() - 1)
     }
 
-    /// The operations of a subset.
-    fn members(&self, mut number: usize) -> Vec<u32> {
-        let mut members = Vec::new();
-        while number != 0 {
-            members.push(self.summands[self.all[number].last].op);
-            number = self.all[number].rest;
+    fn members(&self, mut index: usize) -> SlotSet {
+        let mut members = 0;
+        while index != 0 {
+            members |= self.summands[index.trailing_zeros() as usize].slot;
+            index &= index - 1;
         }
         members
     }
 }
 
-/// Operations whose amounts have the wanted sum.
-pub(super) struct SumSolution {
-    pub(super) members: Vec<u32>,
-    /// The cost of the spares among them.
-    pub(super) price: u32,
-}
-
-pub(super) struct SumSolutions {
-    pub(super) solutions: Vec<SumSolution>,
-    /// Whether higher limits might give more.
-    pub(super) is_cut: bool,
-    pub(super) looks: usize,
-}
-
-/// The numbers of three subsets whose sums fit together.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct SubsetMatch {
-    cost: u32,
-    spare: usize,
-    left: usize,
-    right: usize,
-}
-
-/// Finds up to `most` cheap ways to make `sum` of some `summands` and one subset of `spares`. It
-/// lists `width` subsets of each half of the summands, which covers the square of that number.
-pub(super) fn solve(
-    mut summands: Vec<Summand>,
-    spares: &Subsets,
-    sum: i64,
-    width: usize,
-    most: usize,
-) -> SumSolutions {
-    let rights = Subsets::cheapest(summands.split_off(summands.len() / 2), width, false);
-    let lefts = Subsets::cheapest(summands, width, false);
-    let mut by_sum: Vec<usize> = (0..rights.all.len()).collect();
-    by_sum.sort_unstable_by_key(|&right| (rights.all[right].sum, right));
-
-    let mut looks = 3 * (lefts.tried + rights.tried);
-    let mut is_cut = lefts.is_cut || rights.is_cut;
-    let mut matches = Vec::new();
-    for (spare, of_spares) in spares.all.iter().enumerate() {
-        if matches.len() > most {
-            break;
+fn list_sums(summands: &[Summand], sums: &mut Vec<i64>) {
+    sums.resize(1 << summands.len(), 0);
+    for (bit, summand) in summands.iter().enumerate() {
+        let (without, with) = sums.split_at_mut(1 << bit);
+        for (with, without) in with.iter_mut().zip(without) {
+            *with = *without + summand.amount;
         }
-
-        // The dearer the spares, the fewer subsets are worth trying with them.
-        let share = (4 * width).div_ceil(spare + 1);
-        is_cut |= share < lefts.all.len();
-        for (left, of_left) in lefts.all.iter().enumerate().take(share) {
-            // With small amounts, nearly every subset has partners.
-            if matches.len() > width * 8 {
-                break;
-            }
-            looks += 1;
-            let missing = sum - of_spares.sum - of_left.sum;
-            let first = by_sum.partition_point(|&right| rights.all[right].sum < missing);
-            for &right in by_sum[first..].iter().take(most + 1) {
-                if rights.all[right].sum != missing {
-                    break;
-                }
-                let cost = of_spares.cost + of_left.cost + rights.all[right].cost;
-                matches.push(SubsetMatch {
-                    cost,
-                    spare,
-                    left,
-                    right,
-                });
-            }
-        }
-    }
-
-    matches.sort_unstable();
-    let mut solutions = Vec::new();
-    for found in matches.iter().take(most) {
-        let mut members = spares.members(found.spare);
-        members.extend(lefts.members(found.left));
-        members.extend(rights.members(found.right));
-        solutions.push(SumSolution {
-            members,
-            price: spares.all[found.spare].cost,
-        });
-    }
-    SumSolutions {
-        solutions,
-        is_cut: is_cut || matches.len() > most,
-        looks: looks + matches.len(),
     }
 }

@@ -1,0 +1,112 @@
+//! Chooses the states of a counter that are worth going on with.
+
+use rustc_hash::FxHashMap;
+
+use super::spares::SparePool;
+use super::window::{SlotSet, SumOp, SumWindow};
+
+/// What a state costs more when the number of better ones with the same spares doubles. Otherwise
+/// the many states without a spare would crowd out the first one with it.
+const CROWDING: u64 = 8;
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct SumState {
+    /// The open operations that have happened.
+    pub(super) done: SlotSet,
+    /// The sum of all adds that have happened.
+    pub(super) total: i64,
+    /// The index of the pool of spares among them.
+    pub(super) pool: usize,
+    /// The index in the trail of the last move.
+    pub(super) trail: usize,
+    /// The operations of a further move, which enters the trail only if the state is kept.
+    pub(super) moved: SlotSet,
+    /// The price of its spares, and the burdens of its open operations.
+    pub(super) cost: u64,
+    /// The cost, with that of crowding.
+    pub(super) rank: u64,
+}
+
+#[derive(Default)]
+pub(super) struct SumRanking {
+    /// The burden of the operation in each slot.
+    burdens: Vec<u64>,
+    /// For each sum of spares, the index in `kept` of the states with it.
+    groups: FxHashMap<i64, usize>,
+    kept: Vec<Vec<SlotSet>>,
+    pub(super) looks: usize,
+}
+
+impl SumRanking {
+    /// Prepares for the costs at the place `now`.
+    pub(super) fn weigh(&mut self, window: &SumWindow, ops: &[SumOp], now: usize) {
+        self.burdens.resize(SlotSet::BITS as usize, 0);
+        for &number in &window.ops {
+            let op = &ops[number as usize];
+            self.burdens[op.slot.trailing_zeros() as usize] = op.burden(now, window.ops.len());
+        }
+    }
+
+    pub(super) fn cost(&self, state: &SumState, window: &SumWindow, pools: &[SparePool]) -> u64 {
+        let mut cost = pools[state.pool].price;
+        let mut burdened = state.done ^ window.readings;
+        while burdened != 0 {
+            cost += self.burdens[burdened.trailing_zeros() as usize];
+            burdened &= burdened - 1;
+        }
+        cost
+    }
+
+    /// Drops the states that a cheaper one covers, and then all but the `width` best. The best one
+    /// comes first.
+    pub(super) fn prune(
+        &mut self,
+        states: &mut Vec<SumState>,
+        window: &SumWindow,
+        pools: &[SparePool],
+        width: usize,
+    ) {
+        if states.len() == 1 {
+            return;
+        }
+        self.looks += 24 * states.len();
+        states.sort_by_key(|state| state.cost);
+
+        self.groups.clear();
+        states.retain_mut(|state| {
+            let group = self.group(pools[state.pool].sum);
+            let kept = &mut self.kept[group];
+            if kept.len() > width {
+                return false;
+            }
+
+            let cover = kept
+                .iter()
+                .position(|&done| window.covers(done, state.done));
+            self.looks += cover.unwrap_or(kept.len());
+            if cover.is_some() {
+                return false;
+            }
+            kept.push(state.done);
+            state.rank = state.cost + CROWDING * u64::from(kept.len().ilog2());
+            true
+        });
+
+        if states.len() > width {
+            states.sort_by_key(|state| state.rank);
+            states.truncate(width);
+        }
+    }
+
+    /// The group for a sum of spares. A new group reuses the memory of an earlier one.
+    fn group(&mut self, sum: i64) -> usize {
+        let count = self.groups.len();
+        let group = *self.groups.entry(sum).or_insert(count);
+        if group == self.kept.len() {
+            self.kept.push(Vec::new());
+        } else if group == count {
+            self.kept[group].clear();
+        }
+        group
+    }
+}
