@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use testimony_checker::promises::{Inquiry, Standing};
-use testimony_checker::{Algorithm, Budget, check, decide_compact, decide_recorded};
+use testimony_checker::{
+    Algorithm, Budget, ConfirmedBy, Verdict, check, decide_compact, decide_recorded,
+};
 use testimony_history::{Answer, Call, CompactHistory, Model, Promise, Value};
 
 use crate::load::timed::{TimedLoad, TimedStore};
@@ -68,6 +70,26 @@ fn counters_with_many_amounts_and_time_outs_are_decided_in_linear_steps() {
             assert_eq!(decision.is_illegal(), stale, "{load:?}");
         }
     }
+}
+
+/// No search can try all subsets of the unknown adds that the counterexample keeps.
+#[test]
+fn a_leap_of_a_counter_is_confirmed_among_dozens_of_unknown_adds() {
+    let load = TimedLoad {
+        calls: 600,
+        timeouts: 20,
+        values: Some(100),
+        stale: true,
+        ..USUAL
+    };
+    let history = load.history_on(TimedStore::Counter);
+
+    let judgement = decide_recorded(Model::Counter, None, &history, &within(20_000)).conclude();
+    let Verdict::Illegal(found) = judgement.verdict else {
+        panic!("{judgement:?}");
+    };
+    assert!(found.operations.operations().len() > 24);
+    assert_eq!(found.confirmed_by, ConfirmedBy::Search);
 }
 
 #[test]

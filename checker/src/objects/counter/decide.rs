@@ -8,6 +8,7 @@
 mod bounds;
 mod levels;
 mod noticed;
+mod pairs;
 mod sums;
 
 use std::collections::BTreeSet;
@@ -83,6 +84,15 @@ impl Hints<Counter> for CounterHints {
         };
         found.work += earlier.work;
         Some((found.after(&earlier), Algorithm::CounterSums))
+    }
+
+    fn search_plainly(
+        &self,
+        model: &Counter,
+        ops: &[CounterOp],
+        limits: Limits<'_>,
+    ) -> Option<Found> {
+        pairs::has_contradiction(model.initial(), ops, limits).then(Found::impossible)
     }
 
     /// The counter's possible values at the start of a stretch. Adds that had returned always

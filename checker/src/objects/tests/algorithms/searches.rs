@@ -1,6 +1,7 @@
 //! Tests the specialised searches, which objects use where several operations produce one value.
 
 use super::*;
+use crate::objects::counter::model::Counter;
 
 const REPEATED_VALUES: CallChooser = |written, die| match die {
     0..50 => (Function::Enqueue, Some(Value::Int(written * 7 % 5 % 3))),
@@ -93,6 +94,36 @@ fn counters_that_go_both_ways_get_an_order_if_brute_force_finds_one() {
         }
     }
     assert!(tally.decides(0.1) && tally.illegal == 0, "{tally:?}");
+}
+
+#[test]
+fn pairs_of_counts_refute_only_what_brute_force_refutes() {
+    let budget = Budget::for_tests();
+    let limits = Limits {
+        steps: budget.steps,
+        bytes: budget.bytes,
+        budget: &budget,
+    };
+    let mut refuted = 0;
+    for seed in 0..count() / 8 {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let mix = small(
+            mixed(Kind::Counter, ADDS_BOTH_WAYS, 0.5, &Value::Int(3)),
+            &mut rng,
+        );
+        let history = mutate(&draw(&mix, &mut rng), &mut rng);
+
+        let ops = ops::<Counter>(&history);
+        if Counter::hints()
+            .search_plainly(&Counter::new(3), &ops, limits)
+            .is_some()
+        {
+            let truth = judge_recorded(Kind::Counter, Some(&mix.initial), &history).unwrap();
+            assert_eq!(truth, Some(false), "seed {seed}");
+            refuted += 1;
+        }
+    }
+    assert!(refuted > 0);
 }
 
 /// Two thousand operations by ten processes, without a fault.
