@@ -17,7 +17,7 @@ const INTRODUCTION: &str = "# All rows of the benchmark
 
 /// The benchmark rows that the manual shows: every model, and the worst results against the peer
 /// checker.
-const SHOWN: [&str; 18] = [
+const SHOWN: [&str; 19] = [
     "register/5000/5p/0u/legal",
     "register/5000/10p/0u/stale",
     "register/1000000/10p/40u/legal",
@@ -33,6 +33,7 @@ const SHOWN: [&str; 18] = [
     "appends/1000/30p/0u/legal",
     "sequential/1000/5p/0%/5v/legal",
     "sequential/20000/5p/0%/5v/legal",
+    "amounts/5000/10p/0%/5v/legal",
     "amounts/5000/10p/1%/100v/legal",
     "recorded/knossos",
     "recorded/porcupine-etcd",
