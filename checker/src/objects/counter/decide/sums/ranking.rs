@@ -31,7 +31,7 @@ pub(super) struct SumState {
 pub(super) struct SumRanking {
     /// The burden of the operation in each slot.
     burdens: Vec<u64>,
-    /// For each sum of spares, the index in `kept` of the states with it.
+    /// For each class of pools, the index in `kept` of the states with it.
     groups: FxHashMap<i64, usize>,
     kept: Vec<Vec<SlotSet>>,
     pub(super) looks: usize,
@@ -74,7 +74,7 @@ impl SumRanking {
 
         self.groups.clear();
         states.retain_mut(|state| {
-            let group = self.group(pools[state.pool].sum);
+            let group = self.group(pools[state.pool].class);
             let kept = &mut self.kept[group];
             if kept.len() > width {
                 return false;
@@ -98,10 +98,10 @@ impl SumRanking {
         }
     }
 
-    /// The group for a sum of spares. A new group reuses the memory of an earlier one.
-    fn group(&mut self, sum: i64) -> usize {
+    /// The group for a class of pools. A new group reuses the memory of an earlier one.
+    fn group(&mut self, class: i64) -> usize {
         let count = self.groups.len();
-        let group = *self.groups.entry(sum).or_insert(count);
+        let group = *self.groups.entry(class).or_insert(count);
         if group == self.kept.len() {
             self.kept.push(Vec::new());
         } else if group == count {

@@ -16,6 +16,8 @@ use crate::decide::timeline::NEVER;
 const LATEST_PRICE: u64 = 100;
 /// What a spare costs more when the number of later ones doubles.
 const AGE_PRICE: u64 = 16;
+/// With at most so many spares, the search can afford to tell all their sets apart.
+const FEW_SPARES: usize = 8;
 
 /// A set of spares that have happened: those of `parent`, and one more. The first pool is empty.
 #[derive(Clone, Copy, Default)]
@@ -25,6 +27,9 @@ pub(super) struct SparePool {
     spare: usize,
     highest: usize,
     pub(super) sum: i64,
+    /// Pools of one class count as the same. It is the sum, so that dozens of equal amounts do not
+    /// crowd out the others. If the spares are few, it has a bit for each member instead.
+    pub(super) class: i64,
     pub(super) price: u64,
 }
 
@@ -68,8 +73,7 @@ impl<'a> SparePools<'a> {
         }
     }
 
-    /// The cheapest pools that contain the given one. Their sums differ, so that dozens of equal
-    /// amounts do not crowd out the others.
+    /// The cheapest pools that contain the given one. Their classes differ.
     pub(super) fn larger(&mut self, request: PoolRequest) -> Range<usize> {
         if request.most == 0 || request.called == 0 {
             return 0..0;
@@ -93,7 +97,7 @@ impl<'a> SparePools<'a> {
         // Every pool comes from one that costs no more: the next spare either replaces the last
         // one, or joins it.
         let first = self.pools.len();
-        let mut sums = FxHashSet::from_iter([self.pools[request.pool].sum]);
+        let mut classes = FxHashSet::from_iter([self.pools[request.pool].class]);
         let mut offers = BinaryHeap::from_iter(offer(&self.pools, request.pool, 0));
         for _ in 0..request.most {
             let Some(PoolOffer {
@@ -109,13 +113,19 @@ impl<'a> SparePools<'a> {
 
             let spare = unused[last];
             let sum = self.pools[parent].sum + self.ops[self.spares[spare] as usize].amount;
-            if sums.insert(sum) {
+            let class = if self.spares.len() <= FEW_SPARES {
+                self.pools[parent].class | 1 << spare
+            } else {
+                sum
+            };
+            if classes.insert(class) {
                 let highest = self.pools[parent].highest.max(spare);
                 self.pools.push(SparePool {
                     parent,
                     spare,
                     highest,
                     sum,
+                    class,
                     price: price.0,
                 });
                 offers.extend(offer(&self.pools, self.pools.len() - 1, last + 1));
