@@ -33,6 +33,7 @@ macro_rules! test_laws {
 
 mod clients;
 mod history;
+mod rare_stories;
 mod readers;
 mod shown;
 mod spelling;
