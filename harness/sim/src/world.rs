@@ -364,7 +364,7 @@ impl<'a> World<'a> {
 
     fn poll(&mut self) {
         self.polls += 1;
-        self.recent_messages.begin_interval();
+        self.begin_interval();
         let statuses = (0..self.nodes.len()).map(|place| self.status(place));
         let nodes = self.names.iter().cloned().zip(statuses);
         let sample = StatusSample {

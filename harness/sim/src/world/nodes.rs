@@ -360,7 +360,7 @@ impl<'a> World<'a> {
         let Description { kind, bytes } = message.describe();
         self.traffic.count(kind, bytes);
         if self.is_own {
-            self.recent_messages.count(Flow { from, to, kind });
+            self.count_message(Flow { from, to, kind });
         }
         self.report(from, || NodeEvent::Send {
             to,
