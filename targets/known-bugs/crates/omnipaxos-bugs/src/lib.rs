@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 /// Enough rounds of messages for the nodes to fall silent.
 pub const ALL_ROUNDS: u32 = 10;
+const LONG_TICKS: u32 = 10_000;
 
 #[derive(Clone, Debug)]
 pub struct Number(pub u32);
@@ -43,20 +44,9 @@ pub struct Cluster {
 impl Cluster {
     /// The nodes 1 to `size`, of which the first leads.
     pub fn new(size: u64) -> Self {
-        let start = |pid| {
-            let cluster = ClusterConfig {
-                configuration_id: 1,
-                nodes: (1..=size).collect(),
-                flexible_quorum: None,
-            };
-            let server = ServerConfig {
-                pid,
-                ..ServerConfig::default()
-            };
-            let node = cluster.build_for_server(server, MemoryStorage::default());
-            node.expect("the configuration is valid")
-        };
-        let nodes = (1..=size).map(start).collect();
+        let nodes = (1..=size)
+            .map(|pid| start(pid, size, MemoryStorage::default()))
+            .collect();
         let mut cluster = Cluster { nodes };
         cluster.node(1).try_become_leader();
         cluster.deliver(ALL_ROUNDS, |_, _| true);
@@ -75,6 +65,21 @@ impl Cluster {
 
     pub fn node(&mut self, pid: u64) -> &mut Node {
         &mut self.nodes[pid as usize - 1]
+    }
+
+    /// Restarts a node with what it has saved. The messages that it has not sent are lost.
+    pub fn restart(&mut self, pid: u64, saved: MemoryStorage<Number>) {
+        *self.node(pid) = start(pid, self.nodes.len() as u64, saved);
+    }
+
+    /// Lets every timeout of the nodes pass many times, and delivers all their messages.
+    pub fn wait(&mut self) {
+        for _ in 0..LONG_TICKS {
+            for node in &mut self.nodes {
+                node.tick();
+            }
+            self.deliver(ALL_ROUNDS, |_, _| true);
+        }
     }
 
     pub fn append(&mut self, pid: u64, number: u32) {
@@ -116,6 +121,21 @@ impl Cluster {
         }
         logs
     }
+}
+
+fn start(pid: u64, size: u64, storage: MemoryStorage<Number>) -> Node {
+    let cluster = ClusterConfig {
+        configuration_id: 1,
+        nodes: (1..=size).collect(),
+        flexible_quorum: None,
+    };
+    let server = ServerConfig {
+        pid,
+        ..ServerConfig::default()
+    };
+    cluster
+        .build_for_server(server, storage)
+        .expect("the configuration is valid")
 }
 
 fn decided(node: &Node) -> Vec<u32> {
