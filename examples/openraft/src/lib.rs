@@ -6,13 +6,14 @@ mod storage;
 use std::collections::BTreeSet;
 
 use Message::*;
+use futures_util::FutureExt;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError};
 use openraft::network::{RPCOption, v2::RaftNetworkV2};
 use openraft::type_config::alias::{SnapshotOf, VoteOf};
 use openraft::{Config, EmptyNode, RaftNetworkFactory, ReadPolicy, SnapshotPolicy};
 use openraft::{ReadPolicy::*, async_runtime::WatchReceiver, raft::*};
 use storage::{Saved, Storage};
-use testimony::audit::Promise;
+use testimony::audit::{Guarantees, Promise};
 use testimony::protocol::{store::Response, *};
 
 type Seeded = openraft_rt::deterministic_rng::DeterministicRng<openraft_rt_tokio::TokioRuntime>;
@@ -42,6 +43,11 @@ impl AsyncNode for Node {
     type Machine = Store;
     type Message = Message;
     type Disk = Saved;
+
+    fn guarantees(setup: &Setup) -> Guarantees {
+        let usual = Guarantees::default();
+        if setup.truth("leases") == Ok(true) { usual.needs_good_clocks() } else { usual }
+    }
 
     async fn start(setup: Setup, host: Host<Self>) -> StartResult<Self> {
         let config = Config {
@@ -161,9 +167,14 @@ impl RaftNetworkV2<C> for Link {
         &mut self,
         vote: VoteOf<C>,
         data: SnapshotOf<C>,
-        _: impl Future<Output = ReplicationClosed> + Send + 'static,
+        cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<C>, StreamingError<C>> {
+        // A deposed leader tries again with its old vote and its newest snapshot, unless this
+        // stops it. The receiver of such a pair panics.
+        if let Some(closed) = cancel.now_or_never() {
+            return Err(closed.into());
+        }
         let Installed(vote) = self.call(Install(vote, data), option).await? else { unreachable!() };
         Ok(SnapshotResponse { vote })
     }

@@ -7,8 +7,10 @@ use testimony::Options;
 use testimony::audit::AuditedAsync;
 
 // The cluster replaces its leader in 500 ms, so two seconds without progress are four failovers.
+// But followers keep a throttled leader for as long as its queued messages trickle in.
 const SCENARIO: &str = "
 require_progress = '2s'
+findings.excuses = [{ faults = ['throttle'], findings = ['stall'] }]
 settings = { snapshot-every = 100, entries-kept = 100, leases = false, restore-leader = false }
 
 [hunt.settings]
