@@ -2,7 +2,7 @@
 
 use super::drawn::DrawnKey;
 use super::limits::Limit;
-use super::shape::Shape;
+use super::shape::ValueShape;
 use crate::plan::spec::RunSpec;
 use crate::plan::spec::keys::ScenarioKeys;
 use crate::plan::virtual_lab::Virtual;
@@ -16,7 +16,7 @@ pub(super) struct KeyRow {
     pub(super) name: &'static str,
     /// A value of the key in TOML, which errors show.
     pub(super) example: &'static str,
-    pub(super) shape: Shape,
+    pub(super) shape: ValueShape,
     /// The default in the manual's words. It is empty if there is none.
     pub(super) default: &'static str,
     pub(super) meaning: &'static str,
@@ -42,7 +42,7 @@ impl KeyRow {
     pub(super) const PLAIN: KeyRow = KeyRow {
         name: "",
         example: "",
-        shape: Shape::Any,
+        shape: ValueShape::Any,
         default: "",
         meaning: "",
         is_required: false,
@@ -89,7 +89,7 @@ impl KeyRow {
     pub(super) fn has_named_tables(&self) -> bool {
         matches!(
             self.shape,
-            Shape::Map(Shape::Table) | Shape::MapOf(_, Shape::Table)
+            ValueShape::Map(ValueShape::Table) | ValueShape::MapOf(_, ValueShape::Table)
         )
     }
 
@@ -116,7 +116,7 @@ impl KeyRow {
 /// The overlay of a table whose keys have their own.
 pub(super) const BY_ITS_KEYS: Overlay = Some(|_, _| {});
 
-/// Rows of the form `"name": Shape = "example", default "..." { field: value, }`. The comment above
+/// Rows of the form `"name": ValueShape = "example", default "..." { field: value, }`. The comment above
 /// a row is the key's meaning in the manual and in the schema.
 macro_rules! keys {
     ($(

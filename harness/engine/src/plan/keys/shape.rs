@@ -9,7 +9,7 @@ pub(super) type WordList = fn() -> Vec<&'static str>;
 
 /// The type of a value. It may allow more than the parser does, but never less.
 #[derive(Clone, Copy)]
-pub(super) enum Shape {
+pub(super) enum ValueShape {
     Any,
     Boolean,
     Integer,
@@ -21,24 +21,25 @@ pub(super) enum Shape {
     Spans,
     /// One of these words.
     Word(WordList),
-    List(&'static Shape),
-    Either(&'static [Shape]),
+    List(&'static ValueShape),
+    Either(&'static [ValueShape]),
     /// A table whose keys have rows of their own.
     Table,
     /// A table with the keys whose rows stand under this other name.
     TableLike(&'static str),
     /// A table with these keys, which have no rows.
-    Fields(&'static [(&'static str, Shape)]),
+    Fields(&'static [(&'static str, ValueShape)]),
     /// A table whose keys the user chooses.
-    Map(&'static Shape),
+    Map(&'static ValueShape),
     /// A table whose keys are among these words.
-    MapOf(WordList, &'static Shape),
+    MapOf(WordList, &'static ValueShape),
 }
 
 /// The value of a setting or a variable.
-pub(super) const SETTING: Shape = Shape::Either(&[Shape::Text, Shape::Integer, Shape::Boolean]);
+pub(super) const SETTING: ValueShape =
+    ValueShape::Either(&[ValueShape::Text, ValueShape::Integer, ValueShape::Boolean]);
 /// A seed is a string if it is too large for an integer of TOML.
-pub(super) const SEED: Shape = Shape::Either(&[Shape::Integer, Shape::Text]);
+pub(super) const SEED: ValueShape = ValueShape::Either(&[ValueShape::Integer, ValueShape::Text]);
 
 /// The variants of an enum or the fields of a struct, as the parser knows them.
 pub(super) fn names<T: DeserializeOwned>() -> Vec<&'static str> {

@@ -1,7 +1,7 @@
 //! The rows of the keys in `[system]`.
 
 use super::row::{KeyRow, extend, keys, replace};
-use super::shape::Shape::{
+use super::shape::ValueShape::{
     self, Any, Boolean, Either, Fields, Integer, List, Map, MapOf, Span, Table, TableLike, Text,
     Word,
 };
@@ -257,28 +257,28 @@ pub(super) const SYSTEM: &[KeyRow] = keys! {
     "system.roles.clients": Boolean = "false", default "true" {}
 };
 
-const COMMAND: Shape = Either(&[Text, List(&Text)]);
-const FILES: Shape = List(&Fields(&[("path", Text), ("text", Text)]));
-const PEER: Shape = Fields(&[("each", Text), ("separator", Text)]);
-const DIGEST: Shape = Fields(&[("path", Text), ("value", Text), ("applied", Text)]);
-const OPERATION: Shape = Fields(&[
+const COMMAND: ValueShape = Either(&[Text, List(&Text)]);
+const FILES: ValueShape = List(&Fields(&[("path", Text), ("text", Text)]));
+const PEER: ValueShape = Fields(&[("each", Text), ("separator", Text)]);
+const DIGEST: ValueShape = Fields(&[("path", Text), ("value", Text), ("applied", Text)]);
+const OPERATION: ValueShape = Fields(&[
     ("weight", Integer),
     ("values", List(&Any)),
     ("read", Boolean),
 ]);
-const CONDITION: Shape = Fields(&[
+const CONDITION: ValueShape = Fields(&[
     ("status", Integer),
     ("at", Text),
     ("is", Any),
     ("missing", Boolean),
     ("body", Text),
 ]);
-const ANSWERS: Shape = Either(&[
+const ANSWERS: ValueShape = Either(&[
     Integer,
     CONDITION,
     List(&Either(&[Integer, CONDITION, List(&Any)])),
 ]);
-const STEP: Shape = Either(&[
+const STEP: ValueShape = Either(&[
     Text,
     Fields(&[
         ("method", Text),

@@ -3,7 +3,7 @@
 use super::drawn;
 use super::limits::{CLIENTS_MAX, Limit};
 use super::row::{KeyRow, extend, keys, replace};
-use super::shape::Shape::{
+use super::shape::ValueShape::{
     self, Any, Boolean, Either, Fields, Integer, List, Map, MapOf, Span, Spans, Text, Word,
 };
 use super::shape::{SEED, SETTING, names};
@@ -439,16 +439,16 @@ pub(super) const VIRTUAL: &[KeyRow] = keys! {
     }
 };
 
-const FAULT: Shape = Word(names::<FaultKind>);
+const FAULT: ValueShape = Word(names::<FaultKind>);
 /// A kind, which editors offer, or the name of a fault that the scenario declares.
-const ANY_FAULT: Shape = Either(&[FAULT, Text]);
-const EXIT: Shape = Fields(&[("code", Integer), ("signal", Integer), ("log", Text)]);
-const EXCUSE: Shape = Fields(&[
+const ANY_FAULT: ValueShape = Either(&[FAULT, Text]);
+const EXIT: ValueShape = Fields(&[("code", Integer), ("signal", Integer), ("log", Text)]);
+const EXCUSE: ValueShape = Fields(&[
     ("faults", List(&FAULT)),
     ("findings", List(&Word(names::<Excusable>))),
     ("for", Span),
 ]);
-const EVENT: Shape = Either(&[
+const EVENT: ValueShape = Either(&[
     Word(|| vec!["send", "sync", "answer", "vote", "member-change"]),
     Fields(&[
         ("log", Text),
@@ -458,13 +458,13 @@ const EVENT: Shape = Either(&[
         ("before", DISK_CALL),
     ]),
 ]);
-const DISK_CALL: Shape = Fields(&[
+const DISK_CALL: ValueShape = Fields(&[
     ("call", Word(names::<DiskCall>)),
     ("file", Text),
     ("nth", Integer),
 ]);
-const CHOICES: Shape = Map(&List(&SETTING));
-const KNOWN: Shape = Either(&[
+const CHOICES: ValueShape = Map(&List(&SETTING));
+const KNOWN: ValueShape = Either(&[
     Text,
     Fields(&[
         ("finding", Text),
@@ -474,7 +474,7 @@ const KNOWN: Shape = Either(&[
         ("settings", CHOICES),
     ]),
 ]);
-const EXTERNAL_FAULT: Shape = Fields(&[
+const EXTERNAL_FAULT: ValueShape = Fields(&[
     ("inject", Text),
     ("verify", Text),
     ("heal", Text),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::row::KeyRow;
 use super::rows;
-use super::shape::{Shape, names};
+use super::shape::{ValueShape, names};
 use crate::plan::draft::Draft;
 use crate::plan::{Scenario, ScenarioKeys};
 
@@ -108,7 +108,7 @@ fn every_example_is_a_value_of_its_key() {
 fn a_value_of_the_wrong_type_is_told_what_to_write() {
     let mut silent = Vec::new();
     for row in rows() {
-        let wrong = if matches!(row.shape, Shape::Number) {
+        let wrong = if matches!(row.shape, ValueShape::Number) {
             "[[]]"
         } else {
             "1.5"

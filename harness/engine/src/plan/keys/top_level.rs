@@ -3,7 +3,7 @@
 use super::drawn::{self, VALUE_SIZE_MAX};
 use super::limits::{self, CLIENTS_MAX, Limit};
 use super::row::{BY_ITS_KEYS, KeyRow, extend, keys, replace};
-use super::shape::Shape::{
+use super::shape::ValueShape::{
     self, Any, Boolean, Either, Fields, Integer, List, Map, MapOf, Number, Span, Table, Text, Word,
 };
 use super::shape::{SEED, SETTING, names};
@@ -265,21 +265,21 @@ pub(super) const TABLES: &[KeyRow] = keys! {
     }
 };
 
-const SERVER: Shape = Fields(&[
+const SERVER: ValueShape = Fields(&[
     ("program", Text),
     ("ran", Fields(&[("path", Text), ("version", Text)])),
 ]);
-const ORIGIN: Shape = Fields(&[("scenario", Text), ("hashes", Map(&Text))]);
+const ORIGIN: ValueShape = Fields(&[("scenario", Text), ("hashes", Map(&Text))]);
 /// The keys of `fault` depend on its `do`, and are left to the parser.
-const INJECTION: Shape = Fields(&[
+const INJECTION: ValueShape = Fields(&[
     ("id", Integer),
     ("at", Span),
     ("duration", Span),
     ("kind", Word(names::<FaultKind>)),
     ("fault", Map(&Any)),
 ]);
-const SCRIPT: Shape = Fields(&[("probes", Boolean), ("calls", List(&CALL))]);
-const CALL: Shape = Fields(&[
+const SCRIPT: ValueShape = Fields(&[("probes", Boolean), ("calls", List(&CALL))]);
+const CALL: ValueShape = Fields(&[
     ("at", Span),
     ("client", Integer),
     ("node", Text),

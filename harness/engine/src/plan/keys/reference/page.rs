@@ -3,7 +3,7 @@
 use std::{env, fs};
 
 use crate::plan::keys::row::KeyRow;
-use crate::plan::keys::shape::Shape;
+use crate::plan::keys::shape::ValueShape;
 use crate::plan::keys::{rows, rows_in};
 
 const PAGE: &str = concat!(
@@ -51,7 +51,7 @@ fn users_keys(table: &str) -> impl Iterator<Item = &'static KeyRow> {
 fn section(table: &KeyRow) -> Vec<String> {
     let name = full_name(table);
     let mut head = format!("## `{name}`\n\n{}", table.explanation());
-    if let Shape::MapOf(names, _) = table.shape {
+    if let ValueShape::MapOf(names, _) = table.shape {
         head += &format!(" `NAME` is {}.", listed(&quoted(names()), "or"));
     }
 
@@ -72,8 +72,8 @@ fn entry(row: &KeyRow) -> String {
     let mut facts = type_name(row.shape);
     facts[..1].make_ascii_uppercase();
     let lists_its_values = match row.shape {
-        Shape::Boolean => true,
-        Shape::Word(words) => words().len() <= WORDS_MAX,
+        ValueShape::Boolean => true,
+        ValueShape::Word(words) => words().len() <= WORDS_MAX,
         _ => false,
     };
     let default_is_example = row.default.trim_matches('`') == row.example;
@@ -108,32 +108,32 @@ fn full_name(row: &KeyRow) -> String {
     name
 }
 
-fn type_name(shape: Shape) -> String {
+fn type_name(shape: ValueShape) -> String {
     let name = match shape {
-        Shape::Word(words) if words().len() <= WORDS_MAX => {
+        ValueShape::Word(words) if words().len() <= WORDS_MAX => {
             let values = words().into_iter().map(|word| format!("`\"{word}\"`"));
             return listed(&values.collect::<Vec<_>>(), "or");
         }
-        Shape::Either(shapes) => {
+        ValueShape::Either(shapes) => {
             let names = shapes.iter().map(|shape| match shape {
-                Shape::Word(_) => type_name(Shape::Text),
+                ValueShape::Word(_) => type_name(ValueShape::Text),
                 other => type_name(*other),
             });
             return listed(&names.collect::<Vec<_>>(), "or");
         }
-        Shape::Any => "any value",
-        Shape::Boolean => "boolean",
-        Shape::Integer => "integer",
-        Shape::Number => "number",
-        Shape::Text | Shape::Word(_) => "string",
-        Shape::Span => "duration",
-        Shape::Spans => "duration or range",
-        Shape::List(_) => "list",
-        Shape::Table
-        | Shape::TableLike(_)
-        | Shape::Fields(_)
-        | Shape::Map(_)
-        | Shape::MapOf(..) => "table",
+        ValueShape::Any => "any value",
+        ValueShape::Boolean => "boolean",
+        ValueShape::Integer => "integer",
+        ValueShape::Number => "number",
+        ValueShape::Text | ValueShape::Word(_) => "string",
+        ValueShape::Span => "duration",
+        ValueShape::Spans => "duration or range",
+        ValueShape::List(_) => "list",
+        ValueShape::Table
+        | ValueShape::TableLike(_)
+        | ValueShape::Fields(_)
+        | ValueShape::Map(_)
+        | ValueShape::MapOf(..) => "table",
     };
     name.to_owned()
 }

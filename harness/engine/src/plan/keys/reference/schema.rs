@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 
 use crate::plan::keys::row::KeyRow;
 use crate::plan::keys::rows_in;
-use crate::plan::keys::shape::Shape;
+use crate::plan::keys::shape::ValueShape;
 
 /// The text of the JSON schema with which editors complete, explain and check a scenario.
 #[doc(hidden)]
@@ -35,37 +35,37 @@ fn table_schema(table: &str, definitions: &mut Map<String, Value>) -> Value {
 }
 
 /// The schema of the row's value, or of a part of it that has this shape.
-fn value_schema(shape: Shape, row: &KeyRow, definitions: &mut Map<String, Value>) -> Value {
+fn value_schema(shape: ValueShape, row: &KeyRow, definitions: &mut Map<String, Value>) -> Value {
     match shape {
-        Shape::Any => json!({}),
-        Shape::Boolean => json!({ "type": "boolean" }),
-        Shape::Integer => json!({ "type": "integer" }),
-        Shape::Number => json!({ "type": "number" }),
-        Shape::Text | Shape::Span | Shape::Spans => json!({ "type": "string" }),
-        Shape::Word(words) => json!({ "type": "string", "enum": words() }),
-        Shape::List(item) => {
+        ValueShape::Any => json!({}),
+        ValueShape::Boolean => json!({ "type": "boolean" }),
+        ValueShape::Integer => json!({ "type": "integer" }),
+        ValueShape::Number => json!({ "type": "number" }),
+        ValueShape::Text | ValueShape::Span | ValueShape::Spans => json!({ "type": "string" }),
+        ValueShape::Word(words) => json!({ "type": "string", "enum": words() }),
+        ValueShape::List(item) => {
             json!({ "type": "array", "items": value_schema(*item, row, definitions) })
         }
-        Shape::Either(shapes) => {
+        ValueShape::Either(shapes) => {
             let schemas = shapes
                 .iter()
                 .map(|shape| value_schema(*shape, row, definitions));
             json!({ "anyOf": schemas.collect::<Value>() })
         }
-        Shape::Table => define(row.name, definitions),
-        Shape::TableLike(table) => define(table, definitions),
-        Shape::Fields(fields) => {
+        ValueShape::Table => define(row.name, definitions),
+        ValueShape::TableLike(table) => define(table, definitions),
+        ValueShape::Fields(fields) => {
             let mut properties = Map::new();
             for &(name, shape) in fields {
                 properties.insert(name.to_owned(), value_schema(shape, row, definitions));
             }
             closed_table(properties)
         }
-        Shape::Map(value) => {
+        ValueShape::Map(value) => {
             let value = value_schema(*value, row, definitions);
             json!({ "type": "object", "additionalProperties": value })
         }
-        Shape::MapOf(names, value) => {
+        ValueShape::MapOf(names, value) => {
             let value = value_schema(*value, row, definitions);
             let properties = names()
                 .into_iter()
