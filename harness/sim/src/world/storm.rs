@@ -121,7 +121,7 @@ mod tests {
     impl Disk for NoDisk {
         type Record = ();
 
-        fn save(&mut self, (): &()) {}
+        fn save(&mut self, _: &()) {}
     }
 
     /// Just after the first poll, n1 sends its entries to n2, which may apply them.

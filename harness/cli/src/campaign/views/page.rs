@@ -414,7 +414,7 @@ mod tests {
     fn a_finding_in_real_time_has_its_own_lab() {
         let mut results = hunt(&[&["stale"]]);
         results.change_run(RunId::default(), &|run| {
-            run.lab = Some("process".to_owned())
+            run.lab = Some("process".to_owned());
         });
         let html = page(&results);
         assert!(html.contains("in the virtual lab and the process lab"));
