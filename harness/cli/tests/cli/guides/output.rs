@@ -13,7 +13,7 @@ pub(super) enum Varies {
     /// Real servers under faults tell another story each time. That leaves the verdict, and the
     /// lines that name a file or a command.
     Story,
-    /// A time limit decides how far the command gets, so only the verdict is certain.
+    /// A time limit or `lines` cuts such a story anywhere, so only the verdict is certain.
     Progress,
 }
 

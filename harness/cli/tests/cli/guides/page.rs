@@ -120,7 +120,8 @@ impl Page {
 impl Block {
     fn attribute(&self, name: &str) -> Option<&str> {
         let mut words = self.first_line.split(' ');
-        words.find_map(|word| word.strip_prefix(name)?.strip_prefix('='))
+        // Two guides are also the crate's documentation, and rustdoc allows no `=` here.
+        words.find_map(|word| word.strip_prefix(name)?.strip_prefix(['=', ':']))
     }
 
     fn save(&self, folder: &Path) {
