@@ -297,7 +297,15 @@ fn excused(run: &RunFacts<'_>, losses: Option<&Losses>) -> LabelledRow {
         let text = format!("nothing: no acknowledged {update} was found missing");
         return LabelledRow::new("maybe lost", text).routine_if(true);
     }
-    LabelledRow::new("maybe lost", clauses.join("; "))
+
+    // A correct system usually has a few unchecked updates, which must not read as a loss.
+    let is_any_missing = losses.excused > 0 || losses.lost > 0;
+    let label = if is_any_missing {
+        "maybe lost"
+    } else {
+        "unchecked"
+    };
+    LabelledRow::new(label, clauses.join("; "))
 }
 
 /// A warning if many calls failed or the leader kept changing in a run without faults. Such a
