@@ -198,3 +198,16 @@ fn every_case_gets_its_findings() {
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
+
+#[test]
+fn a_simulated_recovery_begins_when_the_delayed_messages_have_arrived() {
+    let mut monitor = monitor(&[]);
+    let slow = r#"inject 1 {"do": "slow", "links": ["n1>n2"], "delay": "4s", "jitter": "1s"}"#;
+    apply_event(&mut monitor, 2, slow);
+    apply_event(&mut monitor, 3, "heal 1");
+    apply_event(&mut monitor, 3, "n2 is silent");
+
+    let findings = monitor.findings();
+    assert_eq!(in_brief(&findings), "stall");
+    assert!(findings[0].text.contains("within 6s"), "{findings:?}");
+}

@@ -333,10 +333,13 @@ impl Monitor {
             return Some(silence.recovery);
         }
 
-        // Unless the scenario sets a limit, real servers may get longer than the plan's time.
+        // Unless the scenario sets a limit, real servers may get longer than the plan's time. In
+        // a simulation that time begins when the last delayed message has arrived, since an old
+        // append can renew a lease and so prevent an election.
+        let wait = self.recovery.unwrap_or_default();
         let limit = match self.required.recovery {
             Some(limit) => limit,
-            None if !self.is_real => silence.recovery,
+            None if !self.is_real => silence.recovery + self.faults.delayed_until.since(wait.since),
             None if silence.is_interrupted || self.is_decided() => return None,
             None => self.limit().max(silence.recovery),
         };
@@ -361,7 +364,6 @@ impl Monitor {
             return None;
         }
 
-        let wait = self.recovery.unwrap_or_default();
         // A silent node that has panicked gets no extra time for an overloaded machine. With a dead
         // thread it often spins, and so causes that load itself.
         let crash = if self.rules.crash {
