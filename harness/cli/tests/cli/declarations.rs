@@ -279,7 +279,7 @@ mod slow {
         run_with(at, &lines, RUN)
             .exits_with(0)
             .says(&["answered linearizably"]);
-        run_with(at, &lines, &format!("{RUN} --set MISTAKE=stale"))
+        run_with(at, &lines, &format!("{RUN} --set MISTAKE=stale --verbose"))
             .exits_with(1)
             .says(&["(jam, injection", "two runs gave the same bytes"]);
         let late = "system.workload.command = '/usr/bin/python3 workload.py late'";
