@@ -356,7 +356,7 @@ mod slow {
         let Some(folder) = workplace() else { return };
         let line = "run --target broadcast --nemesis none --nodes 3 --time 1s --seed 1 --verbose";
         let said = typed(folder.path(), line).exits_with(1).stdout;
-        let (_, search) = said.split_once("virtual    testimony ").expect(&said);
+        let (_, search) = said.split_once("reproduce  testimony ").expect(&said);
         typed(
             folder.path(),
             &format!("{} --verbose", search.lines().next().unwrap()),

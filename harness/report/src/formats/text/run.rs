@@ -110,7 +110,7 @@ pub(super) fn where_to_look(page: &mut Screen, report: &Report<'_>, run: &RunFac
 
     page.ranked(Rank::Detail);
     if let Some(command) = &run.search {
-        page.verbatim("virtual", command);
+        page.verbatim("reproduce", command);
     }
     if let Some(command) = report.stop_command() {
         page.verbatim("debug", &command);
