@@ -115,6 +115,12 @@ impl NextStep {
         }
     }
 
+    /// Whether shrinking that was cut short should go on. With one fault left, a plan is small
+    /// enough to work with. A trigger may inject any number of faults.
+    pub(crate) fn is_worth_shrinking_further(plan: &RunSpec) -> bool {
+        plan.injections.len() > 1 || !plan.keys().triggers.is_empty()
+    }
+
     pub(crate) fn command(&self) -> String {
         format!("testimony {}{}", self.words, self.program)
     }

@@ -209,7 +209,10 @@ impl ShrinkSummary {
         allowance: &Allowance,
         caller: Caller,
     ) -> Self {
-        let tries = allowance.in_words(caller);
+        let mut tries = allowance.in_words(caller);
+        if before == after {
+            tries += "; nothing shrank";
+        }
         ShrinkSummary {
             text: format!("{finding}: from {before}\n  to {after}\n  {tries}\n"),
             ending: allowance.ending(),
@@ -218,6 +221,7 @@ impl ShrinkSummary {
 }
 
 /// How large a plan is.
+#[derive(PartialEq)]
 struct Size {
     operations: Option<usize>,
     injections: usize,
@@ -228,6 +232,7 @@ struct Size {
     length: Duration,
 }
 
+#[derive(PartialEq)]
 struct ClientLoad {
     clients: u32,
     keys: usize,

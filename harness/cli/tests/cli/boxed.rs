@@ -302,7 +302,7 @@ mod slow {
         let shrunk = testimony(here, &["shrink", &red, "--tries", "12"]).exits_with(1);
         shrunk.says(&["12 tries", "calls add"]);
         let late = testimony(here, &["shrink", &red, "--within", "1ms"]).exits_with(1);
-        late.says(&["0 tries", "next: testimony shrink --plan --within"])
+        late.says(&["0 tries", "next: testimony confirm"])
             .complains(&["going on from"]);
         assert!(text_of(&run, "plan.toml").contains("repeated = true"));
 

@@ -309,6 +309,6 @@ script.calls = [
         let history = typed(at, "shrink runs/latest").exits_with(1);
         assert!(history.stdout.starts_with("{\"testimony\":1"));
         let plan = typed(at, "shrink runs/latest --plan --tries 1").exits_with(1);
-        plan.says(&["linearizability: from", "next: testimony shrink --plan"]);
+        plan.says(&["linearizability: from", "next: testimony confirm"]);
     }
 }

@@ -75,7 +75,7 @@ impl Journey<'_> {
     fn travel_with_few_tries(&self) {
         let shrink = next(&self.hunt("--no-shrink"));
         let shrunk = typed(self.at, &format!("{shrink} --tries 12")).exits_with(1);
-        // A shrink that was cut short names itself as the next command.
+        // A shrink that was cut short may name itself as the next command.
         let line = next(&shrunk.says(&["tries in"]));
         let (_, run) = line.rsplit_once(' ').expect("a folder");
         self.prove_the_fix(typed(self.at, &format!("confirm {run}")).exits_with(1));

@@ -84,7 +84,7 @@ fn a_node_that_hangs_where_it_used_to_crash_does_not_pass() {
 }
 
 /// Runs a scenario that fails after a kill, among three pauses that do not matter. Fails
-/// unless the first try keeps only the kill, and the next command goes on shrinking.
+/// unless the first try keeps only the kill, which is small enough to confirm.
 fn assert_starts_from_the_story(at: &Path, scenario: &str) {
     let mut scenario = scenario.to_owned();
     for (number, fault) in (1..).zip(["pause", "kill", "pause", "pause"]) {
@@ -99,7 +99,7 @@ fn assert_starts_from_the_story(at: &Path, scenario: &str) {
     red.says(&["(kill-one, injection 2)"]);
 
     let shrunk = typed(at, "shrink --plan runs/latest --tries 1").exits_with(1);
-    let shrunk = shrunk.says(&["4 injections,", " 1 injection,", "next: testimony shrink"]);
+    let shrunk = shrunk.says(&["4 injections,", " 1 injection,", "next: testimony confirm"]);
     assert!(!shrunk.stdout.contains("\n\n"), "{}", shrunk.stdout);
 }
 
@@ -118,6 +118,10 @@ fn shrinking_starts_from_the_story_and_goes_on_until_tries_gain_nothing() {
     assert_starts_from_the_story(at, scenario);
     let finished = typed(at, "shrink runs/latest").exits_with(1);
     finished.says(&["gained nothing", "next: testimony confirm"]);
+
+    typed(at, "run --seed 1").exits_with(1);
+    let late = typed(at, "shrink runs/latest --within 1ns").exits_with(1);
+    late.says(&["0 tries", "next: testimony shrink --plan --within"]);
 }
 
 #[cfg(feature = "slow-tests")]

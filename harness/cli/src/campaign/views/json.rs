@@ -339,7 +339,7 @@ impl Group {
         }
         let folder = Path::new(run.shrunk.as_ref().unwrap_or(&run.folder));
         let plan = RunFolder::open(folder).ok()?.plan().ok()?;
-        if run.is_partly_shrunk {
+        if run.is_partly_shrunk && NextStep::is_worth_shrinking_further(&plan) {
             return Some(NextStep::shrinking(&plan, folder));
         }
         if run.shrunk.is_some() {

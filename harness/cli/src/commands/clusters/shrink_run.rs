@@ -64,12 +64,14 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
 
 fn next_step(shrunk: &Shrunk) -> Result<NextStep, Failure> {
     let folder = &shrunk.folder;
+    let plan = RunFolder::open(folder)?.plan().map_err(Failure::usage)?;
+    if !NextStep::is_worth_shrinking_further(&plan) {
+        return Ok(NextStep::on("confirm", folder));
+    }
+
     Ok(match shrunk.ending {
         ShrinkEnding::Finished => NextStep::on("confirm", folder),
-        ShrinkEnding::CutShort => {
-            let plan = RunFolder::open(folder)?.plan().map_err(Failure::usage)?;
-            NextStep::shrinking(&plan, folder)
-        }
+        ShrinkEnding::CutShort => NextStep::shrinking(&plan, folder),
         ShrinkEnding::TooBrief(within) => {
             let longer = span::format((2 * within).max(WITHIN_MIN));
             NextStep::on(&format!("shrink --plan --within {longer}"), folder)
