@@ -19,7 +19,6 @@ use crate::campaign::review::suggestion::Suggestion;
 use crate::campaign::review::trend::short_commit;
 use crate::campaign::review::{Group, Review};
 use crate::files::run_folder::PAGE;
-use crate::judge::rate::Rate;
 
 /// The most runs of one cause, and the most causes, that the page lists. Runs with a recording come
 /// first.
@@ -222,12 +221,13 @@ fn cause_entry(
         entry.faults = faults_in_words(group);
         entry.preceded_by = cause.preceded_by.iter().cloned().collect();
 
-        let rate = Rate::of(
-            rate.hits,
-            rate.runs.saturating_add(results.clean_first_runs()),
-        );
-        let behind = behind_in_words(group).map(|words| format!("; {words}"));
-        entry.rate = Some(rate.in_full() + &behind.unwrap_or_default());
+        let mut clauses = vec![rate.in_full()];
+        if results.clean_first_runs() > 0 {
+            let runs = counted(results.clean_first_runs(), "preliminary run");
+            clauses.push(format!("this leaves out {runs} that passed"));
+        }
+        clauses.extend(behind_in_words(group));
+        entry.rate = Some(clauses.join("; "));
     } else {
         entry.marks.push(trouble_label(group).to_owned());
     }

@@ -255,7 +255,9 @@ fn run_links(run: &RunEntry) -> Markup {
     html! {
         @if let Some(page) = &run.page { a href=(address(page)) { (seed) } } @else { (seed) }
         @if let Some(operations) = run.operations { ", " (counted(operations, "operation")) }
-        @if let Some(page) = &run.shrunk_page { ", " a href=(address(page)) { "shrunk" } }
+        @if let Some(page) = &run.shrunk_page {
+            " (see also " a href=(address(page)) { "its shrunk run" } ")"
+        }
     }
 }
 
