@@ -322,7 +322,11 @@ impl Review<'_> {
             Some(finding) => Some(finding.cause.smallest.what.clone()),
             None => self.why_no_pass(),
         };
-        Answer::new(results.outcome(), json, self.next()).about(what)
+        let mut answer = Answer::new(results.outcome(), json, self.next()).about(what);
+        if let Some(reach) = &self.reach {
+            answer.add_warnings(reach.facts.weaker_lab.clone());
+        }
+        answer
     }
 
     /// The next command for the first finding whose recording is here.
