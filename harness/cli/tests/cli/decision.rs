@@ -174,7 +174,7 @@ mod slow {
         let Some(at) = workplace() else { return };
         let chosen = run_with(at.path(), &[CLIENTS], "hunt --seeds 5..6 --verbose").exits_with(0);
         let chosen = chosen.says(&["in the virtual lab", "real time 2 runs"]);
-        assert!(!chosen.stdout.contains("unexplored"), "{}", chosen.stdout);
+        chosen.says(&["unexplored races between two system calls were not searched for"]);
         let named = typed(at.path(), "hunt --seeds 5..6 --lab virtual").exits_with(0);
         named.says(&["unexplored the virtual lab does not interleave"]);
     }

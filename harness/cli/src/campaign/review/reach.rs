@@ -11,8 +11,9 @@ use crate::campaign::account::hunt_facts::HuntFacts;
 use crate::campaign::results::Results;
 
 /// What the virtual lab misses even with breakpoints.
-const RACES_OUT_OF_REACH: &str = "breakpoints miss races in libc, in code that the single-stepped \
-    run did not reach, between processes or pinned threads, and from reordered memory accesses";
+const RACES_OUT_OF_REACH: &str = "races not searched for: in libc, in code that the \
+    single-stepped run did not reach, between processes or pinned threads, and from reordered \
+    memory accesses";
 
 /// The coverage of all shards of a hunt.
 pub(crate) struct Reach {
@@ -107,6 +108,11 @@ impl Reach {
             Some(
                 "the virtual lab does not interleave the code between two system calls in a hunt \
                  without breakpoints, and no run was in real time; hunt for a minute or more",
+            )
+        } else if self.lab.row().has_interleavings {
+            Some(
+                "races between two system calls were not searched for, so only the runs in real \
+                 time could show one; hunt for longer",
             )
         } else {
             None
