@@ -137,7 +137,7 @@ pub(crate) fn sweep(
         if results.runs() > 1 {
             tell_untried(draft, &usual, &results.activity().faults);
         } else if arguments.seeds.is_none() && arguments.interleavings.is_none() {
-            console::progress(ONE_SEED);
+            tell_limits_of_one_pass(&results.activity().faults);
         }
         next = after_pass(arguments, &usual);
     }
@@ -162,6 +162,17 @@ fn show_each(sweep: &mut Sweep, make: &Perform<'_>, output: &mut Output) -> Opti
         true
     });
     swept.err().or(lost)
+}
+
+/// Says how little a single run has tested. That holds for every such run, so `--quiet` hides it.
+fn tell_limits_of_one_pass(tried: &Counts) {
+    let mut sentence = ONE_SEED.to_owned();
+    if !tried.is_empty() {
+        let kinds = Vec::from_iter(tried.keys().map(String::as_str)).join(", ");
+        sentence += &format!("; this run tried {kinds}, and no other kind of fault");
+    }
+    console::installed().keep_warning(&sentence);
+    console::progress(&sentence);
 }
 
 /// Warns of the kinds of faults that no run has tried. Each seed draws only some, so a few seeds
