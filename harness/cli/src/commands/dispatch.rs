@@ -65,7 +65,8 @@ pub fn main() -> ExitCode {
     if !is_handed_over {
         console::tell(&failure.to_string());
         let typed = wrapped_words(&arguments.command).unwrap_or(&words);
-        error_object::print(typed, &failure.to_string(), failure.exit_code());
+        let what = failure.in_a_sentence();
+        error_object::print(typed, &what, &failure.to_string(), failure.exit_code());
     }
     ExitCode::from(failure.exit_code())
 }
@@ -105,7 +106,11 @@ fn parse_or_exit(words: &[OsString]) -> Arguments {
     };
     // The help and the version come as errors too.
     if error.use_stderr() {
-        error_object::print(words, &error.to_string(), Failure::USAGE_CODE);
+        let what = error
+            .kind()
+            .as_str()
+            .unwrap_or("the command line cannot be used");
+        error_object::print(words, what, &error.to_string(), Failure::USAGE_CODE);
     }
     if error.kind() == ErrorKind::DisplayHelp
         && words.iter().any(|word| word == "-h")

@@ -58,6 +58,14 @@ impl Failure {
         error.downcast_ref()
     }
 
+    /// The first line of the error, without the quotations and hints that follow it.
+    pub(crate) fn in_a_sentence(&self) -> String {
+        let (Failure::Usage { error, .. } | Failure::Broken(error)) = self;
+        let text = format!("{error:#}");
+        let first = text.lines().next().unwrap_or_default();
+        shortened(first.trim_end_matches(':'))
+    }
+
     pub(crate) fn exit_code(&self) -> u8 {
         match self {
             Failure::Usage { .. } => Failure::USAGE_CODE,

@@ -65,9 +65,11 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
         && let Some(next) = choice.after(&setup, why)
     {
         console::tell(&format!(
-            "the system does not run in the {} lab, so the hunt moves to the {} lab: {why}",
+            "no call was answered in the {} lab; in case that lab is the cause, the hunt moves to \
+             the {} lab",
             setup.lab, next.lab
         ));
+        console::detail(why);
         return start_again_in(&next);
     }
 

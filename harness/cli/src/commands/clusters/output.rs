@@ -151,7 +151,7 @@ impl Output {
                 },
                 None,
             );
-            self.keep(seed, interleaving, object.about(error.clone()));
+            self.keep(seed, interleaving, object.about(failure.in_a_sentence()));
         }
         let properties = vec![("seed".to_owned(), seed.to_string())];
         self.cases.push(Case {

@@ -21,7 +21,7 @@ struct ErrorJson<'a> {
 
 /// Prints the object if the command line asks for JSON, and the command has printed none. This
 /// looks at the words, because the error may be that they cannot be parsed.
-pub(crate) fn print(words: &[OsString], error: &str, exit_code: u8) {
+pub(crate) fn print(words: &[OsString], what: &str, error: &str, exit_code: u8) {
     let mut options = words.iter().take_while(|word| *word != "--");
     if !options.any(|word| word == "--json") || HAS_ANSWERED.load(Ordering::Relaxed) {
         return;
@@ -32,5 +32,5 @@ pub(crate) fn print(words: &[OsString], error: &str, exit_code: u8) {
         error: error.trim_end(),
     };
     let answer = Answer::with_own_outcome(fields.outcome, &fields, None);
-    objects(vec![answer.about(fields.error.to_owned())]);
+    objects(vec![answer.about(what.to_owned())]);
 }

@@ -29,10 +29,10 @@ pub(crate) fn explain(failure: Failure, plan: &RunSpec, folder: &RunFolder) -> F
     }
 
     if !plan.has_addresses() && explained.why.to_lowercase().contains(PORT_IS_TAKEN) {
-        explained.why += "\nhint: the nodes share one address, so each needs ports of its own, \
-                          such as {port} and {peer-port}";
+        explained.why += "\nhint: a node may have bound one port twice, or a port of another \
+                          node. Each needs ports of its own, such as {port} and {peer-port}";
         if testimony_lab::is_linux() {
-            explained.why += ". With `lab = \"netns\"`, all nodes can use the same ports";
+            explained.why += ". If all nodes must use the same ports, set `lab = \"netns\"`";
         }
     }
     explained.into()
