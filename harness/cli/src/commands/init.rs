@@ -98,12 +98,17 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
     let schema = path.with_file_name(SCHEMA_FILE);
     if !schema.exists() {
         create(&schema, &scenario_schema())?;
+        console::tell(&format!(
+            "{}: lets your editor complete and explain the keys",
+            schema.display()
+        ));
     }
 
-    console::tell(&format!("{}: {first}run it", path.display()));
+    console::tell(&format!("{}: {first}", path.display()));
     let mut next = NextStep::on("run", path);
     if !matches!(kind, InitKind::Raft) {
-        next = NextStep::on("run --dry-run", path).after("fill in these files");
+        let task = format!("fill in {}", files.join(" and "));
+        next = NextStep::on("run --dry-run", path).after(&task);
     }
     let object = Answer::new(RunOutcome::Pass, InitJson { files }, Some(next));
     Ok(terminal::conclude(arguments.format, "", &object))
@@ -119,9 +124,9 @@ fn create(path: &Path, text: &str) -> Result<(), Failure> {
 
 fn first_step(kind: InitKind) -> &'static str {
     match kind {
-        InitKind::Raft => "",
-        InitKind::Own | InitKind::Client => "fill in how to start and call your system, then ",
-        InitKind::External => "fill in where your cluster is and how to call it, then ",
+        InitKind::Raft => "ready to run",
+        InitKind::Own | InitKind::Client => "fill in how to start and call your system",
+        InitKind::External => "fill in where your cluster is and how to call it",
     }
 }
 
@@ -153,7 +158,7 @@ fn from_compose_files(files: &[String], kind: InitKind) -> Result<(String, Strin
     } else {
         ". Check that and `port`, and fill in"
     };
-    advice += " how to call your system; then ";
+    advice += " how to call your system";
 
     // The scenario lists a port for each node only if they differ.
     if ports.iter().all(|port| *port == ports[0]) {

@@ -85,7 +85,7 @@ fn a_hunt_with_a_missing_or_killed_shard_is_no_pass() {
     }
     typed(here, "merge 2.json 1.json")
         .exits_with(0)
-        .says(&["4 runs, 4 passed"]);
+        .says(&["4 seeds, 4 passed"]);
     file(here, "2.json", "");
     let missing = ["2.json is empty", "part 2/2 of the seeds 0..4 is missing"];
     typed(here, "merge 2.json 1.json")

@@ -64,7 +64,13 @@ impl Results {
                 let faults = counted(self.faults(), "fault");
                 let lab = &self.subject.lab;
                 let effort = format!("and {faults} in the {lab} lab, {seconds:.1} s");
-                ("run", effort)
+                // The summary's count of runs includes the preliminary ones, and this does not.
+                let unit = if self.clean_first_runs() > 0 {
+                    "seed"
+                } else {
+                    "run"
+                };
+                (unit, effort)
             }
         };
 

@@ -124,8 +124,11 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
         duration: arguments.duration.or(Some(USUAL_DURATION)),
         ..red.repetition(&plan, &arguments.repeating)
     };
-    console::progress(&format!("measuring the rate of: {}", red.what));
-    let repeated = repetition.until(Goal::Rate(red.measured(&plan).rate))?;
+    let stored = red.measured(&plan).rate;
+    if !stored.is_known() {
+        console::progress(&format!("measuring the rate of: {}", red.what));
+    }
+    let repeated = repetition.until(Goal::Rate(stored))?;
     red.store(&plan, repeated.rate, repeated.made)?;
 
     let rate = repeated.rate;
