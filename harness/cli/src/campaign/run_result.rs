@@ -353,12 +353,16 @@ impl RunResult {
             };
             return format!("{known}{kind}: {}", what.lines().next().unwrap_or_default());
         }
-        format!(
-            "pass; {}, {}, {}",
+        let mut line = format!(
+            "pass; {}, {}",
             counted(self.summary.completed(), "operation"),
             counted(self.summary.all_injections().verified, "fault"),
-            counted(self.summary.leader_changes, "election") + " won",
-        )
+        );
+        // A count of 0 may only mean that no node reports its role.
+        if self.summary.leader_changes > 0 {
+            line += &format!(", {} won", counted(self.summary.leader_changes, "election"));
+        }
+        line
     }
 
     /// The kinds of faults that took effect.
@@ -367,7 +371,7 @@ impl RunResult {
         let verified = injections.filter(|(_, counts)| counts.verified > 0);
         let kinds = Vec::from_iter(verified.map(|(kind, _)| kind.to_string()));
         if kinds.is_empty() {
-            return "no fault recorded".to_owned();
+            return "no fault seen".to_owned();
         }
         kinds.join(", ")
     }

@@ -414,7 +414,7 @@ impl Shared<'_, '_> {
         let is_closed =
             self.sweep.schedule.is_closed() || left_by_time.is_some_and(|seconds| seconds <= 0.0);
         if is_closed && self.running > 0 {
-            let words = format!("{done}, {findings}; waiting for the runs that have begun");
+            let words = format!("{done}, {findings}; waiting for the last runs to end");
             return (1.0, words);
         }
 

@@ -259,7 +259,7 @@ pub(crate) struct ShrinkArguments {
     /// Where to write the smaller history. [default: standard output]
     #[arg(long, short)]
     pub(crate) output: Option<PathBuf>,
-    /// Shrink the plan of a run in real time, instead of printing its counterexample.
+    /// For a real-time run: try smaller plans, instead of printing its counterexample.
     #[arg(long, conflicts_with_all = ["key", "output"])]
     pub(crate) plan: bool,
     /// For a plan: try at most this many smaller plans.

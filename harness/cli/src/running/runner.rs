@@ -179,9 +179,9 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
             .filter(|name| std::env::var_os(name).is_some())
             .map(String::as_str)
             .collect();
-        let mut line = format!("interleaving {}", virtual_lab.interleaving);
+        let mut line = format!("thread order: interleaving {}", virtual_lab.interleaving);
         if !inherited.is_empty() {
-            line += "; of your environment, programs get only ";
+            line += "; programs inherit only the environment variables ";
             line += &inherited.join(", ");
         }
         console::progress(&line);

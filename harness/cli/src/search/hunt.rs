@@ -167,7 +167,7 @@ impl Hunter {
 
     fn run_seeds(&mut self, setup: &HuntSetup<'_>, runs: &HuntRuns<'_, '_>) -> Result<(), Failure> {
         console::progress(&format!(
-            "seeds from {}, with faults timed for a failover of {}",
+            "seeds from {}; the hunt assumes that a failover takes {}",
             self.sweep.seeds().first,
             span::format(setup.hunt.failover())
         ));

@@ -266,7 +266,7 @@ script.calls = [
         confirmed.says(&["CONFIRMED 6 in 6", "a fix needs", "next: testimony keep"]);
         assert!(text_of(at, "runs/latest/rate.json").contains("\"interval\""));
         let unchanged = typed(at, "confirm runs/latest --fixed --jobs 1").exits_with(1);
-        unchanged.says(&["VIOLATION", "NOT FIXED was 6 in 6"]);
+        unchanged.says(&["VIOLATION", "NOT FIXED 6 of 6 runs failed before"]);
         assert_eq!(fs::read_dir(at.join("runs")).expect("the runs").count(), 3);
     }
 

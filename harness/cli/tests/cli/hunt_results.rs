@@ -194,7 +194,7 @@ fn a_hunt_goes_on_to_longer_runs_and_those_do_not_refute_a_finding_of_short_ones
     let red = "hunt --seeds 19..20 --set CACHE=on --keep-going --no-shrink --out red";
     typed(at, red)
         .exits_with(1)
-        .says(&["never ran a medium run, a long run"]);
+        .says(&["never ran a run of medium duration, a run of long duration"]);
 
     let next = typed(
         at,

@@ -190,7 +190,7 @@ fn a_wrong_answer_is_said_to_follow_the_invariant_that_broke_before_it() {
     let hunt = "hunt --bug stale-leader-read --nodes 3 --time 2s --rate 30 --seeds 1 --no-shrink";
     typed(folder.path(), hunt)
         .exits_with(1)
-        .says(&["in each run it came after invariant: Fresh Reads"]);
+        .says(&["always after another finding (invariant: Fresh Reads"]);
 }
 
 #[test]
@@ -199,7 +199,7 @@ fn a_passing_hunt_counts_its_first_runs_and_keeps_its_limits() {
     let at = folder.path();
     let hunt = "hunt --target raft --nodes 3 --time 2s --rate 30 --seeds 7..8";
     let brief = typed(at, hunt).exits_with(0).says(&[
-        "runs 2: 2 passed; 1 came before the seeds",
+        "runs 2: 2 passed; 1 of them preliminary",
         "never had",
         "never varied",
         "unexplored",

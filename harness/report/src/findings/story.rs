@@ -318,7 +318,7 @@ fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Optio
             turn.weight = Weight::Relevant;
             turn.ends = Some(process.clone());
             turn.ending = Some(ending.clone());
-            format!("{process} learns of {call}: {ending}")
+            format!("{process}'s {call} ends with {ending}")
         }
         Happening::Unserved { nodes } => {
             turn.weight = Weight::Needed;

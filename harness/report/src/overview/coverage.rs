@@ -148,7 +148,9 @@ impl Coverage {
     fn exercised(&self) -> String {
         let restarts = counted(self.restarts, "restart");
         let Some(leaders) = &self.leaders else {
-            return format!("{restarts}; no node says whether it leads");
+            return format!(
+                "{restarts}; changes of leader are unknown, as no node reports its role"
+            );
         };
         let others = match leaders.changes - leaders.changes_by_faults {
             0 => String::new(),

@@ -56,7 +56,9 @@ impl Trials {
 impl TrialKind {
     fn in_words(self) -> &'static str {
         match self {
-            TrialKind::RefusedValue => "whose long value was refused, so values stayed small",
+            TrialKind::RefusedValue => {
+                "whose large value was refused, so large values were not tested"
+            }
             TrialKind::TooFast => "at a rate that was too high",
             TrialKind::UnusableLab => "in a lab where the system does not answer",
             TrialKind::Repeat => "to see whether a symptom recurs",

@@ -271,7 +271,10 @@ fn faults_in_words(finding: &Group) -> Option<String> {
         return Some("It showed without any fault.".to_owned());
     }
     if run.shrunk_faults.is_some() {
-        return Some(format!("It needs no fault but {}.", listed(faults)));
+        return Some(format!(
+            "It shows with only these faults: {}.",
+            listed(faults)
+        ));
     }
 
     let mut common = BTreeSet::new();

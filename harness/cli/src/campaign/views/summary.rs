@@ -281,7 +281,7 @@ impl Review<'_> {
         }
         match self.results.first_runs().len() {
             0 => text,
-            first => format!("{text}; {first} came before the seeds"),
+            first => format!("{text}; {first} of them preliminary"),
         }
     }
 
@@ -439,7 +439,7 @@ fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     }
     if let Some(races) = facts.races.filter(|races| races.instructions > 0) {
         let instructions = counted(races.instructions, "instruction");
-        let text = format!("drawn among {instructions}, to show races");
+        let text = format!("the search for races could pause threads at {instructions}");
         rows.push(detail("breakpoints", text));
     }
     if activity.real_time_runs > 0 {
@@ -465,13 +465,13 @@ fn never_rows(reach: &Reach, caller: Caller) -> Vec<SummaryRow> {
         lacking.push("a lagging node");
     }
     if reach.activity.failovers == 0 && !is_single {
-        lacking.push("an election");
+        lacking.push("an observed election");
     }
     rows.extend(list_row("never had", lacking, ", "));
 
     let mut never_run: Vec<String> = reach.never_run().into_iter().map(str::to_owned).collect();
     for length in &reach.missing_lengths {
-        never_run.push(format!("a {} run", length.name()));
+        never_run.push(format!("a run of {} duration", length.name()));
     }
     rows.extend(list_row("never ran", never_run, ", "));
 
@@ -529,7 +529,7 @@ fn in_words(group: &Group) -> String {
 
     lines.extend(run.continued.as_ref().map(ToString::to_string));
     for signature in &cause.preceded_by {
-        lines.push(format!("in each run it came after {signature}"));
+        lines.push(format!("always after another finding ({signature})"));
     }
     lines.extend(behind_in_words(group));
     lines.extend(trend_in_words(group));

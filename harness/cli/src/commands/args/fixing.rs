@@ -14,8 +14,8 @@ use crate::shell::limits::Limits;
 pub(crate) struct ConfirmArguments {
     /// A failed run: its folder, or its pack.
     pub(crate) run: PathBuf,
-    /// After a change: make as many runs as show with 99 % confidence that the rate has fallen, and
-    /// stop at the first finding.
+    /// Test a fix: repeat the run until it fails, or until the bug's rate has fallen with 99 %
+    /// confidence.
     #[arg(long)]
     pub(crate) fixed: bool,
     /// Start runs for this long. Those in progress then get 90 s at most to end.
@@ -68,7 +68,7 @@ pub(crate) struct Repeating {
 pub(crate) struct KeepArguments {
     /// A failed run: its folder, or its pack.
     pub(crate) run: PathBuf,
-    /// Where to create the folder of the shrunk run.
+    /// Where to record the run if it is shrunk first.
     #[arg(long, default_value = "runs")]
     pub(crate) out: PathBuf,
     #[command(flatten)]

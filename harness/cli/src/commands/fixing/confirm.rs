@@ -243,7 +243,14 @@ fn judge_fix(
     match &repeated.red {
         Some(found) if found.report().signature().as_ref() == Some(&red.signature) => FixVerdict {
             result: Confirmation::NotFixed,
-            text: format!("{}\nNOT FIXED  {counts}", found.text()),
+            text: format!(
+                "{}\nNOT FIXED  {} of {} failed before; {} of {} failed now",
+                found.text(),
+                was.hits,
+                counted(was.runs, "run"),
+                repeated.rate.hits,
+                repeated.rate.runs
+            ),
             next: Some(again.after("change the code")),
         },
         Some(other) => FixVerdict {

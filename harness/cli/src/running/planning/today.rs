@@ -83,7 +83,7 @@ impl TodaysPlan {
         if !updated.taken.is_empty() {
             let keys = updated.taken.join(", ");
             remarks.push(format!(
-                "{name} differs in {keys}, which the plan now takes from it"
+                "{name} differs in {keys}, so these runs follow that file"
             ));
         }
         if !updated.kept.is_empty() {

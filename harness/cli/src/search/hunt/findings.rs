@@ -127,7 +127,7 @@ impl Hunter {
                 console::progress("the time of --for is used up, so the finding is not shrunk");
                 return None;
             }
-            console::progress(&format!("shrinking {folder}; --no-shrink leaves that out"));
+            console::progress(&format!("shrinking {folder}; skip this with --no-shrink"));
         }
 
         let shrunk = shrink::shrink(&ShrinkOptions {

@@ -177,7 +177,7 @@ impl<'a> HuntSetup<'a> {
             ));
         }
         let file = self.scenario.as_ref();
-        let file = file.map_or_else(String::new, |path| format!(" of {}", path.display()));
+        let file = file.map_or_else(String::new, |path| format!(" ({})", path.display()));
         let name = self.usual.system_name();
         let lab = self.lab;
         let system = self.unnamed_scenario().unwrap_or(format!("{name}{file}"));

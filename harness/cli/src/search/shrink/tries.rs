@@ -164,7 +164,7 @@ impl<'a> Tries<'a> {
         self.allowance.note_gain();
         let index = indexes[hit.place / usize::try_from(times).unwrap_or(1)];
         let (what, _) = plans[index];
-        console::progress(&format!("{what}: {}", size_of(&self.best)));
+        console::progress(&format!("shrunk to {} (step: {what})", size_of(&self.best)));
         self.silence = Stopwatch::start();
         Ok(Some(index))
     }

@@ -36,12 +36,12 @@ pub(crate) fn report_to(file: PathBuf) {
 pub(crate) fn note(phase: Phase, elapsed: Duration) {
     let doing = match phase {
         Phase::Starting => "waits for its cluster to serve",
-        Phase::WarmUp | Phase::Faults => "makes its calls",
+        Phase::WarmUp | Phase::Faults => "is calling the nodes",
         Phase::Healing => "waits for its nodes to serve again",
         Phase::FinalReads => "waits for its final reads",
         Phase::Done => "is being judged",
     };
-    let words = format!("a run {doing}, at {} s", elapsed.as_secs());
+    let words = format!("a run is {} s old and {doing}", elapsed.as_secs());
     let mut activities = activities();
     if let Some(file) = &activities.own_file
         && activities.own_words != words

@@ -212,7 +212,7 @@ fn suggestion(entry: &KnownEntry, runs: u64) -> Markup {
     html! {
         details {
             summary {
-                "An entry of " code { "hunt.known" } " that would cover "
+                "How to mark it as known: this entry of " code { "hunt.known" } " would cover "
                 @if entry.covers < runs { "at least " }
                 (phrase::count(entry.covers)) " of " (counted(runs, "run"))
             }
