@@ -60,7 +60,7 @@ fn a_change_of_the_system_is_taken_and_a_value_of_the_run_stays() {
     ] {
         let today = project.edited(old, "mended").unwrap();
         assert!(today.plan.to_toml().contains("mended"), "{key}");
-        assert!(today.remarks[0].contains(&format!("in {key}, which the plan now takes")));
+        assert!(today.remarks[0].contains(&format!("in {key}, so these runs follow")));
         assert!(today.remarks[1].contains("in variables.CACHE, which the plan keeps"));
         assert_eq!(today.plan.variables()["CACHE"], "big");
 
