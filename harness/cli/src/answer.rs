@@ -1,5 +1,7 @@
 //! The answer of a command, from which both its JSON and the end of its text are made.
 
+mod fields;
+
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
@@ -7,12 +9,14 @@ use testimony_engine::{NodeSource, RunSpec, quoted};
 use testimony_report::{Report, RunOutcome};
 use testimony_sim::Simulator;
 
+use fields::OrderedFields;
+
 /// What a command has found, and what to do next. It can be handed from one process to another.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Answer {
     pub(crate) outcome: RunOutcome,
-    /// The JSON object with the command's own fields. As text, it keeps their order.
-    fields: String,
+    /// The command's own fields of the JSON object.
+    fields: OrderedFields,
     what: Option<String>,
     warnings: Vec<String>,
     pub(crate) next: Option<NextStep>,
@@ -27,6 +31,15 @@ pub(crate) struct NextStep {
     program: String,
     /// A task that the user has to do before running the command, such as fixing the bug.
     before: Option<String>,
+}
+
+/// The object that `--json` prints.
+#[derive(Serialize)]
+pub(crate) struct AnswerJson<'a> {
+    #[serde(flatten, serialize_with = "OrderedFields::serialize_as_map")]
+    fields: &'a OrderedFields,
+    #[serde(flatten)]
+    conclusion: ConclusionJson<'a>,
 }
 
 #[derive(Serialize)]
@@ -163,7 +176,7 @@ impl Answer {
     ) -> Self {
         Answer {
             outcome,
-            fields: to_json(&fields),
+            fields: OrderedFields::collect(fields).expect("the fields are an object"),
             what: None,
             warnings: Vec::new(),
             next,
@@ -196,27 +209,64 @@ impl Answer {
         }
     }
 
-    /// The JSON object, on one line without its end.
-    pub(crate) fn to_json(&self) -> String {
+    pub(crate) fn to_object(&self) -> AnswerJson<'_> {
         let next = self.next.as_ref();
-        let conclusion = to_json(&ConclusionJson {
-            what: self.what.as_deref(),
-            warnings: &self.warnings,
-            next: next.map(NextStep::for_programs),
-            before_next: next.and_then(|step| step.before.as_deref()),
-        });
-        let fields = self
-            .fields
-            .strip_suffix('}')
-            .expect("the fields are an object");
-        format!("{fields},{}", &conclusion[1..])
+        AnswerJson {
+            fields: &self.fields,
+            conclusion: ConclusionJson {
+                what: self.what.as_deref(),
+                warnings: &self.warnings,
+                next: next.map(NextStep::for_programs),
+                before_next: next.and_then(|step| step.before.as_deref()),
+            },
+        }
     }
 
+    /// The JSON object, as one line.
     pub(crate) fn to_line(&self) -> String {
-        self.to_json() + "\n"
+        json_line(&self.to_object())
+    }
+
+    /// A JSON list of the answers' objects, as one line.
+    pub(crate) fn list_to_line(answers: &[Answer]) -> String {
+        let objects: Vec<AnswerJson<'_>> = answers.iter().map(Answer::to_object).collect();
+        json_line(&objects)
     }
 }
 
-fn to_json(fields: &impl Serialize) -> String {
-    serde_json::to_string(fields).expect("it is words and numbers")
+fn json_line(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("it is words and numbers") + "\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    const CONCLUSION: &str = r#""what":null,"warnings":[],"next":null,"before_next":null"#;
+
+    #[test]
+    fn an_answer_keeps_the_order_of_its_keys_on_the_way_to_another_process() {
+        #[derive(Serialize)]
+        struct Unsorted<T> {
+            z: T,
+            a: Option<u8>,
+        }
+        let inner = Unsorted { z: 0.1, a: Some(1) };
+        let sent = Answer::new(RunOutcome::Pass, Unsorted { z: inner, a: None }, None);
+        let received: Answer = serde_json::from_str(&json_line(&sent)).unwrap();
+
+        let fields = r#""outcome":"pass","exit_code":0,"z":{"z":0.1,"a":1},"a":null"#;
+        assert_eq!(received.to_line(), format!("{{{fields},{CONCLUSION}}}\n"));
+    }
+
+    #[test]
+    fn an_answer_needs_no_field_of_its_own() {
+        let answer = Answer::with_own_outcome(RunOutcome::Pass, json!({}), None);
+        assert_eq!(
+            Answer::list_to_line(&[answer]),
+            format!("[{{{CONCLUSION}}}]\n")
+        );
+    }
 }

@@ -62,9 +62,9 @@ fn as_json(targets: &[TargetInfo]) -> String {
             .iter()
             .any(|lab| LabKind::of(lab).is_simulated());
         let next = is_bundled.then(|| NextStep::new(format!("run --target {}", target.name)));
-        Answer::with_own_outcome(RunOutcome::Pass, fields, next).to_json()
+        Answer::with_own_outcome(RunOutcome::Pass, fields, next)
     });
-    format!("[{}]\n", Vec::from_iter(entries).join(","))
+    Answer::list_to_line(&Vec::from_iter(entries))
 }
 
 fn as_text(targets: &[TargetInfo]) -> String {

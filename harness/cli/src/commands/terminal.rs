@@ -171,10 +171,9 @@ pub(crate) fn objects(mut answers: Vec<Answer>) {
     };
     last.add_warnings(take_warnings());
 
-    let objects: Vec<String> = answers.iter().map(Answer::to_json).collect();
-    match &objects[..] {
-        [only] => verdict(&format!("{only}\n")),
-        many => verdict(&format!("[{}]\n", many.join(","))),
+    match &answers[..] {
+        [only] => verdict(&only.to_line()),
+        many => verdict(&Answer::list_to_line(many)),
     }
 }
 

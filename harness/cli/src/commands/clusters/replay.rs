@@ -9,7 +9,7 @@ use serde::Serialize;
 use testimony_engine::RunSpec;
 use testimony_report::{RunOutcome, counted};
 
-use crate::answer::Answer;
+use crate::answer::{Answer, AnswerJson};
 use crate::commands::args::ReplayArguments;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
@@ -22,11 +22,11 @@ use crate::shell::failure::Failure;
 use crate::shell::program;
 
 #[derive(Serialize)]
-struct ReplayJson {
+struct ReplayJson<'a> {
     /// How many runs were made.
     runs: u64,
     /// The last run with the worst outcome, as `run` prints it.
-    run: Option<serde_json::Value>,
+    run: Option<AnswerJson<'a>>,
 }
 
 /// Repeats a run until a violation, or as often as asked, and says how many were red.
@@ -82,7 +82,8 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
     );
     let object = match worst {
         Some(worst) => {
-            let run = serde_json::from_str(&worst.answer().to_json()).ok();
+            let answer = worst.answer();
+            let run = Some(answer.to_object());
             Answer::new(outcome, ReplayJson { runs, run }, worst.next())
                 .about_report(&worst.report())
         }
