@@ -3,13 +3,17 @@
 mod fields;
 
 use std::path::Path;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use testimony_engine::{NodeSource, RunSpec, quoted};
+use testimony_engine::{NodeSource, RunSpec, quoted, span};
 use testimony_report::{Report, RunOutcome};
 use testimony_sim::Simulator;
 
 use fields::OrderedFields;
+
+/// The least time that the next command gets, after one whose time was too short for any gain.
+const WITHIN_MIN: Duration = Duration::from_secs(600);
 
 /// What a command has found, and what to do next. It can be handed from one process to another.
 #[derive(Clone, Serialize, Deserialize)]
@@ -31,6 +35,16 @@ pub(crate) struct NextStep {
     program: String,
     /// A task that the user has to do before running the command, such as fixing the bug.
     before: Option<String>,
+}
+
+/// Whether shrinking is worth going on with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ShrinkEnding {
+    Finished,
+    /// A limit or an interrupt has ended the shrinking.
+    CutShort,
+    /// This time has passed without a gain, so the same limit would only repeat the same tries.
+    TooBrief(Duration),
 }
 
 /// The object that `--json` prints.
@@ -120,7 +134,7 @@ impl NextStep {
     }
 
     /// The command that shrinks the plan of a run.
-    pub(crate) fn shrinking(plan: &RunSpec, folder: &Path) -> Self {
+    fn shrinking(plan: &RunSpec, folder: &Path) -> Self {
         if plan.lab_kind().row().repeatable {
             NextStep::on("shrink", folder)
         } else {
@@ -128,10 +142,19 @@ impl NextStep {
         }
     }
 
-    /// Whether shrinking that was cut short should go on. With one fault left, a plan is small
-    /// enough to work with. A trigger may inject any number of faults.
-    pub(crate) fn is_worth_shrinking_further(plan: &RunSpec) -> bool {
-        plan.injections.len() > 1 || !plan.keys().triggers.is_empty()
+    /// The step after shrinking has left `plan` in `folder`: confirming it, or shrinking further.
+    pub(crate) fn after_shrinking(plan: &RunSpec, folder: &Path, ending: ShrinkEnding) -> Self {
+        // With one fault left, a plan is small enough to work with. A trigger may inject any number
+        // of faults.
+        let is_large = plan.injections.len() > 1 || !plan.keys().triggers.is_empty();
+        match ending {
+            ShrinkEnding::CutShort if is_large => NextStep::shrinking(plan, folder),
+            ShrinkEnding::TooBrief(within) if is_large => {
+                let longer = span::format((2 * within).max(WITHIN_MIN));
+                NextStep::on(&format!("shrink --plan --within {longer}"), folder)
+            }
+            _ => NextStep::on("confirm", folder),
+        }
     }
 
     pub(crate) fn command(&self) -> String {

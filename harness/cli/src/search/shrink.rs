@@ -26,6 +26,7 @@ use testimony_history::{Event, Kind, Process};
 use testimony_report::{RunOutcome, counted};
 use testimony_sim::Simulator;
 
+use crate::answer::ShrinkEnding;
 use crate::campaign::subject::caller::Caller;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
@@ -33,7 +34,7 @@ use crate::judge::decided_run::DecidedRun;
 use crate::running::runner::Runner;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
-use allowance::{Allowance, ShrinkEnding};
+use allowance::Allowance;
 
 /// The most smaller plans that are tried, unless `--tries` gives another number.
 pub(crate) const SHRINK_TRIES: u64 = 20_000;

@@ -8,7 +8,7 @@ use testimony_engine::trigger::RareCounts;
 use testimony_report::RunOutcome;
 
 use super::files::ResultFiles;
-use crate::answer::{Answer, NextStep};
+use crate::answer::{Answer, NextStep, ShrinkEnding};
 use crate::campaign::account::Account;
 use crate::campaign::account::cause::{Found, KnownAs};
 use crate::campaign::account::counts::Counts;
@@ -343,13 +343,16 @@ impl Group {
         }
         let folder = Path::new(run.shrunk.as_ref().unwrap_or(&run.folder));
         let plan = RunFolder::open(folder).ok()?.plan().ok()?;
-        if run.is_partly_shrunk && NextStep::is_worth_shrinking_further(&plan) {
-            return Some(NextStep::shrinking(&plan, folder));
+        if run.shrunk.is_none() {
+            return NextStep::after_red_run(&plan, folder);
         }
-        if run.shrunk.is_some() {
-            return Some(NextStep::on("confirm", folder));
-        }
-        NextStep::after_red_run(&plan, folder)
+
+        let ending = if run.is_partly_shrunk {
+            ShrinkEnding::CutShort
+        } else {
+            ShrinkEnding::Finished
+        };
+        Some(NextStep::after_shrinking(&plan, folder, ending))
     }
 }
 

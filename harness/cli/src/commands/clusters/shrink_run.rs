@@ -1,21 +1,14 @@
 //! `testimony shrink` on a run.
 
-use std::time::Duration;
-
 use serde::Serialize;
-use testimony_engine::span;
 use testimony_report::RunOutcome;
 
 use crate::answer::{Answer, NextStep};
 use crate::commands::args::ShrinkArguments;
 use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
-use crate::search::shrink::allowance::ShrinkEnding;
-use crate::search::shrink::{ShrinkOptions, Shrunk, shrink};
+use crate::search::shrink::{ShrinkOptions, shrink};
 use crate::shell::failure::Failure;
-
-/// The least time that the next command gets, after one whose time was too short for any gain.
-const WITHIN_MIN: Duration = Duration::from_secs(600);
 
 #[derive(Default, Serialize)]
 pub(crate) struct ShrinkJson {
@@ -51,7 +44,10 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
         jobs: arguments.jobs,
         ..ShrinkOptions::of(&arguments.input, &arguments.out, &arguments.limits)
     })?;
-    let next = next_step(&shrunk)?;
+    let plan = RunFolder::open(&shrunk.folder)?
+        .plan()
+        .map_err(Failure::usage)?;
+    let next = NextStep::after_shrinking(&plan, &shrunk.folder, shrunk.ending);
     let fields = ShrinkJson {
         path: Some(shrunk.folder.display().to_string()),
         operations: Some(shrunk.operations),
@@ -60,21 +56,4 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     };
     let object = Answer::new(RunOutcome::Violation, fields, Some(next)).about(shrunk.what);
     Ok(terminal::conclude(arguments.format, &shrunk.text, &object))
-}
-
-fn next_step(shrunk: &Shrunk) -> Result<NextStep, Failure> {
-    let folder = &shrunk.folder;
-    let plan = RunFolder::open(folder)?.plan().map_err(Failure::usage)?;
-    if !NextStep::is_worth_shrinking_further(&plan) {
-        return Ok(NextStep::on("confirm", folder));
-    }
-
-    Ok(match shrunk.ending {
-        ShrinkEnding::Finished => NextStep::on("confirm", folder),
-        ShrinkEnding::CutShort => NextStep::shrinking(&plan, folder),
-        ShrinkEnding::TooBrief(within) => {
-            let longer = span::format((2 * within).max(WITHIN_MIN));
-            NextStep::on(&format!("shrink --plan --within {longer}"), folder)
-        }
-    })
 }

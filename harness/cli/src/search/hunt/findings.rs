@@ -12,13 +12,13 @@ use testimony_sim::Simulator;
 
 use super::Hunter;
 use super::setup::{HuntOptions, Shrinking};
+use crate::answer::ShrinkEnding;
 use crate::campaign::account::cause::Found;
 use crate::campaign::review::Review;
 use crate::files::run_folder::RunFolder;
 use crate::running::rendered_run::RenderedRun;
 use crate::running::runner::Runner;
 use crate::running::simulation;
-use crate::search::shrink::allowance::ShrinkEnding;
 use crate::search::shrink::{self, ShrinkOptions, Shrunk};
 use crate::shell::failure::Failure;
 use crate::shell::{console, interrupts};

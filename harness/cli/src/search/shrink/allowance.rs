@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::answer::ShrinkEnding;
 use crate::campaign::subject::caller::Caller;
 use crate::shell::interrupts;
 use crate::shell::stopwatch::Stopwatch;
@@ -94,16 +95,6 @@ impl Allowance {
         let hint = caller.how_to_shrink_longer();
         format!("{tries}; stopped at the limit, so a smaller plan may exist ({hint})")
     }
-}
-
-/// Whether shrinking is worth going on with.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ShrinkEnding {
-    Finished,
-    /// A limit or an interrupt has ended the shrinking.
-    CutShort,
-    /// This time has passed without a gain, so the same limit would only repeat the same tries.
-    TooBrief(Duration),
 }
 
 #[cfg(test)]
