@@ -159,7 +159,10 @@ script.calls = [
             .says(&["CONFIRMED 6 in 6"]);
         typed(at, "keep runs/latest").exits_with(0);
         let fixed = typed(at, "confirm runs/latest --fixed --set FORGETS=0").exits_with(0);
-        fixed.says(&["FIXED was 6 in 6", "next: testimony run"]);
+        fixed.says(&[
+            "FIXED 6 of 6 runs failed before; 0 of",
+            "next: testimony run",
+        ]);
         file(
             at,
             "scenario.toml",
@@ -252,7 +255,7 @@ script.calls = [
         crashing.says(&["ANOTHER FINDING"]);
         file(at, "server.py", right);
         let fixed = typed(at, "confirm runs/latest --fixed").exits_with(0);
-        fixed.says(&["FIXED was 40 in 40; 0 in 2 now"]);
+        fixed.says(&["FIXED 40 of 40 runs failed before; 0 of 2 failed now"]);
     }
 
     #[test]

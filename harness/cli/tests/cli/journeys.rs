@@ -95,7 +95,9 @@ impl Journey<'_> {
         (self.change)(&run, false);
         let unfixed = self.follow(&kept, "confirm", 1).says(&["NOT FIXED"]);
         (self.change)(&run, true);
-        let fixed = self.follow(&unfixed, "confirm", 0).says(&["FIXED was"]);
+        let fixed = self
+            .follow(&unfixed, "confirm", 0)
+            .says(&["FIXED", "failed before; 0 of"]);
         // The fix of a simulated bug has made another plan of the kept one.
         assert!(
             next(&fixed) == "run" || self.is_in("sim"),

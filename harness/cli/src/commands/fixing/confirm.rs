@@ -202,7 +202,7 @@ fn test_fix(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome,
     let was = red.rate_to_beat(&plan)?;
     let passes = was.passes_needed().unwrap_or_default();
     console::progress(&format!(
-        "was {was}, so a fix needs {passes} passes in a row"
+        "the finding's rate was {was}, so a fix needs {passes} passes in a row"
     ));
     let repetition = Repetition {
         duration: arguments.duration,
@@ -235,28 +235,21 @@ fn judge_fix(
     again: NextStep,
     once_fixed: Option<NextStep>,
 ) -> FixVerdict {
-    let counts = format!(
-        "was {was}; {} in {} now",
-        repeated.rate.hits, repeated.rate.runs
-    );
+    let before = format!("{} of {}", was.hits, counted(was.runs, "run"));
+    let now = format!("{} of {}", repeated.rate.hits, repeated.rate.runs);
+    let counts = format!("{before} failed before; {now} failed now");
 
     match &repeated.red {
         Some(found) if found.report().signature().as_ref() == Some(&red.signature) => FixVerdict {
             result: Confirmation::NotFixed,
-            text: format!(
-                "{}\nNOT FIXED  {} of {} failed before; {} of {} failed now",
-                found.text(),
-                was.hits,
-                counted(was.runs, "run"),
-                repeated.rate.hits,
-                repeated.rate.runs
-            ),
+            text: format!("{}\nNOT FIXED  {counts}", found.text()),
             next: Some(again.after("change the code")),
         },
         Some(other) => FixVerdict {
             result: Confirmation::AnotherFinding,
             text: format!(
-                "{}\nANOTHER FINDING  this is not \"{}\", which {counts}",
+                "{}\nANOTHER FINDING  this is not \"{}\", which showed in {before} before and in \
+                 {now} now",
                 other.text(),
                 red.signature
             ),
