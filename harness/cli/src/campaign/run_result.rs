@@ -9,7 +9,7 @@ use testimony_engine::finding::FindingKind;
 use testimony_engine::hunt::{Length, Served, failover_in};
 use testimony_engine::proof::Unchecked;
 use testimony_engine::trigger::StrikeLog;
-use testimony_engine::{CodeSample, RunSpec, RunSummary};
+use testimony_engine::{CodeSample, NodeName, RunSpec, RunSummary};
 use testimony_report::{HarmKind, RunOutcome, Violation, counted};
 use testimony_sim::{SimOptions, Simulator};
 
@@ -77,6 +77,8 @@ pub(crate) struct RunResult {
     pub(crate) is_interrupted: bool,
     /// Whether the run aborted because the system does not store values of the plan's `value_size`.
     pub(crate) refuses_value_size: bool,
+    /// The node whose exit aborted the run before its first call.
+    pub(crate) died_at_start: Option<NodeName>,
     /// What the run has learnt by single-stepping its nodes, if it did that.
     pub(crate) sample: Option<CodeSample>,
     /// The run's folder and reports. A run in memory has none, nor one that broke off.
@@ -136,6 +138,7 @@ impl RunResult {
             failover: None,
             is_interrupted: false,
             refuses_value_size: false,
+            died_at_start: None,
             sample: None,
             rendered: None,
             plan: None,

@@ -176,6 +176,7 @@ impl<'a> Workers<'a> {
                 let broke_off = failure.broke_off().cloned().unwrap_or_default();
                 let mut lost = RunResult::lost(id, format!("{error:#}"));
                 lost.refuses_value_size = broke_off.refuses_value_size;
+                lost.died_at_start = broke_off.died_at_start;
                 if broke_off.was_interrupted {
                     lost.proofs.open = None;
                 }

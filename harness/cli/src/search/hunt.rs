@@ -4,7 +4,7 @@
 mod checkout;
 mod cost;
 mod evidence;
-mod examples;
+pub(crate) mod examples;
 pub(crate) mod findings;
 mod first_runs;
 pub(crate) mod real_time;
@@ -34,7 +34,7 @@ use crate::campaign::workers::{self, GRACE};
 use crate::search::shrink::Shrunk;
 use crate::shell::failure::Failure;
 use crate::shell::{console, limits};
-use examples::Examples;
+use examples::{Examples, RunTrouble};
 use findings::FirstFinding;
 use real_time::FindLabs;
 use runs::HuntRuns;
@@ -53,7 +53,7 @@ pub(crate) struct FinishedHunt {
     /// The smallest plan with the first finding, if that was shrunk.
     pub(crate) shrunk: Option<Shrunk>,
     /// Why the system has not answered a single call, if it has not.
-    pub(crate) why_nothing_ran: Option<String>,
+    pub(crate) why_nothing_ran: Option<RunTrouble>,
 }
 
 /// Gets the first finding before it is shrunk. That may take minutes, in which the hunt may be
@@ -73,8 +73,10 @@ pub(crate) fn run<'a>(
     hunter.make_runs(setup, real_time)?;
     hunter.require_enough_runs(options.runs_min);
 
-    let why_nothing_ran = hunter.examples.why_nothing_ran(hunter.sweep.results());
-    let why_nothing_ran = why_nothing_ran.map(str::to_owned);
+    let why_nothing_ran = hunter
+        .examples
+        .why_nothing_ran(hunter.sweep.results())
+        .cloned();
     let first = hunter.keep_findings(&options)?;
     let mut shrunk = None;
     if let Some(first) = &first {

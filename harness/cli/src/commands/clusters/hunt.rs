@@ -61,15 +61,15 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
         },
     )?;
 
-    if let Some(why) = &finished.why_nothing_ran
-        && let Some(next) = choice.after(&setup, why)
+    if let Some(trouble) = &finished.why_nothing_ran
+        && let Some(next) = choice.after(&setup, trouble)
     {
         console::tell(&format!(
             "no call was answered in the {} lab; in case that lab is the cause, the hunt moves to \
              the {} lab",
             setup.lab, next.lab
         ));
-        console::detail(why);
+        console::detail(&trouble.why);
         return start_again_in(&next);
     }
 

@@ -3,6 +3,10 @@
 //! This happens after the run and outside of its lab, since a further read of a file would change a
 //! run of the virtual lab.
 
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom};
+use std::path::Path;
+
 use testimony_engine::RunSpec;
 use testimony_lab::Death;
 
@@ -12,6 +16,8 @@ use crate::shell::failure::stored::StoredFailure;
 
 /// The C library's text for `EADDRINUSE`, in lower case.
 const PORT_IS_TAKEN: &str = "address already in use";
+/// How many bytes at the end of a node's output are searched for the cause of its exit.
+const TAIL_BYTES: u64 = 4_000;
 
 /// Adds the end of the node's stdout, where many servers write their errors, and advice on a port
 /// that is taken. Any other failure stays as it is.
@@ -23,12 +29,13 @@ pub(crate) fn explain(failure: Failure, plan: &RunSpec, folder: &RunFolder) -> F
         return failure;
     };
 
+    let node_folder = folder.file(&format!("nodes/{node}"));
     let mut explained = StoredFailure::of(&failure);
-    if let Some(stdout) = Death::quote_stdout_in(&folder.file(&format!("nodes/{node}"))) {
+    if let Some(stdout) = Death::quote_stdout_in(&node_folder) {
         explained.why += &format!("\n{stdout}");
     }
 
-    if !plan.has_addresses() && explained.why.to_lowercase().contains(PORT_IS_TAKEN) {
+    if !plan.has_addresses() && complains_of_taken_port(&node_folder) {
         explained.why += "\nhint: a node may have bound one port twice, or a port of another \
                           node. Each needs ports of its own, such as {port} and {peer-port}";
         if testimony_lab::is_linux() {
@@ -36,4 +43,40 @@ pub(crate) fn explain(failure: Failure, plan: &RunSpec, folder: &RunFolder) -> F
         }
     }
     explained.into()
+}
+
+fn complains_of_taken_port(node_folder: &Path) -> bool {
+    ["stderr", "stdout"]
+        .into_iter()
+        .filter_map(|stream| read_tail(&node_folder.join(stream)).ok())
+        .any(|output| output.to_lowercase().contains(PORT_IS_TAKEN))
+}
+
+fn read_tail(path: &Path) -> io::Result<String> {
+    let mut file = File::open(path)?;
+    let start = file.metadata()?.len().saturating_sub(TAIL_BYTES);
+    file.seek(SeekFrom::Start(start))?;
+    let mut bytes = Vec::new();
+    file.take(TAIL_BYTES).read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn a_taken_port_counts_only_at_the_end_of_either_stream() {
+        let complaint = "bind: Address already in use\n";
+        let chatter = "starting\n".repeat(1_000);
+        for stream in ["stderr", "stdout"] {
+            let node = tempfile::tempdir().unwrap();
+            fs::write(node.path().join(stream), format!("{chatter}{complaint}")).unwrap();
+            assert!(complains_of_taken_port(node.path()));
+            fs::write(node.path().join(stream), format!("{complaint}{chatter}")).unwrap();
+            assert!(!complains_of_taken_port(node.path()));
+        }
+    }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use testimony_engine::NodeName;
 use testimony_report::RunOutcome;
 
 use crate::campaign::account::Account;
@@ -12,6 +13,14 @@ use crate::campaign::schedule::RunId;
 /// A hunt gives up after this many runs if all of them were broken or undecided.
 const HOPELESS_RUNS: u64 = 12;
 
+/// Why a run was broken or undecided.
+#[derive(Clone)]
+pub(crate) struct RunTrouble {
+    pub(crate) why: String,
+    /// The node that ended before the first call. `why` then quotes its output.
+    pub(crate) died_at_start: Option<NodeName>,
+}
+
 #[derive(Default)]
 pub(super) struct Examples {
     smallest: BTreeMap<RunId, RunResult>,
@@ -21,7 +30,7 @@ pub(super) struct Examples {
     /// Whether the system has answered a call in any run, also in one that was cut short.
     has_answered: bool,
     /// Why the first run that had a plan was broken or undecided.
-    first_trouble: Option<String>,
+    first_trouble: Option<RunTrouble>,
 }
 
 impl Examples {
@@ -33,7 +42,10 @@ impl Examples {
             return;
         }
         if !run.is_judged() && run.plan.is_some() && self.first_trouble.is_none() {
-            self.first_trouble = run.cause.clone().map(|(_, why)| why);
+            self.first_trouble = run.cause.clone().map(|(_, why)| RunTrouble {
+                why,
+                died_at_start: run.died_at_start.clone(),
+            });
         }
         self.smallest.insert(run.id, run);
         let causes = results.accounts.iter().flat_map(Account::all_causes);
@@ -49,11 +61,11 @@ impl Examples {
     }
 
     /// Why the system has not answered a single call in the runs that were made.
-    pub(super) fn why_nothing_ran(&self, results: &Results) -> Option<&str> {
+    pub(super) fn why_nothing_ran(&self, results: &Results) -> Option<&RunTrouble> {
         if self.has_answered || results.judged() > 0 || results.is_interrupted() {
             return None;
         }
-        self.first_trouble.as_deref()
+        self.first_trouble.as_ref()
     }
 
     /// Whether further runs would only be broken too.

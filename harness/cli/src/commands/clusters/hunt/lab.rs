@@ -12,6 +12,7 @@ use crate::commands::args::HuntArguments;
 use crate::running::machine::{self, Draws, LabSupport};
 use crate::running::planning::targets::info;
 use crate::running::scenario_file;
+use crate::search::hunt::examples::RunTrouble;
 use crate::search::hunt::setup::{HuntOptions, HuntSetup, Shrinking};
 use crate::shell::failure::Failure;
 
@@ -98,14 +99,18 @@ impl<'a> LabChoice<'a> {
 
     /// Sets up the hunt in the next weaker lab, after the system did not run in the lab of
     /// `failed`. It is not prepared in advance, because probing a lab takes seconds.
-    pub(super) fn after(&self, failed: &HuntSetup<'_>, why: &str) -> Option<HuntSetup<'a>> {
+    pub(super) fn after(
+        &self,
+        failed: &HuntSetup<'_>,
+        trouble: &RunTrouble,
+    ) -> Option<HuntSetup<'a>> {
         let labs = strongest_first();
         let place = labs.iter().position(|lab| *lab == failed.lab)?;
         if failed.lab.is_simulated() {
             return None;
         }
         let mut passed_over = failed.weaker_lab.clone();
-        passed_over.push(loss(failed.lab, &Obstacle::System(why)));
+        passed_over.push(loss(failed.lab, &Obstacle::System(trouble)));
         self.in_first_of(&labs[place + 1..], passed_over)
     }
 
@@ -195,18 +200,24 @@ enum Obstacle<'a> {
     Scenario(&'a str),
     Machine(&'a str),
     /// The system under test answered no call in that lab.
-    System(&'a str),
+    System(&'a RunTrouble),
 }
 
 /// Says why the hunt is not in this lab, what it loses by that, and what would help.
 fn loss(lab: LabKind, obstacle: &Obstacle<'_>) -> String {
     let row = lab.row();
-    let (why, cure) = match obstacle {
+    let (why, cure) = match *obstacle {
         Obstacle::Scenario(why) => (why, "change that in the scenario".to_owned()),
-        Obstacle::System(why) => (
-            why,
-            format!("find the cause with `testimony run --lab {lab}`"),
-        ),
+        Obstacle::System(trouble) => {
+            let task = match &trouble.died_at_start {
+                Some(node) => format!("make {node} start under"),
+                None => "find the cause with".to_owned(),
+            };
+            (
+                trouble.why.as_str(),
+                format!("{task} `testimony run --lab {lab}`"),
+            )
+        }
         Obstacle::Machine(why) => (why, "do what `testimony doctor` says".to_owned()),
     };
     let lost = if row.repeatable {
@@ -216,4 +227,23 @@ fn loss(lab: LabKind, obstacle: &Obstacle<'_>) -> String {
     };
     let why = why.lines().next().unwrap_or_default().trim_end_matches('.');
     format!("the hunt cannot use the {lab} lab ({why}), so it has no {lost}. To get them, {cure}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_start_is_not_treated_as_an_unknown_cause() {
+        let mut trouble = RunTrouble {
+            why: "no such device".to_owned(),
+            died_at_start: None,
+        };
+        let unknown = loss(LabKind::Virtual, &Obstacle::System(&trouble));
+        assert!(unknown.contains("find the cause"), "{unknown}");
+
+        trouble.died_at_start = Some("n2".into());
+        let known = loss(LabKind::Virtual, &Obstacle::System(&trouble));
+        assert!(known.contains("To get them, make n2 start"), "{known}");
+    }
 }
