@@ -27,7 +27,7 @@ pub(crate) struct Answer {
 }
 
 /// The command that the user should run next on the way to a fix.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct NextStep {
     /// The words after `testimony`, quoted for a shell.
     words: String,
@@ -91,6 +91,11 @@ impl NextStep {
     pub(crate) fn option(&mut self, name: &str, value: &str) {
         let separator = if value.starts_with('-') { '=' } else { ' ' };
         self.words += &format!(" --{name}{separator}{}", quoted(value));
+    }
+
+    /// Adds an option that takes no value.
+    pub(crate) fn switch(&mut self, name: &str) {
+        self.words += &format!(" --{name}");
     }
 
     /// Ends the command with `--` and a program, unless that is empty.

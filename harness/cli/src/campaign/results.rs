@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 use testimony_report::{RunOutcome, counted};
 
+use crate::answer::NextStep;
 use crate::campaign::account::Account;
 use crate::campaign::account::cause::Found;
 use crate::campaign::account::record::HuntRecord;
@@ -45,6 +46,8 @@ pub(crate) struct Results {
     pub(crate) notes: Vec<String>,
     /// The hunts that this one is compared with, the oldest first. `None` if none were asked for.
     pub(crate) earlier: Option<Vec<HuntRecord>>,
+    /// The command that goes on if the runs pass. Only the process that made them knows it.
+    pub(crate) after_pass: Option<NextStep>,
 }
 
 /// A reason outside the accounts why a campaign's outcome is at least as bad as `outcome`.

@@ -20,6 +20,7 @@ use chrono::{SecondsFormat, Utc};
 use testimony_engine::span;
 use testimony_report::{RunOutcome, counted};
 
+use crate::answer::NextStep;
 use crate::campaign::account::hunt_facts::HuntFacts;
 use crate::campaign::merging::earlier::EarlierHunts;
 use crate::campaign::regressions::Regressions;
@@ -40,7 +41,7 @@ use real_time::FindLabs;
 use runs::HuntRuns;
 use setup::{HuntOptions, HuntSetup, RunsMin};
 
-const USUAL_DURATION: Duration = Duration::from_secs(600);
+pub(crate) const USUAL_DURATION: Duration = Duration::from_secs(600);
 /// The most runs in real time that go on at once. Their clusters mostly wait, but each needs
 /// memory.
 const REAL_TIME_JOBS_MAX: usize = 8;
@@ -84,6 +85,7 @@ pub(crate) fn run<'a>(
         show_finding(&Review::new(hunter.sweep.results()), first);
         shrunk = hunter.shrink(&options, first);
     }
+    hunter.conclude(setup.longer_hunt.clone());
 
     Ok(FinishedHunt {
         files: hunter.sweep.files.clone(),
@@ -221,6 +223,19 @@ impl Hunter {
             why: format!("the time was up after {runs}, and a pass needs {count}: {advice}"),
         };
         self.sweep.amend(|results| results.doubts.push(doubt));
+    }
+
+    /// Saves the results for the last time, with the command that goes on after a pass.
+    fn conclude(&mut self, mut longer_hunt: Option<NextStep>) {
+        if let Some(step) = &mut longer_hunt {
+            let results = self.sweep.results();
+            let first_unjudged = match results.unfinished().first() {
+                Some(seed) => *seed,
+                None => results.first_seed().wrapping_add(results.runs()),
+            };
+            step.option("seed", &first_unjudged.to_string());
+        }
+        self.sweep.amend(|results| results.after_pass = longer_hunt);
     }
 
     fn note(&mut self, change: impl FnOnce(&mut HuntFacts)) {

@@ -209,6 +209,19 @@ fn a_passing_hunt_counts_its_first_runs_and_keeps_its_limits() {
 }
 
 #[test]
+fn a_passing_hunt_leads_to_a_longer_one_from_its_next_seed() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    let same = "hunt --target raft --nodes 3 --rate 30 --time 2s --no-shrink";
+    let longer = next(at, &format!("{same} --seeds 7..8 --for 40m"));
+    assert_eq!(longer, format!("{same} --for 1h20m --seed 8"));
+    typed(at, &format!("{longer} --dry-run")).exits_with(0);
+
+    let results: Value = serde_json::from_str(&text_of(at, "runs/results.json")).unwrap();
+    assert_eq!(results["next"], format!("testimony {longer} --json"));
+}
+
+#[test]
 fn a_failed_start_quotes_both_streams() {
     let folder = tempfile::tempdir().unwrap();
     let at = folder.path();

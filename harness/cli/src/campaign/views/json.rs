@@ -329,8 +329,11 @@ impl Review<'_> {
         answer
     }
 
-    /// The next command for the first finding whose recording is here.
+    /// The command that follows a pass, or that of the first finding whose recording is here.
     pub(crate) fn next(&self) -> Option<NextStep> {
+        if self.results.outcome() == RunOutcome::Pass {
+            return self.results.after_pass.clone();
+        }
         self.findings.iter().find_map(Group::next)
     }
 }

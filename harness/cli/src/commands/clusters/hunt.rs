@@ -10,7 +10,7 @@ use testimony_engine::RunSpec;
 use testimony_report::RunOutcome;
 
 use super::output::{self, Output};
-use super::{dry_run, namespaces};
+use super::{dry_run, namespaces, next_test};
 use crate::campaign::review::Review;
 use crate::campaign::views::json::Lists;
 use crate::commands::args::HuntArguments;
@@ -47,6 +47,7 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
         };
     }
 
+    setup.longer_hunt = next_test::longer_hunt(arguments, &setup.usual);
     let usual = setup.usual.clone();
     let finished = hunt::run(
         &mut setup,

@@ -1,13 +1,15 @@
 //! The way from a new scenario to a hunt: a dry run, the check of a client program, a run without
-//! faults, a run under faults, and the hunt.
+//! faults, a run under faults, a hunt, and longer hunts.
 
 use std::path::Path;
+use std::time::Duration;
 
 use testimony_engine::RunSpec;
 
 use crate::answer::NextStep;
-use crate::commands::args::RunArguments;
+use crate::commands::args::{HuntArguments, RunArguments, SharedArguments};
 use crate::running::scenario_file;
+use crate::search::hunt::USUAL_DURATION;
 
 pub(super) fn after_dry_run(arguments: &RunArguments, plan: &RunSpec) -> Option<NextStep> {
     let has_client = plan
@@ -42,9 +44,52 @@ pub(super) fn after_pass(arguments: &RunArguments, plan: &RunSpec) -> Option<Nex
     Some(hunt)
 }
 
+/// The same hunt for twice the time, and for the usual time at least. A shard has none, since its
+/// pass says nothing about the other shards.
+pub(super) fn longer_hunt(arguments: &HuntArguments, plan: &RunSpec) -> Option<NextStep> {
+    if arguments.shard.is_some() {
+        return None;
+    }
+
+    let mut hunt = on_same_system("hunt", arguments, plan)?;
+    if let Some(faults) = &arguments.nemesis {
+        hunt.option("nemesis", &faults.join(","));
+    }
+    if let Some(time) = arguments.time {
+        hunt.option("time", &as_option(time));
+    }
+    if let Some(jobs) = arguments.jobs {
+        hunt.option("jobs", &jobs.to_string());
+    }
+    for (name, is_set) in [
+        ("keep-going", arguments.keep_going),
+        ("no-audit", arguments.no_audit),
+        ("no-regressions", arguments.no_regressions),
+        ("no-shrink", arguments.no_shrink),
+    ] {
+        if is_set {
+            hunt.switch(name);
+        }
+    }
+
+    let doubled = arguments
+        .duration
+        .unwrap_or(USUAL_DURATION)
+        .saturating_mul(2);
+    hunt.option("for", &as_option(doubled.max(USUAL_DURATION)));
+    Some(hunt)
+}
+
+/// A duration as one word, such as `1h20m`.
+fn as_option(duration: Duration) -> String {
+    humantime::format_duration(duration)
+        .to_string()
+        .replace(' ', "")
+}
+
 /// The command with those options that say what is tested. `None` if the arguments name a stored
 /// plan, which stands for one run.
-fn on_same_system(command: &str, arguments: &RunArguments, plan: &RunSpec) -> Option<NextStep> {
+fn on_same_system(command: &str, arguments: &SharedArguments, plan: &RunSpec) -> Option<NextStep> {
     let mut step = match arguments.choice().scenario() {
         Some(path) if scenario_file::is_plan(&path) => return None,
         Some(path) => NextStep::on(command, &path),

@@ -14,6 +14,7 @@ use testimony_engine::{
 use testimony_sim::Simulator;
 use xxhash_rust::xxh64::xxh64;
 
+use crate::answer::NextStep;
 use crate::campaign::races::{self, SAMPLE_STEPS};
 use crate::campaign::schedule::shard::Shard;
 use crate::campaign::subject::Variety;
@@ -100,6 +101,8 @@ pub(crate) struct HuntSetup<'a> {
     /// For each stronger lab that the hunt could not use, a sentence with the reason, the lost
     /// coverage and the remedy.
     pub(crate) weaker_lab: Vec<String>,
+    /// The command that goes on after a pass. The hunt adds the seed at which it has stopped.
+    pub(crate) longer_hunt: Option<NextStep>,
     unused_keys: Vec<String>,
     draft: Draft,
 }
@@ -151,6 +154,7 @@ impl<'a> HuntSetup<'a> {
             names_a_system,
             covers_real_time: false,
             weaker_lab: Vec::new(),
+            longer_hunt: None,
         })
     }
 
