@@ -116,29 +116,30 @@ const PARTS: &[(&str, &[Page])] = &[
             "manual/how-it-works/netns",
             "manual/how-it-works/power-loss",
             "manual/how-it-works/simulation",
-            "manual/how-it-works/checker"
+            "manual/how-it-works/checker",
+            "pages/checker/algorithms"
         ],
     ),
     (
         "Evidence",
         pages![
             "manual/evidence/results",
+            "pages/checker/benchmarks",
+            "pages/consensus/costs",
+            "pages/harness/maelstrom-results",
+            "pages/harness/virtual-results",
             "pages/known-bugs/known-bugs",
             "pages/known-bugs/library-hunts",
             "pages/known-bugs/etcd-snapshot-rename",
             "pages/known-bugs/omnipaxos-delta-snapshot",
             "pages/known-bugs/omnipaxos-withdrawn-promise",
             "pages/known-bugs/omnipaxos-repeated-delta",
-            "pages/known-bugs/omnipaxos-lagging-replica",
             "pages/known-bugs/openraft-commit-without-quorum",
             "pages/known-bugs/openraft-forgotten-lease",
-            "pages/known-bugs/openraft-deaf-leader",
             "pages/known-bugs/raft-io-stale-read",
-            "pages/known-bugs/raft-io-stalls",
             "pages/known-bugs/raft-io-changes-of-members",
             "pages/known-bugs/tikv-raft-batch-append",
             "pages/known-bugs/tikv-raft-doubled-read",
-            "pages/known-bugs/tikv-raft-ignored-terms",
             "pages/known-bugs/postgres-commit-race",
             "pages/known-bugs/pysyncobj-snapshot-commit",
             "pages/known-bugs/pysyncobj-journal-cleared"
@@ -160,15 +161,10 @@ const PARTS: &[(&str, &[Page])] = &[
 
 /// The names that pages had in earlier releases, and their names now.
 const ALIASES: &[(&str, &str)] = &[
-    ("algorithms", "checker"),
     ("appendix", "findings"),
-    ("benchmarks", "results"),
     ("consistency", "promises"),
-    ("costs", "results"),
     ("exit-codes", "commands"),
-    ("maelstrom-results", "results"),
     ("rabbitmq-boot-hang", "known-bugs"),
-    ("virtual-results", "results"),
     ("workload-rules", "workloads"),
 ];
 

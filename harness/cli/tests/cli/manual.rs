@@ -50,13 +50,12 @@ fn anchors(page: &Path) -> Vec<String> {
     headings.map(anchor).collect()
 }
 
-/// Tables of measurements and internals, which the manual sums up and links to.
-const ONLY_BESIDE_THE_CODE: [&str; 5] = [
-    "algorithms.md",
-    "benchmarks.md",
-    "costs.md",
-    "maelstrom-results.md",
-    "virtual-results.md",
+/// The reports of bugs that only delay a library. The manual links to them.
+const ONLY_BESIDE_THE_CODE: [&str; 4] = [
+    "omnipaxos-lagging-replica.md",
+    "openraft-deaf-leader.md",
+    "raft-io-stalls.md",
+    "tikv-raft-ignored-terms.md",
 ];
 
 #[test]
@@ -64,10 +63,10 @@ fn every_page_of_the_manual_is_in_the_binary() {
     let folder = tempfile::tempdir().unwrap();
     for page in all_pages() {
         let name = page.file_name().unwrap().to_str().unwrap();
-        let answer = testimony(folder.path(), &["manual", name]).exits_with(0);
         if ONLY_BESIDE_THE_CODE.contains(&name) {
-            answer.says(&[name]);
+            typed(folder.path(), "manual results").says(&[name]);
         } else {
+            let answer = testimony(folder.path(), &["manual", name]).exits_with(0);
             assert_eq!(answer.stdout, fs::read_to_string(&page).unwrap());
         }
     }
